@@ -16,10 +16,10 @@ async function cluster(...names: string[]): Promise<World> {
 }
 
 /** A speaker reports that another machine has the address of the Service. */
-async function conflict(world: World, name: string, { address = world.ip(name) ?? "", mac = MAC } = {}): Promise<void> {
+async function conflict(world: World, name: string, { address = world.ip(name) ?? "", mac = MAC, namespace = "default" } = {}): Promise<void> {
   const time = { firstTimestamp: "", lastTimestamp: "", count: 1 };
   world.client.put(events, {
-    metadata: { namespace: "default", name: `${name}.${address}` }, involvedObject: { kind: "Service", namespace: "default", name },
+    metadata: { namespace, name: `${name}.${address}` }, involvedObject: { kind: "Service", namespace: "default", name },
     type: "Warning", reason: ADDRESS_CONFLICT, message: describeConflict({ address, mac }), source: { component: "metallb-speaker" }, ...time,
   });
   await world.settle();
@@ -135,6 +135,12 @@ it("doesn't believe a report about one Service and the address of another, becau
   await conflict(world, "mine", { address: "10.0.0.1" });
   world.change("a", ({ metadata }) => (metadata.labels = { changed: "yes" }));
   await world.settle(5_000);
+  expect(world.ip("a")).toBe("10.0.0.1");
+});
+
+it("ignores a report that a tenant wrote about a Service in another namespace", async () => {
+  const world = await cluster("a");
+  await conflict(world, "a", { namespace: "tenant" });
   expect(world.ip("a")).toBe("10.0.0.1");
 });
 
