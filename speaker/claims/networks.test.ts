@@ -17,13 +17,17 @@ describe("an address", () => {
     expect(names([management, publicVlan], row("fd00:1::80"))).toEqual(["eth0"]);
   });
 
-  test("that a router sends to the nodes is announced everywhere, but not on an interface without an address", () => {
-    expect(names([management, publicVlan, spare], row("192.0.2.80"))).toEqual(["eth0", "vlan40"]);
+  test("that a router sends to the nodes is announced everywhere, also on a VLAN without a node address", () => {
+    expect(names([management, publicVlan, spare], row("192.0.2.80"))).toEqual(["eth0", "vlan40", "eth1"]);
   });
 
   test("follows the interfaces that the user names", () => {
     expect(names([management, publicVlan, spare], row("203.0.113.80", ["eth1"]))).toEqual(["eth1"]);
     expect(names([management], row("203.0.113.80", ["eth1"]))).toEqual([]);
+  });
+
+  test("is announced on every interface that the user names, also outside of its network", () => {
+    expect(names([management, publicVlan], row("10.0.0.80", ["eth0", "vlan40"]))).toEqual(["eth0", "vlan40"]);
   });
 
   test("isn't announced on a second interface in the same network", () => {
