@@ -240,16 +240,18 @@ describe("waking up", () => {
     }
   });
 
-  test("running suspicions start again, and old answers are forgotten", () => {
+  test("a pause delays a running suspicion by its length and one probe interval", () => {
     const detection = new Detection({ node: "b", profile: PROFILE });
+    const isDeadAt = (now: number): boolean => {
+      detection.handle({ kind: "frame" }, now);
+      return detection.handle({ kind: "timeout" }, now).some(({ kind }) => kind === "nodeDead");
+    };
     detection.handle({ kind: "peers", peers: live("a") }, 0);
-    detection.handle({ kind: "timeout" }, 340);
-    detection.handle({ kind: "woke", lagMs: 150 }, 490);
-    detection.handle({ kind: "answer", address: "a" }, 491);
-    expect(detection.handle({ kind: "timeout" }, 491).filter(({ kind }) => kind !== "heartbeat")).toEqual([]);
-    expect(detection.handle({ kind: "timeout" }, 819).filter(({ kind }) => kind === "ask")).toEqual([]);
-    expect(detection.handle({ kind: "timeout" }, 820)).toContainEqual({ kind: "ask", address: "a" });
-    expect(detection.handle({ kind: "heard", node: "a", boot: 1 }, 830)).toEqual([{ kind: "cleared", node: "a" }]);
+    for (let now = 0; now <= 800; now += 10) isDeadAt(now);
+    detection.handle({ kind: "woke", lagMs: 150 }, 950);
+    let deadAt = 950;
+    while (!isDeadAt(deadAt) && deadAt < 5000) deadAt += 10;
+    expect(deadAt).toBe(DEAD_AFTER_MS + 150 + PROFILE.askIntervalMs);
   });
 
   test("a short lag changes nothing", () => {

@@ -2,6 +2,7 @@
 
 import { absenceScenarios } from "./absences.ts";
 import { deathScenarios } from "./deaths.ts";
+import { realNetworkScenarios } from "./real-networks.ts";
 import { spreadScenarios } from "./spread.ts";
 import type { Scenario } from "./stage.ts";
 import { termScenarios } from "./terms.ts";
@@ -11,4 +12,4 @@ import { wireScenarios } from "./wire.ts";
 /** Seeds of a scenario without its own. */
 export const SEEDS: readonly number[] = [1, 2, 3];
 
-export const scenarios: readonly Scenario[] = [...termScenarios, ...absenceScenarios, ...deathScenarios, ...viewScenarios, ...spreadScenarios, ...wireScenarios];
+export const scenarios: readonly Scenario[] = [...termScenarios, ...absenceScenarios, ...deathScenarios, ...viewScenarios, ...spreadScenarios, ...wireScenarios, ...realNetworkScenarios];
