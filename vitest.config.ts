@@ -11,7 +11,7 @@ const config = defineConfig({
       {
         test: {
           name: "unit",
-          include: ["{cluster,config,explain,controller,kube,speaker,sys,wire,cli,scripts}/**/*.test.ts", "test/{crds,apiserver,configurations,fuzz,dist,sim,image,chart,netns}/**/*.test.ts"],
+          include: ["{controller,speaker,cli,lib,scripts}/**/*.test.ts", "test/{crds,apiserver,configurations,fuzz,dist,sim,image,chart,netns}/**/*.test.ts"],
           // Long enough for a machine that is three times slower.
           testTimeout: 300_000,
           hookTimeout: 300_000,

@@ -6,8 +6,8 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Allocator } from "../controller/allocator/allocator.ts";
-import { type IpAddress, type IpRange, parseIpRange } from "../wire/ip-address.ts";
-import { seededRandom } from "../sys/random.ts";
+import { type IpAddress, type IpRange, parseIpRange } from "../lib/net/ip-address.ts";
+import { seededRandom } from "../lib/runtime/random.ts";
 import { printFigure } from "./figure.ts";
 
 const ADDRESSES = 100_000;

@@ -6,12 +6,12 @@
 import { openClient } from "../test/netns/veth-pair.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../speaker/layer2/ndp-packet.ts";
-import { PollSet } from "../sys/libc.ts";
-import { inNetworkNamespace } from "../sys/network-namespace.ts";
-import { openNdpSocket } from "../sys/packet-socket.ts";
-import { formatIpAddress, parseIpAddress } from "../wire/ip-address.ts";
-import { multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
+import { PollSet } from "../speaker/linux/libc.ts";
+import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
+import { openNdpSocket } from "../speaker/linux/sockets/packet-socket.ts";
+import { formatIpAddress, parseIpAddress } from "../lib/net/ip-address.ts";
+import { multicastMac, solicitedNodeGroup } from "../speaker/wire/ipv6-multicast.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../speaker/wire/mac-address.ts";
 
 const [namespace, address, count, intervalMs] = process.argv.slice(2);
 if (namespace === undefined || address === undefined) throw new Error("namespace and address wanted");

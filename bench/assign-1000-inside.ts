@@ -1,6 +1,6 @@
 /** The part of `assign-1000.ts` that runs on the lab's control host. Prints figures. */
-import { systemClock } from "../sys/clock.ts";
-import { services } from "../kube/objects.ts";
+import { systemClock } from "../lib/runtime/clock.ts";
+import { services } from "../lib/kube/objects.ts";
 import { NAMESPACE, clearStatuses, connect, createPool, createServices, forAll, median, serviceNames, startProgram, stopProgram, untilAssigned } from "./cluster-load.ts";
 import { printFigure } from "./figure.ts";
 

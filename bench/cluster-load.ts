@@ -5,10 +5,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { KubeClient } from "../kube/client.ts";
-import { createKubeClient, loadKubeConfig } from "../kube/http-client.ts";
-import { type Service, ipAddressPools, l2Advertisements, services } from "../kube/objects.ts";
-import { systemClock } from "../sys/clock.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
+import { createKubeClient, loadKubeConfig } from "../lib/kube/http-client.ts";
+import { type Service, ipAddressPools, l2Advertisements, services } from "../lib/kube/objects.ts";
+import { systemClock } from "../lib/runtime/clock.ts";
 
 const dist = process.env["HERALD_DIST"] ?? resolve(import.meta.dirname, "../dist");
 

@@ -1,9 +1,9 @@
 import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, node, resource, service, unreadyEndpoints } from "../explain/snapshot-fake.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import { KubeError } from "../kube/client.ts";
-import { configMaps, deployments, endpointSlices, ipAddressPools, serviceL2Statuses } from "../kube/objects.ts";
+import { endpoints, l2Status, node, resource, service, unreadyEndpoints } from "../lib/diagnosis/snapshot-fake.ts";
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import { configMaps, deployments, endpointSlices, ipAddressPools, serviceL2Statuses } from "../lib/kube/objects.ts";
 import { complete } from "./application.ts";
 import { herald } from "./command-fake.ts";
 

@@ -1,9 +1,9 @@
 /**
  * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the routes. Its result comes from
- * `explain/`, so that all interfaces say the same.
+ * `lib/diagnosis/`, so that all interfaces say the same.
  */
 import { type Application, buildApplication, buildRouteMap, proposeCompletions, run, text_en } from "@stricli/core";
-import { heraldVersion } from "../config/version.ts";
+import { heraldVersion } from "../lib/runtime/version.ts";
 import { bundleCommand } from "./commands/bundle.ts";
 import { completionCommand } from "./commands/completion.ts";
 import { doctorCommand } from "./commands/doctor.ts";
@@ -18,7 +18,7 @@ import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { whoHasCommand } from "./commands/who-has.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
-import { KubeError } from "../kube/client.ts";
+import { KubeError } from "../lib/kube/client.ts";
 import { convertCommand } from "./convert/command.ts";
 import { adviceFor } from "./read-snapshot.ts";
 

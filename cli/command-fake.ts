@@ -1,9 +1,9 @@
 /** Runs the commands of `kubectl herald` against a cluster in memory. */
-import { resource, snapshotWith } from "../explain/snapshot-fake.ts";
-import { SNAPSHOT_SOURCES, type Snapshot } from "../explain/snapshot.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import type { KubeObject } from "../kube/objects.ts";
-import { FakeClock } from "../sys/clock-fake.ts";
+import { resource, snapshotWith } from "../lib/diagnosis/snapshot-fake.ts";
+import { SNAPSHOT_SOURCES, type Snapshot } from "../lib/diagnosis/snapshot.ts";
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import type { KubeObject } from "../lib/kube/objects.ts";
+import { FakeClock } from "../lib/runtime/clock-fake.ts";
 import { runCommand } from "./application.ts";
 import type { CliContext } from "./context.ts";
 

@@ -1,7 +1,7 @@
 /** What a command gets from outside. Tests replace it. */
 import type { CommandContext, StricliProcess } from "@stricli/core";
-import type { KubeClient } from "../kube/client.ts";
-import type { Clock } from "../sys/clock.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
+import type { Clock } from "../lib/runtime/clock.ts";
 import type { PageFiles } from "./page/page-server.ts";
 
 export interface Connection {

@@ -1,11 +1,11 @@
 /** Lets the speakers hand addresses over to another node. They do so when the preferred node of the Services changes. */
-import { isNextHop } from "../cluster/next-hops.ts";
-import { PREFERRED_NODE } from "../config/annotations.ts";
-import type { ClusterView } from "../explain/cluster-view.ts";
-import { leaderFact } from "../explain/status-facts.ts";
-import type { KubeClient } from "../kube/client.ts";
-import { l2Advertisements, serviceL2Statuses, services as serviceType } from "../kube/objects.ts";
-import { type Clock, sleep } from "../sys/clock.ts";
+import { isNextHop } from "../lib/placement/next-hops.ts";
+import { PREFERRED_NODE } from "../lib/config/annotations.ts";
+import type { ClusterView } from "../lib/diagnosis/cluster-view.ts";
+import { leaderFact } from "../lib/diagnosis/speaker-statuses.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
+import { l2Advertisements, serviceL2Statuses, services as serviceType } from "../lib/kube/objects.ts";
+import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";
 
 /** Usually, the speakers need less than a second. They wait for up to a minute if the address has moved often. */

@@ -1,6 +1,6 @@
 /** How results look in a terminal: tables like those of kubectl, and JSON or YAML for programs. */
 import { dump } from "js-yaml";
-import type { Problem } from "../explain/problem.ts";
+import type { Problem } from "../lib/diagnosis/problem.ts";
 import type { Output } from "./cluster-flags.ts";
 import type { CliContext } from "./context.ts";
 

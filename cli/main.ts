@@ -1,13 +1,13 @@
 /** `kubectl herald COMMAND`, for an administrator's own machine. */
 import type { StricliProcess } from "@stricli/core";
-import { createKubeClient, loadKubeConfig } from "../kube/http-client.ts";
-import { heraldVersion } from "../config/version.ts";
-import { systemClock as clock } from "../sys/clock.ts";
-import { runProgram } from "../sys/child-process.ts";
-import { readTextFileIfPresent } from "../sys/files.ts";
-import { commandLineArguments } from "../sys/process.ts";
-import { ask } from "../sys/question.ts";
-import { writeTarFile } from "../sys/tar-file.ts";
+import { createKubeClient, loadKubeConfig } from "../lib/kube/http-client.ts";
+import { heraldVersion } from "../lib/runtime/version.ts";
+import { systemClock as clock } from "../lib/runtime/clock.ts";
+import { runProgram } from "../lib/runtime/child-process.ts";
+import { readTextFileIfPresent } from "../lib/runtime/files.ts";
+import { commandLineArguments } from "../lib/runtime/process.ts";
+import { ask } from "./prompt.ts";
+import { writeTarFile } from "./bundle/tar-file.ts";
 import { complete, runCommand } from "./application.ts";
 import { COMPLETE } from "./commands/completion.ts";
 import { type CliContext, CliError, type Connection, type ConnectionFlags } from "./context.ts";

@@ -1,6 +1,6 @@
 /** The argument that names a node. */
 import type { TypedPositionalParameter } from "@stricli/core";
-import { nodes } from "../kube/objects.ts";
+import { nodes } from "../lib/kube/objects.ts";
 import type { CliContext } from "./context.ts";
 
 export const nodeArgument: TypedPositionalParameter<string, CliContext> = {

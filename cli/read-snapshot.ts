@@ -1,9 +1,9 @@
 /** Reads everything that the model needs from the API server. */
-import { podsOf } from "../explain/speaker-settings.ts";
-import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists, type SnapshotSource } from "../explain/snapshot.ts";
-import { KubeError, type KubeClient } from "../kube/client.ts";
-import { configurationStates, deployments } from "../kube/objects.ts";
-import { type Clock, rfc3339Seconds } from "../sys/clock.ts";
+import { podsOf } from "../lib/diagnosis/speaker-settings.ts";
+import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists, type SnapshotSource } from "../lib/diagnosis/snapshot.ts";
+import { KubeError, type KubeClient } from "../lib/kube/client.ts";
+import { configurationStates, deployments } from "../lib/kube/objects.ts";
+import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
 import { CliError } from "./context.ts";
 
 /** The object that a running controller writes into its namespace. */

@@ -1,9 +1,9 @@
 /** Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is left out. */
-import type { Snapshot } from "../explain/snapshot.ts";
-import type { Surroundings } from "../explain/surroundings.ts";
-import { KubeError, type KubeClient } from "../kube/client.ts";
-import { findMetalLb } from "../kube/coexistence.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, configMaps, ipAddressPools, l2Advertisements, serviceCidrs } from "../kube/objects.ts";
+import type { Snapshot } from "../lib/diagnosis/snapshot.ts";
+import type { Surroundings } from "../lib/diagnosis/surroundings.ts";
+import { KubeError, type KubeClient } from "../lib/kube/client.ts";
+import { findMetalLb } from "../lib/kube/coexistence.ts";
+import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, configMaps, ipAddressPools, l2Advertisements, serviceCidrs } from "../lib/kube/objects.ts";
 
 const CONFIGURATION = [ipAddressPools, l2Advertisements, bgpAdvertisements, bgpPeers, bfdProfiles, communities];
 

@@ -1,6 +1,6 @@
 /** The argument that names a Service. */
 import type { TypedPositionalParameter } from "@stricli/core";
-import { services } from "../kube/objects.ts";
+import { services } from "../lib/kube/objects.ts";
 import type { CliContext } from "./context.ts";
 
 export const serviceArgument: TypedPositionalParameter<string, CliContext> = {

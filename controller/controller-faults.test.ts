@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { configurationStates, events, ipAddressPools, type CoreEvent, type CustomResource } from "../kube/objects.ts";
+import { configurationStates, events, ipAddressPools, type CoreEvent, type CustomResource } from "../lib/kube/objects.ts";
 import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 import { LateClient } from "./late-client-fake.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { KubeError } from "../kube/client.ts";
-import { type CustomResource, configurationStates, namespaces, pods, type Service } from "../kube/objects.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import { type CustomResource, configurationStates, namespaces, pods, type Service } from "../lib/kube/objects.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 import { WatchfulClient } from "./late-client-fake.ts";
 

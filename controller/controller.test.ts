@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type CustomResource, configurationStates } from "../kube/objects.ts";
+import { type CustomResource, configurationStates } from "../lib/kube/objects.ts";
 import { ANNOTATION, CONDITION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 describe("assignment", () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
-import { ipAddressPools, type Service, services } from "../kube/objects.ts";
-import { judge } from "../test/controller/end-state-judge.ts";
+import { ipAddressPools, type Service, services } from "../lib/kube/objects.ts";
+import { judge } from "../test/controller/end-state-checker.ts";
 import { Scene } from "../test/controller/sequence-scene.ts";
 import { step } from "../test/controller/sequence-steps.ts";
 

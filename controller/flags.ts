@@ -1,8 +1,8 @@
 /**
  * The controller's command line: MetalLB's flags and environment names, so that its manifests start Herald unchanged.
  */
-import { defineFlags, type FlagValues, type ParsedFlags, parseFlags } from "../config/flags.ts";
-import { logLevels } from "../sys/log.ts";
+import { defineFlags, type FlagValues, type ParsedFlags, parseFlags } from "../lib/runtime/flags.ts";
+import { logLevels } from "../lib/runtime/log.ts";
 
 const port = { kind: "int", min: 0, max: 65_535 } as const;
 const string = { kind: "string", default: "" } as const;

@@ -1,8 +1,8 @@
 /** An API server whose watches, answers and changes are late, for the controller's tests. */
-import { KubeError } from "../kube/client.ts";
-import type { KubeClient, ListOptions, ObjectName, PatchOptions, WatchEvent, WatchOptions } from "../kube/client.ts";
-import type { FakeKubeClient } from "../kube/client-fake.ts";
-import { type KubeObject, type ResourceType, services } from "../kube/objects.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import type { KubeClient, ListOptions, ObjectName, PatchOptions, WatchEvent, WatchOptions } from "../lib/kube/client.ts";
+import type { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { type KubeObject, type ResourceType, services } from "../lib/kube/objects.ts";
 import type { World } from "./world-fake.ts";
 
 /** Holds back what `hold` names until `release`; everything else passes at once. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { KubeError } from "../kube/client.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import { deployments, type Secret, secrets } from "../kube/objects.ts";
-import { FakeClock } from "../sys/clock-fake.ts";
-import { silentLogger } from "../sys/log.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { deployments, type Secret, secrets } from "../lib/kube/objects.ts";
+import { FakeClock } from "../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../lib/runtime/log.ts";
 import { ensureMemberlistSecret } from "./memberlist-secret.ts";
 
 const NAME = { namespace: "metallb-system", name: "memberlist" };

@@ -1,9 +1,9 @@
 /** The Secret that encrypts the speakers' membership protocol: made once, by whichever controller comes first. */
-import { KubeError, type KubeClient } from "../kube/client.ts";
-import { deployments, secrets } from "../kube/objects.ts";
-import { ownerReference } from "../kube/owner-reference.ts";
-import { type Clock, sleep } from "../sys/clock.ts";
-import type { Logger } from "../sys/log.ts";
+import { KubeError, type KubeClient } from "../lib/kube/client.ts";
+import { deployments, secrets } from "../lib/kube/objects.ts";
+import { ownerReference } from "./owner-reference.ts";
+import { type Clock, sleep } from "../lib/runtime/clock.ts";
+import type { Logger } from "../lib/runtime/log.ts";
 
 /** Bytes of the key. */
 export const SECRET_BYTES = 16;

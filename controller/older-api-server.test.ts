@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
-import type { KubeClient } from "../kube/client.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
 import { World } from "./world-fake.ts";
 
 /** An API server before Kubernetes 1.29. It doesn't know the field `ipMode` in the status of a Service, and drops it. */

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
-import { type CoreEvent, events, type Service, services } from "../kube/objects.ts";
-import { entitled, judge, overtaken } from "../test/controller/end-state-judge.ts";
+import { type CoreEvent, events, type Service, services } from "../lib/kube/objects.ts";
+import { entitled, judge, overtaken } from "../test/controller/end-state-checker.ts";
 import { CONDITION } from "./world-fake.ts";
 import { Scene } from "../test/controller/sequence-scene.ts";
 import { calmStep, type Step } from "../test/controller/sequence-steps.ts";

@@ -1,12 +1,12 @@
 /** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
-import type { KubeClient } from "../kube/client.ts";
-import { EventRecorder } from "../kube/event-recorder.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import { createSharedMetrics } from "../kube/metrics.ts";
-import { type CoreEvent, events, ipAddressPools, namespaces, type Service, services } from "../kube/objects.ts";
-import { FakeClock } from "../sys/clock-fake.ts";
-import { silentLogger } from "../sys/log.ts";
-import { seededRandom } from "../sys/random.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
+import { EventRecorder } from "../lib/kube/event-recorder.ts";
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { createSharedMetrics } from "../lib/server/metrics.ts";
+import { type CoreEvent, events, ipAddressPools, namespaces, type Service, services } from "../lib/kube/objects.ts";
+import { FakeClock } from "../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../lib/runtime/log.ts";
+import { seededRandom } from "../lib/runtime/random.ts";
 import { Controller } from "./controller.ts";
 
 /** Herald's own namespace. */

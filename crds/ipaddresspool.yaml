@@ -1,4 +1,4 @@
-# spec.addresses has no pattern on purpose. config/ checks the addresses and reports errors in a condition of the pool.
+# spec.addresses has no pattern on purpose. lib/config/ checks the addresses and reports errors in a condition of the pool.
 # A pattern here could only reject pools that a running cluster already uses.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

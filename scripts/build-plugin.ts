@@ -1,4 +1,4 @@
-/** Bundles the kubectl plugin with its page from ui/ into one script. */
+/** Bundles the kubectl plugin with its page from cli/page/browser/ into one script. */
 import { chmodSync } from "node:fs";
 import { resolve } from "node:path";
 import { build } from "esbuild";
@@ -11,7 +11,7 @@ const NEEDS_NODE_22 = 'if (parseInt(process.versions.node) < 22) { console.error
 
 /** Writes the script, which needs Node.js 22 or later. */
 export async function buildPlugin(outfile: string): Promise<void> {
-  const page = await build({ ...common, entryPoints: ["ui/page.tsx", "ui/page.css"], outdir: "page", minify: true, target: "es2024", write: false });
+  const page = await build({ ...common, entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"], outdir: "page", minify: true, target: "es2024", write: false });
   const pageFile = (name: string): string => page.outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
   await build({
     ...common,

@@ -3,7 +3,7 @@
  *   dist/controller.mjs  dist/webhooks.mjs  dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs  dist/helm-test.mjs  dist/certificate-program.mjs
  *   dist/koffi-linux-ARCH/
  *   dist/licenses/  licenses of Herald and of all packages in the bundles
- * It also builds dist/kubectl-herald, the kubectl plugin for the user's machine, with its page from ui/. Everything else in dist/ stays.
+ * It also builds dist/kubectl-herald, the kubectl plugin for the user's machine, with its page from cli/page/browser/. Everything else in dist/ stays.
  * `node scripts/build.ts [--out DIR] [--arch x64|arm64] [--packages DIR]`
  *   --packages  directory of npm packages for this architecture; the default is node_modules
  */
@@ -11,7 +11,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, r
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { build, type Metafile, type Plugin } from "esbuild";
-import { heraldVersion } from "../config/version.ts";
+import { heraldVersion } from "../lib/runtime/version.ts";
 import { buildPlugin } from "./build-plugin.ts";
 import { clientNodeSlim } from "./client-node-slim.ts";
 import { slimHttp } from "./slim-http.ts";
@@ -59,7 +59,7 @@ try {
 async function bundle(outdir: string): Promise<void> {
   const { metafile } = await build({
     absWorkingDir: root,
-    entryPoints: { controller: "controller/main.ts", webhooks: "controller/webhook/main.ts", speaker: "speaker/main.ts", "packet-thread": "speaker/packet-thread.ts", "who-has": "speaker/who-has/main.ts", "helm-test": "controller/helm-test/main.ts", "certificate-program": "kube/certificate-program.ts" },
+    entryPoints: { controller: "controller/main.ts", webhooks: "controller/webhook/main.ts", speaker: "speaker/main.ts", "packet-thread": "speaker/packet-thread.ts", "who-has": "speaker/probes/who-has/main.ts", "helm-test": "controller/helm-test/main.ts", "certificate-program": "lib/server/certificate-program.ts" },
     outdir,
     outExtension: { ".js": ".mjs" },
     bundle: true,

@@ -11,7 +11,7 @@ import { createHash } from "node:crypto";
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { heraldVersion } from "../config/version.ts";
+import { heraldVersion } from "../lib/runtime/version.ts";
 import { releaseRefusals } from "./release-checks.ts";
 
 const root = resolve(import.meta.dirname, "..");

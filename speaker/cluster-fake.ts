@@ -1,20 +1,20 @@
 /** Speakers with an in-memory API server, for tests. Their packet threads elect but send nothing. */
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import { createSharedMetrics } from "../kube/metrics.ts";
-import { endpointSlices, events, ipAddressPools, l2Advertisements, nodes, pods, serviceL2Statuses, services } from "../kube/objects.ts";
-import type { Service } from "../kube/objects.ts";
-import { FakeClock } from "../sys/clock-fake.ts";
-import { silentLogger } from "../sys/log.ts";
-import { FakeSegment } from "../sys/packet-socket-fake.ts";
-import type { LogFields } from "../sys/log.ts";
-import { seededRandom } from "../sys/random.ts";
-import type { DefaultGateway } from "../sys/routes.ts";
-import { rank } from "../cluster/rank.ts";
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { createSharedMetrics } from "../lib/server/metrics.ts";
+import { endpointSlices, events, ipAddressPools, l2Advertisements, nodes, pods, serviceL2Statuses, services } from "../lib/kube/objects.ts";
+import type { Service } from "../lib/kube/objects.ts";
+import { FakeClock } from "../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../lib/runtime/log.ts";
+import { FakeSegment } from "./linux/sockets/packet-socket-fake.ts";
+import type { LogFields } from "../lib/runtime/log.ts";
+import { seededRandom } from "../lib/runtime/random.ts";
+import type { DefaultGateway } from "./linux/network/routes.ts";
+import { rank } from "../lib/placement/rank.ts";
 import type { BfdPeer } from "./bfd/bfd-peer.ts";
-import type { AddressRow } from "./claims/claims-protocol.ts";
-import { ForwardingWait } from "./forwarding-wait.ts";
-import type { FromPacketThread, ToPacketThread } from "./packet-io/thread-protocol.ts";
-import { FakeRouter } from "./bgp-io/router-fake.ts";
+import type { AddressRow } from "./election/claims/claims-protocol.ts";
+import { ForwardingWait } from "./probes/forwarding-wait.ts";
+import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
+import { FakeRouter } from "./io/bgp/router-fake.ts";
 import { Speaker } from "./speaker.ts";
 
 /** Namespace of Herald. */

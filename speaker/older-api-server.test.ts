@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { serviceL2Statuses, services } from "../kube/objects.ts";
+import { serviceL2Statuses, services } from "../lib/kube/objects.ts";
 import { addService, Cluster } from "./cluster-fake.ts";
 
 const cluster = new Cluster();

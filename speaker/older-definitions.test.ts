@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { KubeError } from "../kube/client.ts";
-import { bgpPeers } from "../kube/objects.ts";
-import { READY_WITHIN_MS } from "./bgp-io/bgp-announcer.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import { bgpPeers } from "../lib/kube/objects.ts";
+import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();

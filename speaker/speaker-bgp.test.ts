@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, bgpSessionStates, configurationStates, endpointSlices, l2Advertisements, nodes, pods, secrets, serviceBgpStatuses, services } from "../kube/objects.ts";
-import type { Endpoint } from "../kube/objects.ts";
-import { parseIpAddress } from "../wire/ip-address.ts";
-import { READY_WITHIN_MS } from "./bgp-io/bgp-announcer.ts";
-import { REPLACE_AFTER_MS } from "./bgp-io/bgp-sessions.ts";
+import { bfdProfiles, bgpAdvertisements, bgpPeers, bgpSessionStates, configurationStates, endpointSlices, l2Advertisements, nodes, pods, secrets, serviceBgpStatuses, services } from "../lib/kube/objects.ts";
+import type { Endpoint } from "../lib/kube/objects.ts";
+import { parseIpAddress } from "../lib/net/ip-address.ts";
+import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
+import { REPLACE_AFTER_MS } from "./io/bgp/bgp-sessions.ts";
 import { addService, Cluster, type FakePacketThread, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "vitest";
-import { bgpPeers, nodes, services } from "../kube/objects.ts";
+import { bgpPeers, nodes, services } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
-import { GATHER_MS } from "./table/table-keeper.ts";
+import { GATHER_MS } from "./table/table-reconciler.ts";
 
 let cluster = new Cluster();
 async function started(): Promise<Cluster> {

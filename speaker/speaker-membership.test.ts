@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { type Endpoint, endpointSlices, nodes, pods, serviceL2Statuses } from "../kube/objects.ts";
+import { type Endpoint, endpointSlices, nodes, pods, serviceL2Statuses } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();

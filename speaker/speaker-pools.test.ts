@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from "vitest";
-import { bgpAdvertisements, bgpPeers, ipAddressPools, l2Advertisements } from "../kube/objects.ts";
+import { bgpAdvertisements, bgpPeers, ipAddressPools, l2Advertisements } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 const cluster = new Cluster();

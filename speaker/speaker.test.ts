@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { configurationStates, endpointSlices, events, l2Advertisements, nodes, serviceL2Statuses, services } from "../kube/objects.ts";
+import { configurationStates, endpointSlices, events, l2Advertisements, nodes, serviceL2Statuses, services } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace, setPool } from "./cluster-fake.ts";
 import { stuckThreadMs } from "./speaker.ts";
 import { LOOK_MS } from "./status/pool-warnings.ts";

@@ -2,31 +2,31 @@
  * The main thread of the speaker. Watches the cluster, sends tables to the packet thread, and turns its facts into status,
  * events and metrics. Without the API server, the packet thread continues to announce.
  */
-import { AddressTable } from "../cluster/address-table.ts";
-import { ApiFreshness, type Followed } from "../kube/api-freshness.ts";
-import type { KubeClient } from "../kube/client.ts";
-import { ConfigurationStateWriter } from "../kube/configuration-state.ts";
-import { EventRecorder } from "../kube/event-recorder.ts";
-import { Informer } from "../kube/informer.ts";
-import { countResults, registerFreshness, type SharedMetrics } from "../kube/metrics.ts";
-import { type CustomResource, endpointSlices, ipAddressPools, type KubeObject, l2Advertisements, nodes, type OwnerReference, pods, serviceL2Statuses, services } from "../kube/objects.ts";
-import { stripServiceForSpeaker } from "../kube/strip.ts";
-import { type Clock, sleep } from "../sys/clock.ts";
-import type { Logger } from "../sys/log.ts";
-import type { Random } from "../sys/random.ts";
-import type { ConnectToRouter } from "../sys/router-connection.ts";
-import type { DefaultGateway } from "../sys/routes.ts";
-import type { IpFamily } from "../wire/ip-address.ts";
-import { BgpAnnouncer } from "./bgp-io/bgp-announcer.ts";
-import type { TestSystem } from "./connection-test/run-test.ts";
-import { GatewayReader } from "./packet-io/gateway-reader.ts";
-import type { ForwardingWait } from "./forwarding-wait.ts";
-import type { PacketThreadHandle } from "./packet-io/thread-handle.ts";
-import type { FromPacketThread } from "./packet-io/thread-protocol.ts";
+import { AddressTable } from "../lib/placement/address-table.ts";
+import { ApiFreshness, type Followed } from "../lib/kube/api-freshness.ts";
+import type { KubeClient } from "../lib/kube/client.ts";
+import { ConfigurationStateWriter } from "../lib/kube/configuration-state.ts";
+import { EventRecorder } from "../lib/kube/event-recorder.ts";
+import { Informer } from "../lib/kube/informer.ts";
+import { countResults, registerFreshness, type SharedMetrics } from "../lib/server/metrics.ts";
+import { type CustomResource, endpointSlices, ipAddressPools, type KubeObject, l2Advertisements, nodes, type OwnerReference, pods, serviceL2Statuses, services } from "../lib/kube/objects.ts";
+import { stripServiceForSpeaker } from "../lib/kube/strip.ts";
+import { type Clock, sleep } from "../lib/runtime/clock.ts";
+import type { Logger } from "../lib/runtime/log.ts";
+import type { Random } from "../lib/runtime/random.ts";
+import type { ConnectToRouter } from "./linux/sockets/router-connection.ts";
+import type { DefaultGateway } from "./linux/network/routes.ts";
+import type { IpFamily } from "../lib/net/ip-address.ts";
+import { BgpAnnouncer } from "./io/bgp/bgp-announcer.ts";
+import type { TestSystem } from "./probes/connection-test/run-test.ts";
+import { GatewayReader } from "./io/packet/gateway-reader.ts";
+import type { ForwardingWait } from "./probes/forwarding-wait.ts";
+import type { PacketThreadHandle } from "./io/packet/thread-handle.ts";
+import type { FromPacketThread } from "./io/packet/thread-protocol.ts";
 import { AnnouncedServices } from "./status/announced-services.ts";
 import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
-import { FactLog } from "./status/fact-log.ts";
+import { FactLog } from "./status/event-log.ts";
 import { LeaderStatuses, serviceOf } from "./status/leader-statuses.ts";
 import { registerSpeakerMetrics } from "./status/metrics.ts";
 import { NetworkEvents } from "./status/network-events.ts";
@@ -35,10 +35,10 @@ import { PoolWarnings } from "./status/pool-warnings.ts";
 import { ServiceEvents } from "./status/service-events.ts";
 import { StatusObjects } from "./status/status-objects.ts";
 import { STOP_STEPS_MS } from "./stop-times.ts";
-import { ConfigKeeper } from "./table/config-keeper.ts";
+import { ConfigKeeper } from "./table/config-reconciler.ts";
 import { FrozenNodes, type FrozenNodesOptions } from "./table/frozen-nodes.ts";
 import { SpeakerPods } from "./table/speaker-pods.ts";
-import { TableKeeper } from "./table/table-keeper.ts";
+import { TableKeeper } from "./table/table-reconciler.ts";
 
 /** A packet thread that is silent for longer counts as stuck, and the process should be restarted (milliseconds). */
 export const stuckThreadMs = 5_000;

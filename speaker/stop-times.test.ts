@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { HANDOVER_MS } from "./claims/group-keeper.ts";
+import { HANDOVER_MS } from "./election/claims/group-keeper.ts";
 import { STOP_MS, STOP_STEPS_MS } from "./stop-times.ts";
 
 test("a clean stop ends before Kubernetes kills the speaker, and leaves time to hand over the addresses", () => {

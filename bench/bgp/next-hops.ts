@@ -1,6 +1,6 @@
 /** Connections over healthy nodes that break when another node loses its power and returns: with next hops, and with BGP to FRR. */
 import assert from "node:assert/strict";
-import type { NextHop } from "../../explain/next-hops.ts";
+import type { NextHop } from "../../lib/diagnosis/next-hops.ts";
 import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
 import { eventually } from "../../test/lab/eventually.ts";
 import { checkHeraldBuilt } from "../../test/lab/herald.ts";

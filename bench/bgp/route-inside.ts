@@ -4,14 +4,14 @@
  * Usage: node route-inside.ts NAMESPACE_OF_FRR NAMESPACE_OF_BIRD
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatPrefix, type Route, type Routes } from "../../cluster/route.ts";
-import { services } from "../../kube/objects.ts";
-import { BgpSessions } from "../../speaker/bgp-io/bgp-sessions.ts";
-import { systemClock } from "../../sys/clock.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { systemRandom } from "../../sys/random.ts";
-import { connectToRouter, type RouterConnection } from "../../sys/router-connection.ts";
-import { parseIpAddress } from "../../wire/ip-address.ts";
+import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
+import { services } from "../../lib/kube/objects.ts";
+import { BgpSessions } from "../../speaker/io/bgp/bgp-sessions.ts";
+import { systemClock } from "../../lib/runtime/clock.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { systemRandom } from "../../lib/runtime/random.ts";
+import { connectToRouter, type RouterConnection } from "../../speaker/linux/sockets/router-connection.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { connect, median } from "../cluster-load.ts";
 import { type Figure, printFigure } from "../figure.ts";
 import { wantedRuns } from "../samples.ts";

@@ -4,11 +4,11 @@
  */
 import { setPriority } from "node:os";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
-import { watchInterfaces } from "../../sys/interfaces.ts";
-import { PollSet } from "../../sys/libc.ts";
-import { acceptAllFilter, openArpSocket } from "../../sys/packet-socket.ts";
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import { BROADCAST_MAC, ZERO_MAC, parseMacAddress } from "../../wire/mac-address.ts";
+import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
+import { PollSet } from "../../speaker/linux/libc.ts";
+import { acceptAllFilter, openArpSocket } from "../../speaker/linux/sockets/packet-socket.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { BROADCAST_MAC, ZERO_MAC, parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import type { ArpLine } from "./arp-watch.ts";
 
 const [address = "", ownAddress = "", interval = ""] = process.argv.slice(2);

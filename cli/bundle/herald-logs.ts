@@ -1,8 +1,8 @@
 /** The logs of Herald's pods, for a bug report. */
-import { isReady, podsOf } from "../../explain/speaker-settings.ts";
-import type { Snapshot } from "../../explain/snapshot.ts";
-import { fieldsOf, numberOf } from "../../explain/status-facts.ts";
-import type { Pod } from "../../kube/objects.ts";
+import { isReady, podsOf } from "../../lib/diagnosis/speaker-settings.ts";
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import { fieldsOf, numberOf } from "../../lib/diagnosis/speaker-statuses.ts";
+import type { Pod } from "../../lib/kube/objects.ts";
 
 /** In a large cluster, the speakers say nearly the same. */
 const MAX_PODS = 20;

@@ -2,12 +2,12 @@
  * The parts of a snapshot that a bug report needs. It has no field that can contain a secret: no password, no annotation that
  * Herald doesn't read, and no environment or arguments of other programs. The model reports the same about it.
  */
-import { serviceKeyOfSlice } from "../../cluster/kubernetes-facts.ts";
-import type { Snapshot } from "../../explain/snapshot.ts";
-import { fieldsOf, textOf } from "../../explain/status-facts.ts";
-import { podsOf } from "../../explain/speaker-settings.ts";
-import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../kube/objects.ts";
-import { stripMetadata } from "../../kube/strip.ts";
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
+import { podsOf } from "../../lib/diagnosis/speaker-settings.ts";
+import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
+import { stripMetadata } from "../../lib/kube/strip.ts";
 
 const REMOVED = "(removed)";
 /** The containers of Herald's pods that run Herald. */

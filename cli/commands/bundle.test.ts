@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { explainCluster } from "../../explain/cluster-report.ts";
-import { bgpStatus, endpoints, event, node, pod, resource, service, session, snapshotWith } from "../../explain/snapshot-fake.ts";
-import type { Snapshot } from "../../explain/snapshot.ts";
-import type { KubeObject } from "../../kube/objects.ts";
+import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { bgpStatus, endpoints, event, node, pod, resource, service, session, snapshotWith } from "../../lib/diagnosis/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import type { KubeObject } from "../../lib/kube/objects.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { herald } from "../command-fake.ts";
 

@@ -1,8 +1,8 @@
 /** `kubectl herald bundle`: an archive for a bug report, without secrets. */
 import { buildCommand } from "@stricli/core";
-import { heraldVersion } from "../../config/version.ts";
-import { explainCluster } from "../../explain/cluster-report.ts";
-import { events, type KubeObject } from "../../kube/objects.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
+import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { events, type KubeObject } from "../../lib/kube/objects.ts";
 import { heraldLogs } from "../bundle/herald-logs.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";

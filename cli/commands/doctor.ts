@@ -1,9 +1,9 @@
 /** `kubectl herald doctor`: finds known faults by name, with the command that fixes each. It also checks what `status` can't see. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../explain/cluster-report.ts";
-import type { Problem } from "../../explain/problem.ts";
-import { surroundingProblems } from "../../explain/surroundings.ts";
-import { countOf, listOf } from "../../explain/wording.ts";
+import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import type { Problem } from "../../lib/diagnosis/problem.ts";
+import { surroundingProblems } from "../../lib/diagnosis/surroundings.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { describeProblem, print } from "../layout.ts";

@@ -1,11 +1,11 @@
 /** `kubectl herald explain SERVICE`: the whole story of one Service, in words. */
 import { buildCommand } from "@stricli/core";
-import { type BackupReport, backupOf } from "../../explain/backup-report.ts";
-import { reportOf } from "../../explain/cluster-report.ts";
-import { viewOf } from "../../explain/cluster-view.ts";
-import type { ServiceReport } from "../../explain/service-report.ts";
-import { explainStranger } from "../../explain/stranger.ts";
-import { listOf } from "../../explain/wording.ts";
+import { type BackupReport, backupOf } from "../../lib/diagnosis/backup-report.ts";
+import { reportOf } from "../../lib/diagnosis/cluster-report.ts";
+import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
+import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
+import { explainStranger } from "../../lib/diagnosis/unmanaged-service.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { print, tableOf, timeSince } from "../layout.ts";

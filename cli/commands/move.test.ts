@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, service } from "../../explain/snapshot-fake.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { KubeError } from "../../kube/client.ts";
-import { serviceL2Statuses, services } from "../../kube/objects.ts";
+import { endpoints, l2Status, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
 const PREFERRED = "metallb.io/preferred-node";

@@ -1,9 +1,9 @@
 /** `kubectl herald move SERVICE NODE`: hands the address of a Service over to a node that you choose. */
 import { buildCommand } from "@stricli/core";
-import { PREFERRED_NODE } from "../../config/annotations.ts";
-import { type ClusterView, viewOf } from "../../explain/cluster-view.ts";
-import { planMove } from "../../explain/planned-move.ts";
-import { listOf } from "../../explain/wording.ts";
+import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
+import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster-view.ts";
+import { planMove } from "../../lib/diagnosis/planned-move.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { handOver, isConfirmed } from "../hand-over.ts";

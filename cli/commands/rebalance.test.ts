@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { endpoints, l2Status, pod, service } from "../../explain/snapshot-fake.ts";
-import type { Snapshot } from "../../explain/snapshot.ts";
-import { KubeError } from "../../kube/client.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { serviceL2Statuses, services } from "../../kube/objects.ts";
+import { endpoints, l2Status, pod, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
 const PREFERRED = "metallb.io/preferred-node";

@@ -1,9 +1,9 @@
 /** `kubectl herald rebalance`: spreads the addresses evenly over the nodes, with as few moves as possible. */
 import { buildCommand, numberParser } from "@stricli/core";
-import { viewOf } from "../../explain/cluster-view.ts";
-import { type BalancingMove, planRebalance } from "../../explain/rebalance.ts";
-import { countOf, listOf } from "../../explain/wording.ts";
-import { sleep } from "../../sys/clock.ts";
+import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
+import { type BalancingMove, planRebalance } from "../../lib/diagnosis/rebalance.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
 import { handOver, isConfirmed, prefer } from "../hand-over.ts";

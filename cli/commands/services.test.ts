@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { bgpStatus, endpoints, l2Status, service } from "../../explain/snapshot-fake.ts";
-import { services } from "../../kube/objects.ts";
+import { bgpStatus, endpoints, l2Status, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import { services } from "../../lib/kube/objects.ts";
 import { runCommand } from "../application.ts";
 import { herald } from "../command-fake.ts";
 

@@ -1,10 +1,10 @@
 /** `kubectl herald services`: a line for each Service, with its address, the nodes that announce it, and its state. */
 import { buildCommand } from "@stricli/core";
-import { announcingNodes } from "../../explain/announcing-nodes.ts";
-import { explainCluster, type ClusterReport } from "../../explain/cluster-report.ts";
-import type { ServiceReport } from "../../explain/service-report.ts";
-import { listOf } from "../../explain/wording.ts";
-import { sleep } from "../../sys/clock.ts";
+import { announcingNodes } from "../../lib/diagnosis/announcing-nodes.ts";
+import { explainCluster, type ClusterReport } from "../../lib/diagnosis/cluster-report.ts";
+import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterFlags, type ClusterFlags } from "../cluster-flags.ts";
 import type { CliContext } from "../context.ts";
 import { print, tableOf } from "../layout.ts";

@@ -1,9 +1,9 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster, type ClusterReport } from "../../explain/cluster-report.ts";
-import { headlineOf } from "../../explain/headline.ts";
-import { countOf } from "../../explain/wording.ts";
-import { sleep } from "../../sys/clock.ts";
+import { explainCluster, type ClusterReport } from "../../lib/diagnosis/cluster-report.ts";
+import { headlineOf } from "../../lib/diagnosis/headline.ts";
+import { countOf } from "../../lib/diagnosis/wording.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { describeProblem, print, tableOf, timeSince } from "../layout.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, node, pod, service } from "../../explain/snapshot-fake.ts";
-import type { FakeKubeClient } from "../../kube/client-fake.ts";
-import { serviceL2Statuses } from "../../kube/objects.ts";
+import { endpoints, l2Status, node, pod, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import type { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
 const STATUS = { namespace: "metallb-system", name: "l2-web" };

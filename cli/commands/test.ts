@@ -1,14 +1,14 @@
 /** `kubectl herald test [SERVICE]`: asks the speakers to connect to Services as a client would, and reports whether that works. */
 import { buildCommand } from "@stricli/core";
-import { type ClusterReport, reportOf } from "../../explain/cluster-report.ts";
-import { type ClusterView, type ServiceEntry, viewOf } from "../../explain/cluster-view.ts";
-import { isOnPurpose, reachabilityOf } from "../../explain/reachability.ts";
-import type { ServiceReport } from "../../explain/service-report.ts";
-import { leaderFact } from "../../explain/status-facts.ts";
-import { explainStranger } from "../../explain/stranger.ts";
-import { countOf } from "../../explain/wording.ts";
-import { serviceL2Statuses } from "../../kube/objects.ts";
-import { sleep } from "../../sys/clock.ts";
+import { type ClusterReport, reportOf } from "../../lib/diagnosis/cluster-report.ts";
+import { type ClusterView, type ServiceEntry, viewOf } from "../../lib/diagnosis/cluster-view.ts";
+import { isOnPurpose, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
+import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
+import { leaderFact } from "../../lib/diagnosis/speaker-statuses.ts";
+import { explainStranger } from "../../lib/diagnosis/unmanaged-service.ts";
+import { countOf } from "../../lib/diagnosis/wording.ts";
+import { serviceL2Statuses } from "../../lib/kube/objects.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { describeProblem, print, tableOf } from "../layout.ts";

@@ -1,8 +1,8 @@
 /** `kubectl herald who-has ADDRESS`: the hosts that answer for an address on the local network, and the node that should. */
 import { buildCommand } from "@stricli/core";
-import { type AddressReport, type HostAnswer, planInquiry, readAnswers } from "../../explain/address-answers.ts";
-import { viewOf } from "../../explain/cluster-view.ts";
-import { AddressError, parseIpAddress } from "../../wire/ip-address.ts";
+import { type AddressReport, type HostAnswer, planInquiry, readAnswers } from "../../lib/diagnosis/address-answers.ts";
+import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
+import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { print, tableOf } from "../layout.ts";

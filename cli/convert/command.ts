@@ -1,7 +1,7 @@
 /** `kubectl herald convert`: its flags and its output. Pure, except for the function that reads the file. */
 import { dump } from "js-yaml";
-import { defineFlags, parseFlags } from "../../config/flags.ts";
-import { heraldVersion } from "../../config/version.ts";
+import { defineFlags, parseFlags } from "../../lib/runtime/flags.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { convertConfigMap } from "./config-map.ts";
 
 const flags = defineFlags({

@@ -3,12 +3,12 @@
  * the real configuration check the result.
  */
 import { load } from "js-yaml";
-import { describeFieldError } from "../../config/config.ts";
-import { parseBgp } from "../../config/parse-bgp.ts";
-import { parseConfig } from "../../config/parse-config.ts";
-import { FieldErrors, fieldOf, readBoolean, readInteger, readList, readObject, readOptionalString, readString, readStrings, type Field, type JsonObject } from "../../config/field-errors.ts";
-import { parseGoDuration } from "../../config/bgp-peer.ts";
-import type { CustomResource } from "../../kube/objects.ts";
+import { describeFieldError } from "../../lib/config/config.ts";
+import { parseBgp } from "../../lib/config/parse-bgp.ts";
+import { parseConfig } from "../../lib/config/parse-config.ts";
+import { FieldErrors, fieldOf, readBoolean, readInteger, readList, readObject, readOptionalString, readString, readStrings, type Field, type JsonObject } from "../../lib/config/field-errors.ts";
+import { parseGoDuration } from "../../lib/config/bgp-peer.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
 
 /** Namespace of the resources if the ConfigMap has none. */
 export const DEFAULT_NAMESPACE = "metallb-system";

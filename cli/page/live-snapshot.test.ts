@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { explainCluster } from "../../explain/cluster-report.ts";
-import { snapshotWith } from "../../explain/snapshot-fake.ts";
-import { SNAPSHOT_SOURCES } from "../../explain/snapshot.ts";
-import { KubeError } from "../../kube/client.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { endpointSlices, type KubeObject } from "../../kube/objects.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
+import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { snapshotWith } from "../../lib/diagnosis/snapshot-fake.ts";
+import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/snapshot.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
 
 it("follows the cluster, and notices when the API server doesn't answer", async () => {

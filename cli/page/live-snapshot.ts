@@ -1,12 +1,12 @@
 /** Follows all objects that the model reads, so that a page shows changes at once, without new lists. */
-import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists } from "../../explain/snapshot.ts";
-import { ApiFreshness } from "../../kube/api-freshness.ts";
-import type { KubeClient } from "../../kube/client.ts";
-import { Informer } from "../../kube/informer.ts";
-import type { KubeObject } from "../../kube/objects.ts";
-import { type Clock, rfc3339Seconds, sleep } from "../../sys/clock.ts";
-import { createLogger } from "../../sys/log.ts";
-import { systemRandom as random } from "../../sys/random.ts";
+import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists } from "../../lib/diagnosis/snapshot.ts";
+import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import type { KubeObject } from "../../lib/kube/objects.ts";
+import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
+import { createLogger } from "../../lib/runtime/log.ts";
+import { systemRandom as random } from "../../lib/runtime/random.ts";
 
 /** Longest wait for the BGP sessions (milliseconds). Clusters with MetalLB's custom resource definitions have none. */
 const SESSIONS_WITHIN_MS = 1_000;

@@ -4,9 +4,9 @@
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { createServer, type IncomingMessage } from "node:http";
-import { type Answer, type HttpServer, listen, listenerOf, SERVER_LIMITS, text } from "../../kube/http-server.ts";
+import { type Answer, type HttpServer, listen, listenerOf, SERVER_LIMITS, text } from "../../lib/server/http-server.ts";
 
-/** What the browser loads. scripts/build.ts makes it from ui/. */
+/** What the browser loads. scripts/build.ts makes it from cli/page/browser/. */
 export interface PageFiles {
   readonly script: string;
   readonly style: string;

@@ -1,6 +1,6 @@
 /** Requests to the allocator, and its answers. */
-import type { Pool } from "../../config/config.ts";
-import type { IpAddress, IpFamily } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import type { SharingTerms } from "./sharing.ts";
 
 /** Which addresses a Service may have at all. */

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Pool } from "../../config/config.ts";
-import { formatIpAddress, type IpFamily, parseIpAddress, parseIpRange } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { formatIpAddress, type IpFamily, parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest } from "./allocation.ts";
 import { Allocator } from "./allocator.ts";
 import { MAX_COUNT } from "./pool-set.ts";

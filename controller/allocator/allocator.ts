@@ -8,8 +8,8 @@
  * An address that a Service gave up isn't free at once, because the Service's status may still show it. The address is
  * "leaving" until `settle` reports that the status doesn't show it any more. Without this rule, two Services could show one address.
  */
-import type { Pool } from "../../config/config.ts";
-import { compareIpAddresses, formatIpAddress, includesAddress, type IpAddress, type IpFamily, parseIpAddress } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { compareIpAddresses, formatIpAddress, includesAddress, type IpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, AllocationResult, Holding, KeepRequest, Refusal } from "./allocation.ts";
 import { Avoided } from "./avoided.ts";
 import { type AddressCount, PoolSet } from "./pool-set.ts";

@@ -1,5 +1,5 @@
 /** Addresses that machines outside of the cluster use. They are assigned last. */
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../wire/ip-address.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 
 /** Most addresses that are avoided because of one machine, and because of all. So a faulty machine can't drive Services through a whole pool. */
 const MAX_AVOIDED = { perMachine: 3, total: 100 } as const;

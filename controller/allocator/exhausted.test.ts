@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { Pool } from "../../config/config.ts";
-import { parseIpRange } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { parseIpRange } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, AllocationResult } from "./allocation.ts";
 import { Allocator } from "./allocator.ts";
 import { sharingTerms } from "./sharing.ts";

@@ -1,6 +1,6 @@
 /** One range of a pool. It finds its lowest free address without walking the range, which may be a /8 or a /64. */
-import type { Pool } from "../../config/config.ts";
-import type { IpAddress, IpFamily, IpRange } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import type { IpAddress, IpFamily, IpRange } from "../../lib/net/ip-address.ts";
 
 export class PoolRange {
   readonly pool: Pool;

@@ -1,6 +1,6 @@
 /** The pools of one configuration, and the way from an address to its pool. */
-import type { Pool } from "../../config/config.ts";
-import type { IpAddress, IpFamily } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import { PoolRange } from "./pool-range.ts";
 
 /** Largest count that a status field can carry (int64). */
@@ -16,7 +16,7 @@ export interface AddressCount {
 export class PoolSet {
   /** By name. */
   readonly pools: ReadonlyMap<string, Pool>;
-  /** In the order of the specs. The ranges of different pools never overlap, which config/ checks. */
+  /** In the order of the specs. The ranges of different pools never overlap, which lib/config/ checks. */
   readonly #ranges: readonly PoolRange[];
 
   constructor(pools: ReadonlyMap<string, Pool>) {

@@ -1,6 +1,6 @@
 /** The messages of refusals. Each says what happened, why, and what the user can do. */
-import type { Pool } from "../../config/config.ts";
-import { formatIpAddress, type IpAddress, rangeContains } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { formatIpAddress, type IpAddress, rangeContains } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, Refusal, RefusalReason } from "./allocation.ts";
 import type { Occupants, SharingConflict, SharingTerms } from "./sharing.ts";
 

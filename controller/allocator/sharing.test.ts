@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Pool } from "../../config/config.ts";
-import { formatIpAddress, type IpAddress, parseIpAddress, parseIpRange } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
 import { Allocator } from "./allocator.ts";
 import { type SharingTerms, sharingTerms } from "./sharing.ts";
 

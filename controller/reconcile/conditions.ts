@@ -1,5 +1,5 @@
 /** Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md lists all reasons. */
-import type { Condition } from "../../kube/objects.ts";
+import type { Condition } from "../../lib/kube/objects.ts";
 
 /** The conditions that Herald sets on Services. All others in the list belong to other programs. */
 export const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";

@@ -1,6 +1,6 @@
 /** Which Services a pool's serviceAllocation includes. */
-import type { Labels, Pool } from "../../config/config.ts";
-import { matchesAny } from "../../config/label-selector.ts";
+import type { Labels, Pool } from "../../lib/config/config.ts";
+import { matchesAny } from "../../lib/config/label-selector.ts";
 
 /** A Service as serviceAllocation sees it. */
 export interface PoolClient {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { Pool } from "../../config/config.ts";
-import { parseIpAddress, parseIpRange } from "../../wire/ip-address.ts";
+import type { Pool } from "../../lib/config/config.ts";
+import { parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
 import { Allocator } from "../allocator/allocator.ts";
 import { poolStatusPatch } from "./pool-status.ts";
 

@@ -1,7 +1,7 @@
 /** The status of an IPAddressPool: four counters and the condition `Valid`. Pure. */
-import { VALID } from "../../config/check-each.ts";
-import type { FieldError, Pool } from "../../config/config.ts";
-import type { Condition, CustomResource } from "../../kube/objects.ts";
+import { VALID } from "../../lib/config/check-each.ts";
+import type { FieldError, Pool } from "../../lib/config/config.ts";
+import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { clipMessage, type NewCondition, withCondition } from "./conditions.ts";
 

@@ -5,12 +5,12 @@
  * Planning a second time gives the same plan, for example after a failed patch. The events follow from the difference between
  * what the Service shows and what it should show.
  */
-import { readServiceAnnotations, ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX, unknownAnnotation } from "../../config/annotations.ts";
-import type { Labels } from "../../config/config.ts";
-import type { EventBody } from "../../kube/event-recorder.ts";
-import { keyOf } from "../../kube/informer.ts";
-import type { Service } from "../../kube/objects.ts";
-import { formatIpAddress, includesAddress, type IpAddress, rangeContains } from "../../wire/ip-address.ts";
+import { readServiceAnnotations, ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX, unknownAnnotation } from "../../lib/config/annotations.ts";
+import type { Labels } from "../../lib/config/config.ts";
+import type { EventBody } from "../../lib/kube/event-recorder.ts";
+import { keyOf } from "../../lib/kube/informer.ts";
+import type { Service } from "../../lib/kube/objects.ts";
+import { formatIpAddress, includesAddress, type IpAddress, rangeContains } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, KeepRequest, Refusal } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { addressList } from "../allocator/refusals.ts";

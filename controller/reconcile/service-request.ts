@@ -1,12 +1,12 @@
 /** What a Service requests, read from its spec and annotations. Pure. */
-import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS, readServiceAnnotations } from "../../config/annotations.ts";
-import type { Labels } from "../../config/config.ts";
-import { keyOf } from "../../kube/informer.ts";
-import type { Service } from "../../kube/objects.ts";
+import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS, readServiceAnnotations } from "../../lib/config/annotations.ts";
+import type { Labels } from "../../lib/config/config.ts";
+import { keyOf } from "../../lib/kube/informer.ts";
+import type { Service } from "../../lib/kube/objects.ts";
 import { addressList } from "../allocator/refusals.ts";
 import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
 import { sharingTerms } from "../allocator/sharing.ts";
-import { type IpAddress, type IpFamily, parseIpAddress } from "../../wire/ip-address.ts";
+import { type IpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 export type ServiceRequest =

@@ -1,7 +1,7 @@
 /** The difference between the status of a Service and the status that it should have, as one patch. Pure. */
-import { IP_ALLOCATED_FROM_POOL, LEGACY_IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
-import type { Condition, LoadBalancerIngress, Service } from "../../kube/objects.ts";
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../wire/ip-address.ts";
+import { IP_ALLOCATED_FROM_POOL, LEGACY_IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
+import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, conditionOf, type NewCondition, withCondition } from "./conditions.ts";
 
 /** Comes with the first address. `wasNeverAnnounced` depends on it. */

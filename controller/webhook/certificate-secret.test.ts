@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { beforeEach, describe, expect, it } from "vitest";
-import { makeCertificate } from "../../kube/certificate-maker.ts";
-import type { IssuedCertificate } from "../../kube/certificates.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { type Secret, secrets } from "../../kube/objects.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
+import { makeCertificate } from "../../lib/server/certificate-maker.ts";
+import type { IssuedCertificate } from "../../lib/server/certificates.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { type Secret, secrets } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
 import { currentCertificate } from "./certificate-secret.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;

@@ -1,10 +1,10 @@
 /** The webhooks' certificate, in a Secret that all replicas share. It signs itself, so the API server trusts only this one. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { type IssuedCertificate, issueCertificate } from "../../kube/certificates.ts";
-import { type KubeClient, KubeError } from "../../kube/client.ts";
-import { secrets } from "../../kube/objects.ts";
-import type { Clock } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
+import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
+import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { secrets } from "../../lib/kube/objects.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
 
 /** As in MetalLB. */
 const DAYS = 3650;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { validatingWebhookConfigurations } from "../../kube/registrations.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { validatingWebhookConfigurations } from "./registrations.ts";
 import { register, WEBHOOK_CONFIGURATION } from "./registration.ts";
 
 const service = { namespace: "metallb-system", name: "metallb-webhook-service" };

@@ -1,6 +1,6 @@
 /** Tells the API server to trust the webhooks' certificate. Everything else in their registration stays as it is. */
-import { type KubeClient, KubeError } from "../../kube/client.ts";
-import { validatingWebhookConfigurations, type WebhookClientConfig } from "../../kube/registrations.ts";
+import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { validatingWebhookConfigurations, type WebhookClientConfig } from "./registrations.ts";
 
 /** Name of the configuration, MetalLB's. */
 export const WEBHOOK_CONFIGURATION = "metallb-webhook-configuration";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { HttpRefusal } from "../../kube/json-server.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { HttpRefusal } from "./json-server.ts";
 import { decodeAdmissionReview, ReviewError } from "./review.ts";
 import { webhookRoutes } from "./webhooks.ts";
 

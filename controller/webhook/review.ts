@@ -1,6 +1,6 @@
 /** The envelope in which the API server sends its questions: AdmissionReview (admission.k8s.io/v1). Pure. */
 import * as v from "valibot";
-import type { CustomResource } from "../../kube/objects.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
 
 /** An envelope that is malformed; the message says which field is wrong. */
 export class ReviewError extends Error {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, expect, it, vi } from "vitest";
-import { KubeError } from "../../kube/client.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, type CustomResource, ipAddressPools, l2Advertisements, nodes, type ResourceType, serviceCidrs } from "../../kube/objects.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, type CustomResource, ipAddressPools, l2Advertisements, nodes, type ResourceType, serviceCidrs } from "../../lib/kube/objects.ts";
 import { webhookRoutes } from "./webhooks.ts";
 
 const namespace = "metallb-system";

@@ -3,12 +3,12 @@
  * configuration. An error in the object leads to a refusal. A conflict with other objects leads to a warning, because the next
  * change may solve it.
  */
-import { clusterNetworkOf } from "../../cluster/cluster-networks.ts";
-import { describeFieldError, type FieldError } from "../../config/config.ts";
-import { type BgpResources, type ConfiguredNodes, parseBgp } from "../../config/parse-bgp.ts";
-import { type ConfigResources, parseConfig } from "../../config/parse-config.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, type CustomResource, ipAddressPools, l2Advertisements, type Node, type ResourceType } from "../../kube/objects.ts";
-import { sleep, systemClock } from "../../sys/clock.ts";
+import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
+import { describeFieldError, type FieldError } from "../../lib/config/config.ts";
+import { type BgpResources, type ConfiguredNodes, parseBgp } from "../../lib/config/parse-bgp.ts";
+import { type ConfigResources, parseConfig } from "../../lib/config/parse-config.ts";
+import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, type CustomResource, ipAddressPools, l2Advertisements, type Node, type ResourceType } from "../../lib/kube/objects.ts";
+import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import type { AdmissionRequest, AdmissionAnswer } from "./review.ts";
 
 /** Lists from the API server. When they reject, the request fails, and the failurePolicy decides. */

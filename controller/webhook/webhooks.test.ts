@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { makeCertificate } from "../../kube/certificate-maker.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { parseTlsSettings } from "../../kube/tls-settings.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
+import { makeCertificate } from "../../lib/server/certificate-maker.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
 import { Webhooks, type WebhooksOptions } from "./webhooks.ts";
 
 const host = "127.0.0.1";

@@ -2,14 +2,14 @@
  * The webhooks of one replica: an HTTPS server for admission, its certificate, and its registration with the API server. Every
  * replica serves, whether it leads or not.
  */
-import { KubeError, type KubeClient } from "../../kube/client.ts";
-import type { IssuedCertificate, issueCertificate } from "../../kube/certificates.ts";
-import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "../../kube/json-server.ts";
-import { type Node, nodes, serviceCidrs } from "../../kube/objects.ts";
-import { readCertificate } from "../../kube/serving-certificate.ts";
-import type { TlsSettings } from "../../kube/tls-settings.ts";
-import { type Clock, sleep } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import type { IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
+import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
+import { type Node, nodes, serviceCidrs } from "../../lib/kube/objects.ts";
+import { readCertificate } from "../../lib/server/serving-certificate.ts";
+import type { TlsSettings } from "../../lib/server/tls-settings.ts";
+import { type Clock, sleep } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
 import { WEBHOOK_PORT } from "../flags.ts";
 import { currentCertificate } from "./certificate-secret.ts";
 import { register } from "./registration.ts";

@@ -1,11 +1,11 @@
 /** The table of docs/reference/limits.md, from the constants that enforce the limits. */
-import { MAX_EXCLUDE_ENTRIES } from "../../config/exclude-interfaces.ts";
-import { MAX_ENTRIES } from "../../config/field-errors.ts";
+import { MAX_EXCLUDE_ENTRIES } from "../../speaker/exclude-interfaces.ts";
+import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
 import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
-import { MAX_ENTRIES_PER_OWNER } from "../../speaker/claims/claim-list.ts";
-import { MAX_ANNOUNCING_INTERFACES } from "../../speaker/layer2/interface-fact.ts";
-import { MAX_MEMBERSHIPS } from "../../speaker/packet-io/solicited-groups.ts";
-import { MAX_PEERS } from "../../speaker/peers/message.ts";
+import { MAX_ENTRIES_PER_OWNER } from "../../speaker/election/claims/claim-list.ts";
+import { MAX_ANNOUNCING_INTERFACES } from "../../speaker/layer2/network-interface.ts";
+import { MAX_MEMBERSHIPS } from "../../speaker/io/packet/solicited-groups.ts";
+import { MAX_PEERS } from "../../speaker/election/membership/message.ts";
 
 const LIMITS: readonly { readonly what: string; readonly limit: number; readonly unit?: string; readonly effect: string }[] = [
   { what: "Addresses that a node announces", limit: MAX_ENTRIES_PER_OWNER, effect: "Other nodes can announce the further addresses too" },

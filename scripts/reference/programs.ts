@@ -1,13 +1,13 @@
 /** The tables of docs/reference/flags.md and metrics.md, from the flag tables and metric registries of both programs. */
 import { Registry } from "prom-client";
-import type { FlagTable } from "../../config/flags.ts";
+import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { Allocator } from "../../controller/allocator/allocator.ts";
 import { registerAllocatorMetrics, registerAssignmentTimes } from "../../controller/metrics.ts";
-import { createSharedMetrics, registerFreshness } from "../../kube/metrics.ts";
-import { registerBgpMetrics } from "../../speaker/bgp-io/session-metrics.ts";
-import { FactLog } from "../../speaker/status/fact-log.ts";
+import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
+import { registerBgpMetrics } from "../../speaker/io/bgp/session-metrics.ts";
+import { FactLog } from "../../speaker/status/event-log.ts";
 import { registerSpeakerMetrics, registerTestDurations } from "../../speaker/status/metrics.ts";
-import { createLogger } from "../../sys/log.ts";
+import { createLogger } from "../../lib/runtime/log.ts";
 
 /** One row per flag, in the order of `--help`. */
 export function flagTable(flags: FlagTable): string {

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
-import { ANNOTATIONS_READ } from "../../config/annotations.ts";
+import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
 import type { RefusalReason } from "../../controller/allocator/allocation.ts";
 import { referencePages, upToDate } from "./main.ts";
 import { valueRows, VALUES_FILE } from "./values.ts";
@@ -40,7 +40,7 @@ describe("the pages that are written by hand", () => {
   });
 
   it("list every fault that kubectl herald finds", () => {
-    const model = globSync("explain/**/*.ts", { cwd: root, exclude: (name) => name.endsWith(".test.ts") }).map((file) => readFileSync(join(root, file), "utf8")).join("\n");
+    const model = globSync("lib/diagnosis/**/*.ts", { cwd: root, exclude: (name) => name.endsWith(".test.ts") }).map((file) => readFileSync(join(root, file), "utf8")).join("\n");
     const reasons = [...model.matchAll(/\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\("(\w+)"/g)].flatMap(([, ...names]) => names.filter((name) => name !== undefined));
     expect(reasons).toEqual(expect.arrayContaining(["NodeNotReady", "NoSpeaker", "NoEligibleNode", "WrongNamespace"]));
     const listed = codes("conditions-and-events.md");

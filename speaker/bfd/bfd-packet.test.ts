@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { loadVectors } from "../../test/vectors/load.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
+import { DecodeError } from "../wire/decode-error.ts";
 import { type BfdPacket, decodeBfdPacket, encodeBfdPacket } from "./bfd-packet.ts";
 
 describe("a BFD packet", () => {

@@ -1,7 +1,7 @@
 /** BFD control packets. RFC 5880 section 4.1. */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
 
 /** The index is the number in the packet. */
 const STATES = ["AdminDown", "Down", "Init", "Up"] as const;

@@ -1,5 +1,5 @@
 /** What the speaker wants of a BFD session, and what it learns about it. */
-import type { BfdProfile } from "../../config/bfd-profile.ts";
+import type { BfdProfile } from "../../lib/config/bfd-profile.ts";
 
 /** A router to watch with BFD. Two BGPPeers for one router share the session. */
 export interface BfdPeer {

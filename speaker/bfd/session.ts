@@ -13,7 +13,7 @@
  * several hops (RFC 5883) differ only in their port and in `minimumTtl`.
  */
 
-import type { BfdProfile } from "../../config/bfd-profile.ts";
+import type { BfdProfile } from "../../lib/config/bfd-profile.ts";
 import { type Instant, isDue, type Machine, type Random } from "../machine.ts";
 import { type BfdPacket, type BfdState, Diagnostic, encodeBfdPacket } from "./bfd-packet.ts";
 

@@ -1,7 +1,7 @@
 /** The routes that one peer has from us (the Adj-RIB-Out of RFC 4271 section 3.2). It finds the messages for a change. */
 
-import { formatCommunity } from "../../config/community.ts";
-import type { Route, Routes } from "../../cluster/route.ts";
+import { formatCommunity } from "../../lib/config/community.ts";
+import type { Route, Routes } from "../../lib/placement/route.ts";
 import { encodeAnnouncements, encodeWithdrawals, type UpdateContext } from "./update-message.ts";
 
 export class AdjRibOut {

@@ -1,7 +1,7 @@
 /** The frame around every BGP message, and the stream that messages arrive in. RFC 4271 sections 4.1 and 6.1. */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
 export const MessageType = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const;

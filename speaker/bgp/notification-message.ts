@@ -1,6 +1,6 @@
 /** NOTIFICATION messages: why a session ends. RFC 4271 sections 4.5 and 6, RFC 4486, RFC 9003, RFC 9384. */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
 
 /** A reason as two numbers. Other data that can follow them in a message is left out, because routers only log it. */
 export interface Notification {

@@ -1,8 +1,8 @@
 /** OPEN messages: who the speaker is, and what it supports. RFC 4271 section 4.2, RFC 5492, and the RFC of each capability. */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import type { IpFamily } from "../../wire/ip-address.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
+import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
 export interface OpenMessage {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { parseCidr, parseIpAddress } from "../../wire/ip-address.ts";
+import { parseCidr, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { decodeNotification, encodeNotification } from "./notification-message.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
-import { formatPrefix, type Route, type Routes } from "../../cluster/route.ts";
+import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { BgpSession, type SessionOutput, type SessionSettings } from "./session.ts";
 
 const settings: SessionSettings = {

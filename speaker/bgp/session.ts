@@ -14,16 +14,16 @@
  * and doubles with each one in a row, because each one changes the routes of the whole network.
  */
 
-import type { PeerAsn } from "../../config/bgp-peer.ts";
-import { isSameConfig } from "../../config/config.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
-import type { IpAddress, IpFamily } from "../../wire/ip-address.ts";
+import type { PeerAsn } from "../../lib/config/bgp-peer.ts";
+import { isSameConfig } from "../../lib/config/config.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import { type Instant, isDue, type Machine, type Random } from "../machine.ts";
 import { AdjRibOut } from "./adj-rib-out.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { BgpError, decodeNotification, describeNotification, encodeNotification, type Notification, Reason } from "./notification-message.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
-import type { Routes } from "../../cluster/route.ts";
+import type { Routes } from "../../lib/placement/route.ts";
 import { encodeEndOfRib, type UpdateContext } from "./update-message.ts";
 
 export interface SessionSettings {

@@ -3,12 +3,12 @@
  * next hop. Herald doesn't use the routes of its peers, so it never reads these messages.
  */
 
-import type { BgpCommunity } from "../../config/community.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import { ipAddressToBytes, type IpAddress, type IpFamily } from "../../wire/ip-address.ts";
+import type { BgpCommunity } from "../../lib/config/community.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
+import { ipAddressToBytes, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
 import { MAX_BODY_LENGTH } from "./message-stream.ts";
 import { AFI, AS_TRANS, SAFI_UNICAST } from "./open-message.ts";
-import type { Prefix, Route } from "../../cluster/route.ts";
+import type { Prefix, Route } from "../../lib/placement/route.ts";
 
 /** What is the same for all routes of one session. */
 export interface UpdateContext {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import type { Instant } from "../machine.ts";
 import { ANNOUNCE_SCHEDULE_MS, ANNOUNCEMENT_LIMIT, Announcer, gratuitousArp, unsolicitedAdvertisement } from "./announcer.ts";
 import type { AnnouncerInput } from "./announcer.ts";

@@ -9,10 +9,10 @@
  */
 
 import type { Instant, Machine } from "../machine.ts";
-import { parseIpAddress } from "../../wire/ip-address.ts";
-import { BROADCAST_MAC, ZERO_MAC } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
-import { ALL_NODES, multicastMac } from "../../wire/ipv6-multicast.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { BROADCAST_MAC, ZERO_MAC } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
+import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
 import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
 import { Deadlines } from "../deadlines.ts";
 import { FrameBudget } from "./frame-budget.ts";

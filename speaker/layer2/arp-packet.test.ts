@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { loadVectors } from "../../test/vectors/load.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
-import { formatIpAddress } from "../../wire/ip-address.ts";
-import type { IpAddress } from "../../wire/ip-address.ts";
-import { macAddressFromBytes } from "../../wire/mac-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { macAddressFromBytes } from "../wire/mac-address.ts";
 import { ARP_FRAME_LENGTH, ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 import type { ArpPacket } from "./arp-packet.ts";
 

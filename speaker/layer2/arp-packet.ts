@@ -1,11 +1,11 @@
 /** Encodes and decodes ARP for IPv4 over Ethernet, including the Ethernet header. RFC 826, and RFC 894 for the frame. */
 
-import { ipAddressFromBytes, ipAddressToBytes } from "../../wire/ip-address.ts";
-import type { IpAddress } from "../../wire/ip-address.ts";
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
+import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
 
 export const ArpOperation = { request: 1, reply: 2 } as const;
 export type ArpOperation = (typeof ArpOperation)[keyof typeof ArpOperation];

@@ -2,11 +2,11 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { loadVectors } from "../../test/vectors/load.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import type { IpAddress } from "../../wire/ip-address.ts";
-import { isMulticast } from "../../wire/ipv6-multicast.ts";
-import { macAddressFromBytes } from "../../wire/mac-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { isMulticast } from "../wire/ipv6-multicast.ts";
+import { macAddressFromBytes } from "../wire/mac-address.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import type { NeighborAdvertisement, NeighborMessage } from "./ndp-packet.ts";
 

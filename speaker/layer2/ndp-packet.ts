@@ -3,14 +3,14 @@
  * and §4.6; RFC 8200 §3 for the header, RFC 4443 §2.3 for the checksum, RFC 2464 §3 for the frame.
  */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import { ipAddressFromBytes, ipAddressToBytes } from "../../wire/ip-address.ts";
-import type { IpAddress } from "../../wire/ip-address.ts";
-import { internetChecksum } from "../../wire/internet-checksum.ts";
-import { isMulticast, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
-import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { ByteReader } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
+import { ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { internetChecksum } from "../wire/internet-checksum.ts";
+import { isMulticast, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
+import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
 
 interface NeighborHeaders {
   readonly ethernetDestination: MacAddress;

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import { multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import type { NeighborMessage, NeighborSolicitation } from "./ndp-packet.ts";
 import { answerNeighbor } from "./ndp-responder.ts";

@@ -11,11 +11,11 @@
  * to one host, and isn't stored.
  */
 
-import { DecodeError } from "../../wire/decode-error.ts";
-import { formatIpAddress } from "../../wire/ip-address.ts";
-import { ALL_NODES, multicastMac } from "../../wire/ipv6-multicast.ts";
-import { macAddressToBytes, ZERO_MAC } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
+import { macAddressToBytes, ZERO_MAC } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import type { NeighborMessage, NeighborSolicitation } from "./ndp-packet.ts";
 import type { Answer, Receiver } from "./responder.ts";

@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import { BROADCAST_MAC, parseMacAddress } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { BROADCAST_MAC, parseMacAddress } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { InterfaceFact } from "./interface-fact.ts";
+import type { InterfaceFact } from "./network-interface.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import { BROADCAST_AFTER, GATEWAY_INTERVAL_MS, MIN_GATEWAY_INTERVAL_MS, NetworkWatch, REPORT_INTERVAL_MS } from "./network-watch.ts";
 

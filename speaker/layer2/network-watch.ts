@@ -4,12 +4,12 @@
  */
 
 import type { Instant } from "../machine.ts";
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import type { IpAddress } from "../../wire/ip-address.ts";
-import { macAddressFromBytes, parseMacAddress } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
-import type { InterfaceFact } from "./interface-fact.ts";
-import { decodeAnswer, encodeQuestion, subnetOf } from "./neighbour-frames.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
+import type { InterfaceFact } from "./network-interface.ts";
+import { decodeAnswer, encodeQuestion, subnetOf } from "./neighbor-frames.ts";
 
 /** The next hop of the default route. `address`: canonical text. */
 export interface SegmentGateway {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 
-import type { InterfaceFact } from "./interface-fact.ts";
+import type { InterfaceFact } from "./network-interface.ts";
 import { withSegments } from "./own-segments.ts";
 
 const NODE = "10.9.0.1";

@@ -6,11 +6,11 @@
  * segment: the node's own, else the one with the lowest index.
  */
 
-import { parseIpAddress } from "../../wire/ip-address.ts";
-import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
-import type { InterfaceFact } from "./interface-fact.ts";
-import { ownAddressFor, subnetOf } from "./neighbour-frames.ts";
-import type { Subnet } from "./neighbour-frames.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { isLinkLocal } from "../wire/ipv6-multicast.ts";
+import type { InterfaceFact } from "./network-interface.ts";
+import { ownAddressFor, subnetOf } from "./neighbor-frames.ts";
+import type { Subnet } from "./neighbor-frames.ts";
 
 /** The facts with `isNodeInterface` and `isSecondary`, as the addresses of the interfaces say. */
 export function withSegments(facts: readonly InterfaceFact[], nodeAddress: string): InterfaceFact[] {

@@ -10,10 +10,10 @@
  * there is no answer.
  */
 
-import { DecodeError } from "../../wire/decode-error.ts";
-import { formatIpAddress } from "../../wire/ip-address.ts";
-import { BROADCAST_MAC } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { BROADCAST_MAC } from "../wire/mac-address.ts";
+import type { MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 import type { ArpPacket } from "./arp-packet.ts";
 

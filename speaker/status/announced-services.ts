@@ -2,10 +2,10 @@
  * Remembers the addresses that this node announces, as the packet thread reports them. When the announcement of a Service changes, it
  * writes the log, an event, and the status.
  */
-import type { AddressTable } from "../../cluster/address-table.ts";
-import type { Clock } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import type { AddressTable } from "../../lib/placement/address-table.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { LeaderStatuses, LedAddress } from "./leader-statuses.ts";
 import { causeOfMove, type ServiceEvents } from "./service-events.ts";
 

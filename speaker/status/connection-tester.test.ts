@@ -1,16 +1,16 @@
 import { expect, it } from "vitest";
-import { AddressTable } from "../../cluster/address-table.ts";
-import { nextHopKey } from "../../cluster/next-hops.ts";
-import { parseConfig } from "../../config/parse-config.ts";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { Informer } from "../../kube/informer.ts";
-import { createSharedMetrics } from "../../kube/metrics.ts";
-import { type CustomResource, type EndpointSlice, serviceL2Statuses } from "../../kube/objects.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { FakeSegment } from "../../sys/packet-socket-fake.ts";
-import { seededRandom } from "../../sys/random.ts";
-import { formatIpAddress } from "../../wire/ip-address.ts";
+import { AddressTable } from "../../lib/placement/address-table.ts";
+import { nextHopKey } from "../../lib/placement/next-hops.ts";
+import { parseConfig } from "../../lib/config/parse-config.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import { createSharedMetrics } from "../../lib/server/metrics.ts";
+import { type CustomResource, type EndpointSlice, serviceL2Statuses } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { FakeSegment } from "../linux/sockets/packet-socket-fake.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
 import { ConnectionTester } from "./connection-tester.ts";
 
 const namespace = "metallb-system";

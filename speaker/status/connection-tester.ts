@@ -5,23 +5,23 @@
  * A Service is tested soon after a change, and otherwise rarely. A status without a result asks for a test.
  */
 import type { Histogram, Registry } from "prom-client";
-import type { AddressTable } from "../../cluster/address-table.ts";
-import { serviceKeyOfSlice } from "../../cluster/kubernetes-facts.ts";
-import { isNextHop, routedTo } from "../../cluster/next-hops.ts";
-import { rank } from "../../cluster/rank.ts";
-import type { Config } from "../../config/config.ts";
-import { KubeError, type KubeClient } from "../../kube/client.ts";
-import { type Change, type Informer, keyOf } from "../../kube/informer.ts";
-import { type CustomResource, type EndpointSlice, type Service, serviceL2Statuses } from "../../kube/objects.ts";
-import { sleep, type Timer } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import { SysError } from "../../sys/sys-error.ts";
-import { parseIpAddress } from "../../wire/ip-address.ts";
-import type { TestOutcome, TestResult } from "../connection-test/connection-test.ts";
-import { runTest, type TestSystem } from "../connection-test/run-test.ts";
+import type { AddressTable } from "../../lib/placement/address-table.ts";
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { isNextHop, routedTo } from "../../lib/placement/next-hops.ts";
+import { rank } from "../../lib/placement/rank.ts";
+import type { Config } from "../../lib/config/config.ts";
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { type Change, type Informer, keyOf } from "../../lib/kube/informer.ts";
+import { type CustomResource, type EndpointSlice, type Service, serviceL2Statuses } from "../../lib/kube/objects.ts";
+import { sleep, type Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import { SysError } from "../linux/sys-error.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { TestOutcome, TestResult } from "../probes/connection-test/connection-test.ts";
+import { runTest, type TestSystem } from "../probes/connection-test/run-test.ts";
 import { Deadlines } from "../deadlines.ts";
-import type { InterfaceFact } from "../layer2/interface-fact.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import type { InterfaceFact } from "../layer2/network-interface.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import { serviceOf } from "./leader-statuses.ts";
 import { registerTestDurations } from "./metrics.ts";
 

@@ -1,6 +1,6 @@
 /** Asks the packet thread for its counters, one question at a time. Callers that ask in the meantime get the same answer. */
-import { type Clock, sleep } from "../../sys/clock.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import { type Clock, sleep } from "../../lib/runtime/clock.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
 
 /** How long to wait before the last known counters are used (milliseconds). */

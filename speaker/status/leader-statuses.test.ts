@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { Informer } from "../../kube/informer.ts";
-import { type CustomResource, serviceL2Statuses } from "../../kube/objects.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { seededRandom } from "../../sys/random.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import { type CustomResource, serviceL2Statuses } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
 import { LeaderStatuses } from "./leader-statuses.ts";
 import { StatusObjects } from "./status-objects.ts";
 

@@ -2,13 +2,13 @@
  * Writes a ServiceL2Status for each Service that this node leads. The leader deletes those of other nodes, because a node that has
  * failed can't delete its own.
  */
-import type { Change } from "../../kube/informer.ts";
-import type { CustomResource } from "../../kube/objects.ts";
-import { ObjectsByService } from "../../kube/objects-by-service.ts";
-import { rfc3339Seconds } from "../../sys/clock.ts";
-import { compareText } from "../../wire/compare-text.ts";
-import type { LeadReason } from "../claims/claims-protocol.ts";
-import type { InterfaceFact } from "../layer2/interface-fact.ts";
+import type { Change } from "../../lib/kube/informer.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
+import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
+import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
+import { compareText } from "../../lib/compare-text.ts";
+import type { LeadReason } from "../election/claims/claims-protocol.ts";
+import type { InterfaceFact } from "../layer2/network-interface.ts";
 import { GATHER_MS, isObjectName, objectName, SERVICE_NAME_LABEL, SERVICE_NAMESPACE_LABEL, serviceStatus, type StatusObjects } from "./status-objects.ts";
 
 /** An address that this node answers for. */

@@ -5,8 +5,8 @@
 import { Counter, Gauge, Histogram } from "prom-client";
 import type { Registry } from "prom-client";
 import type { AnnouncedService } from "./announced-services.ts";
-import { registerBfdMetrics } from "../bgp-io/session-metrics.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import { registerBfdMetrics } from "../io/bgp/session-metrics.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
 /** The counters of the packet thread. */
 export type PacketCounters = Extract<FromPacketThread, { kind: "counters" }>;

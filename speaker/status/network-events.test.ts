@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { EventBody } from "../../kube/event-recorder.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
+import type { EventBody } from "../../lib/kube/event-recorder.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
 
 function subject(): { readonly clock: FakeClock; readonly events: NetworkEvents; readonly seen: string[] } {

@@ -1,9 +1,9 @@
 /** Events about faults of the network that only the speakers notice: closed ports, and other machines with a Service's address. */
-import { ADDRESS_CONFLICT, describeConflict } from "../../cluster/address-conflict.ts";
-import { type EventRecorder, referenceTo } from "../../kube/event-recorder.ts";
-import { nodes, type Service, services } from "../../kube/objects.ts";
-import type { Clock, Timer } from "../../sys/clock.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
+import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
+import { nodes, type Service, services } from "../../lib/kube/objects.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
 /** The packet thread reports all nodes within this time, so that one event names them (milliseconds). */
 const SETTLE_MS = 5_000;

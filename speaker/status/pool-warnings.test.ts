@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseConfig } from "../../config/parse-config.ts";
-import type { EventBody } from "../../kube/event-recorder.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { SysError } from "../../sys/sys-error.ts";
+import { parseConfig } from "../../lib/config/parse-config.ts";
+import type { EventBody } from "../../lib/kube/event-recorder.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { SysError } from "../linux/sys-error.ts";
 import { PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";
 
 const POOLS = [{ metadata: { name: "a" }, spec: { addresses: ["10.0.0.0/24"] } }, { metadata: { name: "b" }, spec: { addresses: ["10.1.0.0/24", "fd00::/64"] } }];

@@ -4,16 +4,16 @@
  *
  * A warning is an event on the pool. It is repeated while it is true, because the API server deletes events after an hour.
  */
-import type { Config, Pool } from "../../config/config.ts";
-import { matchesAny } from "../../config/label-selector.ts";
-import { type EventRecorder, referenceTo } from "../../kube/event-recorder.ts";
-import { type CustomResource, ipAddressPools, type Node } from "../../kube/objects.ts";
-import type { Clock, Timer } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import type { DefaultGateway } from "../../sys/routes.ts";
-import { SysError } from "../../sys/sys-error.ts";
-import { AddressError, formatIpAddress, type IpFamily, parseCidr, parseIpAddress, rangeContains, rangesOverlap } from "../../wire/ip-address.ts";
-import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
+import type { Config, Pool } from "../../lib/config/config.ts";
+import { matchesAny } from "../../lib/config/label-selector.ts";
+import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
+import { type CustomResource, ipAddressPools, type Node } from "../../lib/kube/objects.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { DefaultGateway } from "../linux/network/routes.ts";
+import { SysError } from "../linux/sys-error.ts";
+import { AddressError, formatIpAddress, type IpFamily, parseCidr, parseIpAddress, rangeContains, rangesOverlap } from "../../lib/net/ip-address.ts";
+import { isLinkLocal } from "../wire/ipv6-multicast.ts";
 
 /** Time between two checks (milliseconds). Short enough for the recorder to count a repeated event instead of adding another. */
 export const LOOK_MS = 300_000;

@@ -1,11 +1,11 @@
 /** The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from them. */
-import { LEADER_REASONS } from "../../cluster/leader-reasons.ts";
-import { referenceTo } from "../../kube/event-recorder.ts";
-import type { EventBody, EventRecorder } from "../../kube/event-recorder.ts";
-import type { Informer } from "../../kube/informer.ts";
-import { services } from "../../kube/objects.ts";
-import type { Service } from "../../kube/objects.ts";
-import type { LeadReason } from "../claims/claims-protocol.ts";
+import { LEADER_REASONS } from "../../lib/placement/leader-reasons.ts";
+import { referenceTo } from "../../lib/kube/event-recorder.ts";
+import type { EventBody, EventRecorder } from "../../lib/kube/event-recorder.ts";
+import type { Informer } from "../../lib/kube/informer.ts";
+import { services } from "../../lib/kube/objects.ts";
+import type { Service } from "../../lib/kube/objects.ts";
+import type { LeadReason } from "../election/claims/claims-protocol.ts";
 
 /**
  * Why an address moved to this node, in words. Empty if no other node had the address before.

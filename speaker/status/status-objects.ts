@@ -3,13 +3,13 @@
  * from the node and the thing, so a speaker that starts again finds it. Kubernetes deletes the objects together with the speaker's Pod.
  */
 import { createHash } from "node:crypto";
-import { KubeError, type KubeClient } from "../../kube/client.ts";
-import { Informer } from "../../kube/informer.ts";
-import type { CustomResource, OwnerReference, ResourceType } from "../../kube/objects.ts";
-import { WorkQueue, type WorkQueueOptions } from "../../kube/work-queue.ts";
-import type { Clock } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import type { Random } from "../../sys/random.ts";
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import type { CustomResource, OwnerReference, ResourceType } from "../../lib/kube/objects.ts";
+import { WorkQueue, type WorkQueueOptions } from "../../lib/kube/work-queue.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
 import { nodeLabelValue } from "./node-label.ts";
 
 export interface StatusObject {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { programHangs } from "../../sys/program-question.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { programHangs } from "../linux/probes/tls-probe.ts";
 import { FrozenNodes } from "./frozen-nodes.ts";
 
 test("a kubelet is asked less and less often, and its port can be nonsense", async () => {

@@ -2,10 +2,10 @@
  * Finds nodes whose programs hang although their kernel answers, for example because a disk doesn't respond. For 40 to 50 seconds,
  * Kubernetes lists their pods as ready. If a speaker is silent, its node's kubelet shows whether only the speaker has stopped.
  */
-import type { Node } from "../../kube/objects.ts";
-import type { Clock, Timer } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import type { FromPacketThread } from "../packet-io/thread-protocol.ts";
+import type { Node } from "../../lib/kube/objects.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
 /** Time to the next question to the same kubelet (milliseconds). It doubles up to the second value, because all speakers ask. */
 const ASK_AGAIN_MS = { first: 2_000, longest: 60_000 } as const;
@@ -14,7 +14,7 @@ export interface FrozenNodesOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly nodeOf: (name: string) => Node | undefined;
-  /** See `sys/program-question.ts`. */
+  /** See `speaker/linux/probes/tls-probe.ts`. */
   readonly programHangs: (host: string, port: number) => Promise<boolean>;
   /** Receives all frozen nodes after each change. */
   readonly onChange: (nodes: ReadonlySet<string>) => void;

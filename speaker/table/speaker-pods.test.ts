@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { FakeKubeClient } from "../../kube/client-fake.ts";
-import { pods } from "../../kube/objects.ts";
-import type { Pod } from "../../kube/objects.ts";
-import { FakeClock } from "../../sys/clock-fake.ts";
-import { silentLogger } from "../../sys/log.ts";
-import { seededRandom } from "../../sys/random.ts";
-import { UNREACHABLE_AFTER_MS } from "../detection/detection.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { pods } from "../../lib/kube/objects.ts";
+import type { Pod } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { UNREACHABLE_AFTER_MS } from "../election/failure-detector/failure-detector.ts";
 import { SpeakerPods, peersOf } from "./speaker-pods.ts";
 
 const namespace = "metallb-system";

@@ -2,19 +2,19 @@
  * Finds the other speakers, which should be members, from the API server's list of pods. While the API server can't be
  * reached, the last list stays.
  */
-import { isNotReady } from "../../cluster/kubernetes-facts.ts";
-import type { KubeClient } from "../../kube/client.ts";
-import { Informer } from "../../kube/informer.ts";
-import { pods } from "../../kube/objects.ts";
-import type { Pod } from "../../kube/objects.ts";
-import type { Clock } from "../../sys/clock.ts";
-import type { Logger } from "../../sys/log.ts";
-import type { Random } from "../../sys/random.ts";
-import { compareText } from "../../wire/compare-text.ts";
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import type { IpFamily } from "../../wire/ip-address.ts";
-import { UNREACHABLE_AFTER_MS } from "../detection/detection.ts";
-import type { ListedPeer } from "../peers/roster.ts";
+import { isNotReady } from "../../lib/placement/object-info.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import { pods } from "../../lib/kube/objects.ts";
+import type { Pod } from "../../lib/kube/objects.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import { compareText } from "../../lib/compare-text.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { IpFamily } from "../../lib/net/ip-address.ts";
+import { UNREACHABLE_AFTER_MS } from "../election/failure-detector/failure-detector.ts";
+import type { ListedPeer } from "../election/membership/membership.ts";
 
 export interface SpeakerPodsOptions {
   readonly client: KubeClient;

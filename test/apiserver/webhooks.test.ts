@@ -4,12 +4,12 @@ import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import { validations } from "../../controller/webhook/validation.ts";
 import { Webhooks } from "../../controller/webhook/webhooks.ts";
-import { createKubeClient } from "../../kube/http-client.ts";
-import { nodes, secrets } from "../../kube/objects.ts";
-import { validatingWebhookConfigurations } from "../../kube/registrations.ts";
-import { parseTlsSettings } from "../../kube/tls-settings.ts";
-import { systemClock } from "../../sys/clock.ts";
-import { silentLogger } from "../../sys/log.ts";
+import { createKubeClient } from "../../lib/kube/http-client.ts";
+import { nodes, secrets } from "../../lib/kube/objects.ts";
+import { validatingWebhookConfigurations } from "../../controller/webhook/registrations.ts";
+import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
+import { systemClock } from "../../lib/runtime/clock.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "./api-server.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 

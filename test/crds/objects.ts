@@ -27,7 +27,7 @@ const selector = { matchLabels: { a: "b" }, matchExpressions: [{ key: "c", opera
 /** The name says what is special about the object. */
 export const accepted: readonly (readonly [string, Manifest])[] = [
   ["a pool of every form of entry", poolWith({ addresses: ["10.0.0.0/24", "10.1.0.1-10.1.0.9", "10.2.0.1 - 10.2.0.9", "fd00::/64", "::ffff:10.3.0.0/120", "10.4.0.7/8"] })],
-  ["a pool with an entry that only config/ can check", poolWith({ addresses: ["nonsense"] })],
+  ["a pool with an entry that only lib/config/ can check", poolWith({ addresses: ["nonsense"] })],
   ["a pool reserved for some", poolWith({ autoAssign: false, avoidBuggyIPs: true, serviceAllocation: { priority: 50, namespaces: ["a"], namespaceSelectors: [selector], serviceSelectors: [selector] } })],
   ["an advertisement without spec", manifest("L2Advertisement", undefined)],
   ["an advertisement with everything", manifest("L2Advertisement", {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { heraldVersion } from "../../config/version.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 
 const run = promisify(execFile);
 const root = resolve(import.meta.dirname, "../..");

@@ -1,7 +1,7 @@
 /** The fuzz target for what a BGP peer sends. */
 
 import { BgpSession } from "../../speaker/bgp/session.ts";
-import { parseIpAddress } from "../../wire/ip-address.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { loadVectors } from "../vectors/load.ts";
 import type { FuzzTarget } from "./targets.ts";
 

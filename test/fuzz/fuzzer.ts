@@ -1,8 +1,8 @@
 /** A small mutation fuzzer. The same seed gives the same inputs, and the time is limited. */
 
-import { seededRandom } from "../../sys/random.ts";
-import type { Random } from "../../sys/random.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./targets.ts";
 
 export interface FuzzResult {

@@ -1,15 +1,15 @@
 /** Fuzz targets for data from the kernel: packets from the network, and its own messages. */
 
-import { type Attempt, decodeTcpAnswer, encodeTcpFrame } from "../../speaker/connection-test/tcp-frame.ts";
-import { decodeNetlinkMessages, encodeAddressDumpRequest, encodeLinkDumpRequest } from "../../sys/netlink-message.ts";
-import { parseIpv4Gateways, parseIpv6Gateways } from "../../sys/routes.ts";
-import type { DefaultGateway } from "../../sys/routes.ts";
-import { AF_INET, AF_INET6, decodeSocketAddress, encodeSocketAddress } from "../../sys/socket-address.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
-import { formatIpAddress, parseIpAddress } from "../../wire/ip-address.ts";
-import type { IpFamily } from "../../wire/ip-address.ts";
-import { parseMacAddress } from "../../wire/mac-address.ts";
+import { type Attempt, decodeTcpAnswer, encodeTcpFrame } from "../../speaker/probes/connection-test/tcp-frame.ts";
+import { decodeNetlinkMessages, encodeAddressDumpRequest, encodeLinkDumpRequest } from "../../speaker/linux/network/netlink-message.ts";
+import { parseIpv4Gateways, parseIpv6Gateways } from "../../speaker/linux/network/routes.ts";
+import type { DefaultGateway } from "../../speaker/linux/network/routes.ts";
+import { AF_INET, AF_INET6, decodeSocketAddress, encodeSocketAddress } from "../../speaker/linux/sockets/socket-address.ts";
+import { ByteWriter } from "../../speaker/wire/byte-writer.ts";
+import { DecodeError } from "../../speaker/wire/decode-error.ts";
+import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { IpFamily } from "../../lib/net/ip-address.ts";
+import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import type { FuzzTarget } from "./targets.ts";
 
 function check(holds: boolean, what: string): void {

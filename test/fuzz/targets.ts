@@ -11,11 +11,11 @@ import { BfdSession } from "../../speaker/bfd/session.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../speaker/layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../speaker/layer2/ndp-responder.ts";
 import { answerArp } from "../../speaker/layer2/responder.ts";
-import { seededRandom } from "../../sys/random.ts";
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { parseMacAddress } from "../../wire/mac-address.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { ByteReader } from "../../speaker/wire/byte-reader.ts";
+import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { loadVectors } from "../vectors/load.ts";
-import { agreementTargets } from "./agreement-targets.ts";
+import { agreementTargets } from "./election-targets.ts";
 import { bgpTargets } from "./bgp-targets.ts";
 import { systemTargets } from "./system-targets.ts";
 

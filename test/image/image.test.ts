@@ -5,7 +5,7 @@ import { closeSync, globSync, mkdirSync, mkdtempSync, openSync, readFileSync, re
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
-import { heraldVersion } from "../../config/version.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { ARCHITECTURE, CHECKOUT } from "../lab/programs.ts";
 
 const BUILD_TIMEOUT_MS = 600_000;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { afterAll, test } from "vitest";
-import { heraldVersion } from "../../config/version.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { CHECKOUT, findProgram } from "../lab/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "herald-package-test-"));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
-import { expectNeighbour } from "../lab/neighbours.ts";
+import { expectNeighbour } from "../lab/neighbors.ts";
 import { expectLeader, serviceOf, settledLeader } from "../lab/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import { app, deployment, service } from "../lab/walkthrough/manifests.ts";

@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
-import { heraldVersion } from "../../config/version.ts";
-import { issueCertificate } from "../../kube/certificates.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
+import { issueCertificate } from "../../lib/server/certificates.ts";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
 import { expectAddress, WITHIN } from "../lab/observe.ts";

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { inNetworkNamespace } from "../../sys/network-namespace.ts";
-import { connectToRouter } from "../../sys/router-connection.ts";
+import { inNetworkNamespace } from "./network-namespace.ts";
+import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const reason = whyNoNamespaces();

@@ -5,10 +5,10 @@
 
 import { execFileSync } from "node:child_process";
 
-import { inNetworkNamespace } from "../../sys/network-namespace.ts";
-import { acceptAllFilter, openArpSocket } from "../../sys/packet-socket.ts";
-import type { PacketSocket } from "../../sys/packet-socket.ts";
-import { watchInterfaces } from "../../sys/interfaces.ts";
+import { inNetworkNamespace } from "./network-namespace.ts";
+import { acceptAllFilter, openArpSocket } from "../../speaker/linux/sockets/packet-socket.ts";
+import type { PacketSocket } from "../../speaker/linux/sockets/packet-socket.ts";
+import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
 
 export interface VethPair {
   /** Names of the namespaces. */

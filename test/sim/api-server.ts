@@ -3,10 +3,10 @@
  * node that starts lists everything. After an outage, it receives the missed changes when its watch is back.
  */
 
-import type { AgreementInput } from "../../speaker/agreement/agreement-protocol.ts";
-import type { AddressRow } from "../../speaker/claims/claims-protocol.ts";
+import type { AgreementInput } from "../../speaker/election/election-protocol.ts";
+import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
 import type { Instant } from "../../speaker/machine.ts";
-import type { ListedPeer } from "../../speaker/peers/roster.ts";
+import type { ListedPeer } from "../../speaker/election/membership/membership.ts";
 import type { NodeId } from "./events.ts";
 
 /** Minimum time for the list after a start. */

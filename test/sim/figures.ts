@@ -5,8 +5,8 @@
 
 import { strict as assert } from "node:assert";
 
-import { PROFILES } from "../../speaker/detection/profiles.ts";
-import type { DetectionProfile } from "../../speaker/detection/detection-protocol.ts";
+import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
+import type { DetectionProfile } from "../../speaker/election/failure-detector/failure-detector-protocol.ts";
 import { Cluster } from "./cluster.ts";
 import { groupRows, pick } from "./draw.ts";
 import { nodeIdOf } from "./events.ts";

@@ -1,8 +1,8 @@
 /** The machines to test, by name. */
 
-import { Agreement } from "../../speaker/agreement/agreement.ts";
+import { Agreement } from "../../speaker/election/election.ts";
 import type { MachineFactory } from "./cluster.ts";
-import { NaiveAgreement } from "./naive-agreement.ts";
+import { NaiveAgreement } from "./naive-election.ts";
 
 export const machines: Readonly<Record<string, MachineFactory>> = {
   agreement: (options, random, wallMs) => new Agreement(options, random, wallMs),

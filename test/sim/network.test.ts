@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 
 import type { Instant } from "../../speaker/machine.ts";
-import { seededRandom } from "../../sys/random.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
 import { GOOD_LINKS } from "./links.ts";
 import { Network, RING_PACKETS } from "./network.ts";
 import type { NetworkInput, NetworkOutput } from "./network.ts";

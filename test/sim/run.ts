@@ -1,8 +1,8 @@
 /** Runs one seed, and returns the result. */
 
-import { PROFILES } from "../../speaker/detection/profiles.ts";
+import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
 import type { Instant } from "../../speaker/machine.ts";
-import { seededRandom } from "../../sys/random.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
 import { allCheckers } from "./checkers/all.ts";
 import { Cluster } from "./cluster.ts";
 import type { MachineFactory } from "./cluster.ts";

@@ -3,8 +3,8 @@
  * Otherwise, the simulation doesn't check this rule.
  */
 
-import type { AgreementInput, AgreementOutput } from "../../speaker/agreement/agreement-protocol.ts";
-import { Envelopes } from "../../speaker/peers/envelope.ts";
+import type { AgreementInput, AgreementOutput } from "../../speaker/election/election-protocol.ts";
+import { Envelopes } from "../../speaker/election/membership/envelope.ts";
 import type { MachineFactory } from "./cluster.ts";
 import { machines } from "./machines.ts";
 import type { AgreementMachine } from "./node.ts";

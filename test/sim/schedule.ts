@@ -3,7 +3,7 @@
  * time without failures.
  */
 
-import type { AddressRow } from "../../speaker/claims/claims-protocol.ts";
+import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
 import type { Cluster } from "./cluster.ts";
 import { between, groupRows, shuffled } from "./draw.ts";

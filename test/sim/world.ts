@@ -1,6 +1,6 @@
 /** The complete state of a run for checkers. No node knows all of it. */
 
-import type { AddressRow } from "../../speaker/claims/claims-protocol.ts";
+import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
 import type { Instant } from "../../speaker/machine.ts";
 import type { NodeId, SimEvent } from "./events.ts";
 import type { SimNode } from "./node.ts";

@@ -4,8 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { setPriority } from "node:os";
-import { SysError } from "../../../sys/sys-error.ts";
-import { openUdpSocket } from "../../../sys/udp-socket.ts";
+import { SysError } from "../../../speaker/linux/sys-error.ts";
+import { openUdpSocket } from "../../../speaker/linux/sockets/udp-socket.ts";
 
 /** What the program prints. */
 export interface FloodSeen {

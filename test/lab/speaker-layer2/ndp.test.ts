@@ -5,7 +5,7 @@ import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
 import { answererOtherThan } from "../leaders.ts";
-import { askNeighbours, expectNeighbour } from "../neighbours.ts";
+import { askNeighbours, expectNeighbour } from "../neighbors.ts";
 import { WITHIN, answeringLeader, expectSilence, serviceOf, settledLeader, untilCaptured } from "../observe.ts";
 import { signalProgram } from "../programs-of-herald.ts";
 import { advertisement, pool } from "../resources.ts";

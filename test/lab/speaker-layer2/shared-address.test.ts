@@ -4,7 +4,7 @@ import { afterEach, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { expectNeighbour } from "../neighbours.ts";
+import { expectNeighbour } from "../neighbors.ts";
 import { WITHIN, expectAddress, expectAnswerFrom, expectSilence, l2StatusesOf, serviceOf, untilAnswerFrom } from "../observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";

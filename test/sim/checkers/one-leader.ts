@@ -4,7 +4,7 @@
  * failure, and stay true.
  */
 
-import type { AddressRow } from "../../../speaker/claims/claims-protocol.ts";
+import type { AddressRow } from "../../../speaker/election/claims/claims-protocol.ts";
 import { nodeIdOf, nodeName } from "../events.ts";
 import type { NodeId } from "../events.ts";
 import type { Checker, World } from "../world.ts";

@@ -2,7 +2,7 @@
 
 import { strict as assert } from "node:assert";
 
-import { Agreement } from "../../../speaker/agreement/agreement.ts";
+import { Agreement } from "../../../speaker/election/election.ts";
 import { groupRows } from "../draw.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";

@@ -2,9 +2,9 @@
 
 import { strict as assert } from "node:assert";
 
-import type { AddressRow, LeadReason } from "../../../speaker/claims/claims-protocol.ts";
-import { PROFILES } from "../../../speaker/detection/profiles.ts";
-import type { DetectionProfile } from "../../../speaker/detection/detection-protocol.ts";
+import type { AddressRow, LeadReason } from "../../../speaker/election/claims/claims-protocol.ts";
+import { PROFILES } from "../../../speaker/election/failure-detector/profiles.ts";
+import type { DetectionProfile } from "../../../speaker/election/failure-detector/failure-detector-protocol.ts";
 import type { Instant } from "../../../speaker/machine.ts";
 import { allCheckers } from "../checkers/all.ts";
 import { Cluster } from "../cluster.ts";

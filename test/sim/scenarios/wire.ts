@@ -4,12 +4,12 @@
  */
 import { strict as assert } from "node:assert";
 
-import { Agreement } from "../../../speaker/agreement/agreement.ts";
+import { Agreement } from "../../../speaker/election/election.ts";
 import type { MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
-import type { AgreementOutput } from "../../../speaker/agreement/agreement-protocol.ts";
+import type { AgreementOutput } from "../../../speaker/election/election-protocol.ts";
 import { type AgreementMachine, SECOND } from "../node.ts";
 import { Stage } from "./stage.ts";
 import type { Scenario } from "./stage.ts";

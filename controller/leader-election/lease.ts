@@ -1,0 +1,140 @@
+/**
+ * Takes part in an election by a Lease (coordination.k8s.io), as `lease-machine.ts` decides. The Lease has no owner: if the
+ * garbage collector deleted it while its holder still runs, there would be two leaders.
+ */
+import { type Clock, rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { LEASE_TIMINGS, LeaseMachine, type LeaseInput, type LeaseOutput, type LeaseWrite, type ObservedLease } from "./lease-machine.ts";
+import { leases, type Lease } from "../../lib/kube/objects.ts";
+
+export interface LeaderElectorOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly namespace: string;
+  /** Name of the Lease. */
+  readonly name: string;
+  /** Name of this candidate, different for each process. */
+  readonly identity: string;
+  readonly onStartedLeading: () => void;
+  /** Called once per onStartedLeading: the process must not act as the leader any more. After a loss it stays a candidate. */
+  readonly onStoppedLeading: (reason: "lost" | "released") => void;
+  /** Called when another candidate, or this one, has taken the Lease. */
+  readonly onNewLeader?: (identity: string) => void;
+}
+
+/** Longest wait for the release of the Lease (milliseconds). */
+const stopTimeoutMs = 3_000;
+
+/** One candidate. It can compete with candidates that use client-go. */
+export class LeaderElector {
+  readonly #options: LeaderElectorOptions;
+  readonly #machine: LeaseMachine;
+  #timer: Timer | undefined;
+  #isStarted = false;
+  readonly #stopped = Promise.withResolvers<void>();
+
+  constructor(options: LeaderElectorOptions) {
+    this.#options = options;
+    this.#machine = new LeaseMachine({ ...options, timings: LEASE_TIMINGS });
+  }
+
+  /** Becomes a candidate. Call it once. */
+  start(): void {
+    this.#isStarted = true;
+    this.#input({ kind: "start" });
+  }
+
+  /** Calls onStoppedLeading if this candidate leads, and releases the Lease. Stop the leader's work first. Never rejects. */
+  async stop(): Promise<void> {
+    if (!this.#isStarted) return;
+    this.#input({ kind: "stop" });
+    const waiting = new AbortController();
+    await Promise.race([this.#stopped.promise, sleep(this.#options.clock, stopTimeoutMs, waiting.signal)]);
+    waiting.abort();
+    this.#timer?.cancel();
+  }
+
+  get isLeader(): boolean {
+    return this.#machine.isLeader;
+  }
+
+  #input(input: LeaseInput): void {
+    const { clock } = this.#options;
+    for (const output of this.#machine.handle(input, clock.now())) this.#perform(output);
+    this.#timer?.cancel();
+    const next = this.#machine.nextTimeout();
+    this.#timer = next === undefined ? undefined : clock.after(next - clock.now(), () => this.#input({ kind: "timeout" }));
+  }
+
+  #perform(output: LeaseOutput): void {
+    const { onStartedLeading, onStoppedLeading, onNewLeader } = this.#options;
+    switch (output.kind) {
+      case "read":
+        return void this.#ask(output.request, this.#read());
+      case "write":
+        return void this.#ask(output.request, this.#write(output.write, output.resourceVersion));
+      case "startedLeading":
+        return onStartedLeading();
+      case "stoppedLeading":
+        return onStoppedLeading(output.reason);
+      case "newLeader":
+        return onNewLeader?.(output.identity);
+      case "stopped":
+        return this.#stopped.resolve();
+    }
+  }
+
+  async #ask(request: number, answer: Promise<Lease | undefined>): Promise<void> {
+    let input: LeaseInput;
+    try {
+      const lease = await answer;
+      input = { kind: "answered", request, lease: lease === undefined ? undefined : observed(lease) };
+    } catch (error) {
+      this.#options.log.debug("leaseRequestFailed", { msg: "Couldn't read or write the Lease; trying again", lease: this.#options.name, error });
+      // 404 on a write: the Lease was deleted after it was read.
+      input = { kind: "failed", request, conflict: error instanceof KubeError && (error.code === 409 || error.code === 404) };
+    }
+    this.#input(input);
+  }
+
+  async #read(): Promise<Lease | undefined> {
+    const { client, namespace, name } = this.#options;
+    try {
+      return await client.get(leases, { namespace, name });
+    } catch (error) {
+      if (error instanceof KubeError && error.code === 404) return undefined;
+      throw error;
+    }
+  }
+
+  #write(write: LeaseWrite, resourceVersion: string | undefined): Promise<Lease> {
+    const { client, clock, namespace, name } = this.#options;
+    const now = rfc3339Micros(clock.wallMs());
+    const spec = {
+      holderIdentity: write.holder,
+      leaseDurationSeconds: Math.max(1, Math.round(write.durationMs / 1000)),
+      renewTime: now,
+      leaseTransitions: write.transitions,
+      ...(write.acquired ? { acquireTime: now } : {}),
+    };
+    if (resourceVersion === undefined) {
+      return client.create(leases, { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec });
+    }
+    return client.patch(leases, { namespace, name }, { metadata: { resourceVersion }, spec });
+  }
+}
+
+function observed(lease: Lease): ObservedLease {
+  const { spec = {}, metadata } = lease;
+  return {
+    holder: spec.holderIdentity ?? "",
+    durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
+    transitions: spec.leaseTransitions ?? 0,
+    resourceVersion: metadata.resourceVersion ?? "",
+    fingerprint: JSON.stringify([metadata.uid, spec.holderIdentity, spec.renewTime, spec.acquireTime, spec.leaseDurationSeconds, spec.leaseTransitions]),
+  };
+}

@@ -1,0 +1,227 @@
+import assert from "node:assert/strict";
+import { afterEach, describe, expect, it } from "vitest";
+import { endpoints, l2Status, node, pod, resource, service, session, bgpStatus } from "../../lib/diagnosis/snapshot-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import { bgpAdvertisements, bgpSessionStates, endpointSlices, ipAddressPools, l2Advertisements, nodes, pods, type Service, serviceBgpStatuses, serviceL2Statuses, services } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger as log } from "../../lib/runtime/log.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
+import { PATIENCE_MS, SETTLE_MS } from "./announced-condition.ts";
+import { AnnouncedReporter } from "./announced-reporter.ts";
+
+const namespace = "metallb-system";
+const WEB = { namespace: "default", name: "web" };
+
+/** The Service default/web in a cluster of three nodes, and a reporter that is running. */
+class Scene {
+  readonly client = new FakeKubeClient();
+  readonly clock = new FakeClock();
+  isBusy = false;
+  /** Type, reason and message of each event. */
+  readonly events: string[] = [];
+  /** The informers of the controller. */
+  readonly #shared: readonly Pick<Informer<Service>, "start" | "stop">[];
+  readonly #reporter: AnnouncedReporter;
+
+  constructor() {
+    const { client, clock } = this;
+    const common = { client, clock, log, random: seededRandom(1) };
+    const shared = { services: new Informer({ ...common, type: services }), pools: new Informer({ ...common, namespace, type: ipAddressPools }) };
+    this.#shared = Object.values(shared);
+    this.#reporter = new AnnouncedReporter({ ...common, ...shared, namespace, recorder: { event: (_service, { type, reason, message }) => void this.events.push(`${type} ${reason}: ${message}`) }, isBusy: () => this.isBusy });
+    for (const name of ["node1", "node2", "node3"]) {
+      client.put(nodes, node(name));
+      client.put(pods, pod("speaker", name));
+    }
+    client.put(ipAddressPools, resource("pool", { addresses: ["10.0.0.0/24"] }));
+    client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));
+    client.put(services, service("web", "10.0.0.1"));
+    client.put(endpointSlices, endpoints("web", "node1"));
+  }
+
+  async start(): Promise<void> {
+    for (const informer of this.#shared) informer.start();
+    void this.#reporter.start();
+    await this.pass(100);
+  }
+
+  async stop(): Promise<void> {
+    this.isBusy = false;
+    const stopped = Promise.all([...this.#shared, this.#reporter].map((each) => each.stop()));
+    await this.pass(2_000);
+    await stopped;
+  }
+
+  async pass(ms: number): Promise<void> {
+    for (let round = 0; round < 10; round += 1) await this.clock.advance(ms / 10);
+  }
+
+  /** "status reason: message" of the condition. */
+  get condition(): string | undefined {
+    const found = this.client.peek(services, WEB)?.status?.conditions?.find(({ type }) => type === ANNOUNCED);
+    return found === undefined ? undefined : `${found.status} ${found.reason}: ${found.message}`;
+  }
+
+  get patches(): number {
+    return this.client.calls.filter(({ verb }) => verb === "patch").length;
+  }
+}
+
+describe("the condition metallb.io/Announced", () => {
+  let scene = new Scene();
+  const begin = async (prepare: (fresh: Scene) => void = () => {}): Promise<Scene> => {
+    scene = new Scene();
+    prepare(scene);
+    await scene.start();
+    return scene;
+  };
+  afterEach(() => scene.stop());
+
+  it("names the node that answers, with one write", async () => {
+    const { client } = await begin();
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toBe("True Reachable: node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.");
+    await scene.pass(10 * PATIENCE_MS);
+    expect(scene.patches).toBe(1);
+  });
+
+  it("works with the custom resource definitions of MetalLB 0.14, which lack ServiceBGPStatus", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.failNext({ plural: "servicebgpstatuses", times: Infinity, error: new KubeError({ code: 404, reason: "NotFound", message: "x" }) }));
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(10_000);
+    expect(scene.condition).toMatch(/^True Reachable: /);
+  });
+
+  it("makes one write of a move, also while no node reports the address for some seconds", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    await scene.pass(2 * SETTLE_MS);
+    client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
+    await scene.pass(10_000);
+    client.put(serviceL2Statuses, l2Status("web", "node2", "LeaderDead"));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^True Reachable: node2 answers/);
+    expect(scene.patches).toBe(2);
+  });
+
+  it("says why no node announces the Service, and what to do", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.remove(l2Advertisements, { namespace, name: "layer2" }));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool".*Create an advertisement\..* Command: echo/);
+    client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));
+    client.put(endpointSlices, endpoints("web"));
+    await scene.pass(3 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^False NoPods: /);
+    expect(scene.events).toEqual([expect.stringMatching(/^Warning NotAnnounced: No L2Advertisement /), expect.stringMatching(/^Normal NotAnnounced: The Service has no running pods/)]);
+  });
+
+  it("knows Herald's loadBalancerClass while no speaker has a pod", async () => {
+    await begin(({ client }) => {
+      for (const name of ["node1", "node2", "node3"]) client.remove(pods, { namespace, name: `speaker-${name}` });
+      client.put(pods, pod("controller", "node1", ["--lb-class=own"]));
+      client.put(services, service("web", "10.0.0.1", { loadBalancerClass: "own" }));
+    });
+    await scene.pass(2 * PATIENCE_MS);
+    expect(scene.condition).toMatch(/^False NoSpeaker: /);
+  });
+
+  it("says why a connection from another node failed, and when it works again", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused")));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^False ConnectionRefused: /);
+    expect(scene.events).toEqual([expect.stringMatching(/^Warning NotReachable: node1 answers for 10\.0\.0\.1, but /)]);
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^True Reachable: /);
+  });
+
+  it("remembers that a node has announced the Service, although all tests fail", async () => {
+    const { client } = await begin(({ client: fresh, clock }) => {
+      const since = { lastTransitionTime: new Date(clock.wallMs()).toISOString().replace(/\.\d+/, ""), message: "" };
+      const conditions = [{ type: ADDRESS_ASSIGNED, status: "True", reason: "Assigned", ...since }, { type: ANNOUNCED, status: "False", reason: "NotAnnouncedYet", ...since }] as const;
+      const web = service("web", "10.0.0.1");
+      fresh.put(services, { ...web, status: { ...web.status, conditions: [...conditions] } });
+    });
+    const isNew = (): boolean => wasNeverAnnounced(client.peek(services, WEB)?.status?.conditions);
+    expect(isNew()).toBe(true);
+    await scene.pass(1_000);
+    client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused"));
+    await scene.pass(2 * SETTLE_MS);
+    expect([scene.condition, isNew()]).toEqual([expect.stringMatching(/^False ConnectionRefused: /), false]);
+    client.put(endpointSlices, endpoints("web"));
+    client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
+    await scene.pass(2 * PATIENCE_MS);
+    expect([scene.condition, isNew()]).toEqual([expect.stringMatching(/^False NoPods: /), false]);
+  });
+
+  it("leaves a restarting speaker some time", async () => {
+    await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    await scene.pass(2 * SETTLE_MS);
+    scene.client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
+    await scene.pass(PATIENCE_MS / 2);
+    expect(scene.condition).toMatch(/^True/);
+    await scene.pass(PATIENCE_MS);
+    expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
+  });
+
+  it("counts the nodes that announce over BGP, but not every step of an update", async () => {
+    const { client } = await begin(({ client: fresh }) => {
+      fresh.remove(l2Advertisements, { namespace, name: "layer2" });
+      fresh.put(bgpAdvertisements, resource("bgp", { ipAddressPools: ["pool"] }));
+      fresh.put(bgpSessionStates, session("node1", "Idle", "Connection refused."));
+    });
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^False NoBgpSession: .*Connection refused\./);
+    client.put(bgpSessionStates, session("node1", "Established"));
+    for (const name of ["node1", "node2", "node3"]) client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toBe("True Announced: 3 nodes announce 10.0.0.1 over BGP.");
+    const before = scene.patches;
+    for (const name of ["node1", "node2", "node3"]) {
+      client.remove(serviceBgpStatuses, { namespace, name: `bgp-web-${name}` });
+      await scene.pass(5_000);
+      client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
+      await scene.pass(5_000);
+    }
+    await scene.pass(2 * PATIENCE_MS);
+    expect(scene.patches).toBe(before);
+  });
+
+  it("waits until all Services have their address", async () => {
+    await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    scene.isBusy = true;
+    await scene.pass(PATIENCE_MS);
+    expect(scene.patches).toBe(0);
+    scene.isBusy = false;
+    await scene.pass(3 * SETTLE_MS);
+    expect(scene.patches).toBe(1);
+  });
+
+  it("doesn't insist when another program removes it, and keeps that program's conditions", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    await scene.pass(2 * SETTLE_MS);
+    const theirs = { type: "example.com/Theirs", status: "True" as const, reason: "R", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" };
+    for (let minute = 0; minute < 5; minute += 1) {
+      const stored = client.peek(services, WEB);
+      assert.ok(stored !== undefined);
+      client.put(services, { ...stored, status: { ...stored.status, conditions: [theirs] } });
+      await scene.pass(60_000);
+    }
+    expect(scene.patches).toBeLessThanOrEqual(6);
+    await scene.pass(120_000);
+    expect(client.peek(services, WEB)?.status?.conditions?.map(({ type }) => type)).toEqual([theirs.type, ANNOUNCED]);
+  });
+
+  it("disappears when the Service isn't Herald's any more", async () => {
+    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    await scene.pass(2 * SETTLE_MS);
+    const stored = client.peek(services, WEB);
+    assert.ok(stored !== undefined);
+    client.put(services, { ...stored, spec: { type: "ClusterIP" } });
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toBeUndefined();
+  });
+});

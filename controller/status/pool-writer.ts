@@ -1,0 +1,73 @@
+/** Writes the status of every IPAddressPool. Many changes in a row make one write. */
+import type { FieldError } from "../../lib/config/config.ts";
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import type { Informer } from "../../lib/kube/informer.ts";
+import { type CustomResource, ipAddressPools } from "../../lib/kube/objects.ts";
+import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
+import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+import type { Allocator } from "../allocator/allocator.ts";
+import { poolStatusPatch } from "../reconcile/pool-status.ts";
+
+/** Changes within this time make one write (milliseconds). */
+const GATHER_MS = 200;
+
+export interface PoolWriterOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly allocator: Allocator;
+  readonly namespace: string;
+  readonly pools: Informer<CustomResource>;
+  readonly onResult: (key: string, result: WorkResult, error?: unknown) => void;
+}
+
+export class PoolWriter {
+  readonly #options: PoolWriterOptions;
+  readonly #queue: WorkQueue;
+  #errors: readonly FieldError[] = [];
+
+  constructor(options: PoolWriterOptions) {
+    this.#options = options;
+    const { clock, random, log, onResult } = options;
+    this.#queue = new WorkQueue({ name: "pools", clock, random, log, onResult });
+  }
+
+  run(): void {
+    this.#queue.run((name) => this.#write(name), { concurrency: 2 });
+  }
+
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  /** Takes the errors of the newest configuration; none when it is valid. */
+  setErrors(errors: readonly FieldError[]): void {
+    this.#errors = errors;
+    for (const pool of this.#options.pools.list()) this.markPool(pool.metadata.name);
+  }
+
+  /** The pool's counters or conditions may have changed, or its status was edited. */
+  markPool(name: string): void {
+    this.#queue.addAfter(name, GATHER_MS);
+  }
+
+  /** @throws KubeError, and is tried again later. */
+  async #write(name: string): Promise<WorkResult> {
+    const { client, clock, log, allocator, namespace, pools } = this.#options;
+    const object = pools.get(`${namespace}/${name}`);
+    const patch = object === undefined ? undefined : poolStatusPatch(object, { allocator, errors: this.#errors }, rfc3339Seconds(clock.wallMs()));
+    if (patch === undefined) return "done";
+    try {
+      await client.patch(ipAddressPools, { namespace, name }, patch, { subresource: "status" });
+      return "done";
+    } catch (error) {
+      // The pool was deleted.
+      if (error instanceof KubeError && error.code === 404) return "done";
+      log.warn("statusUpdateFailed", { msg: "Couldn't update the status of a pool; trying again", name, error });
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,187 @@
+import assert from "node:assert/strict";
+import { request as httpsRequest } from "node:https";
+import { connect, type TLSSocket } from "node:tls";
+import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
+import { makeCertificate } from "../../lib/server/certificate-maker.ts";
+import type { IssuedCertificate } from "../../lib/server/certificates.ts";
+import { HttpRefusal, type JsonRoute, type JsonServer, type JsonServerOptions, MAX_BODIES_BYTES, MAX_BODY_BYTES, MAX_VALUES, startJsonServer } from "./json-server.ts";
+
+vi.setConfig({ testTimeout: 90_000 });
+
+const HOST = "127.0.0.1";
+let certificates: IssuedCertificate[] = [];
+let server: JsonServer | undefined;
+
+beforeAll(async () => {
+  // OpenSSL looks for an issuer by name, so their first names differ.
+  certificates = await Promise.all(["one", "two"].map((name) => makeCertificate({ names: [name, HOST], wallMs: Date.now(), days: 1 })));
+});
+afterEach(async () => {
+  await server?.close();
+  server = undefined;
+});
+
+function certificate(index: number): IssuedCertificate {
+  const found = certificates[index];
+  assert.ok(found !== undefined);
+  return found;
+}
+
+async function start(routes: Record<string, JsonRoute>, rest: Partial<JsonServerOptions> = {}): Promise<JsonServer> {
+  server = await startJsonServer({ host: HOST, port: 0, certificate: certificate(0), routes: new Map(Object.entries(routes)), ...rest });
+  return server;
+}
+
+interface Sent {
+  readonly path?: string;
+  readonly method?: string;
+  readonly type?: string;
+  readonly body?: string | Buffer;
+  /** Waits so long between the headers and the body. */
+  readonly hold?: Promise<unknown>;
+}
+
+async function send({ path = "/", method = "POST", type = "application/json", body = "{}", hold }: Sent = {}): Promise<{ code: number; text: string }> {
+  return new Promise((resolve, reject) => {
+    const call = httpsRequest({ host: HOST, port: server?.port, path, method, ca: certificates.map(({ certificatePem }) => certificatePem), headers: { "content-type": type, "content-length": Buffer.byteLength(body) } }, (response) => {
+      const chunks: Buffer[] = [];
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
+      response.on("end", () => resolve({ code: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }));
+    });
+    call.on("error", reject);
+    call.flushHeaders();
+    void (hold ?? Promise.resolve()).then(() => call.end(body));
+  });
+}
+
+describe("the JSON server", () => {
+  it("answers what a route says to what was sent", async () => {
+    await start({ "/double": async (body) => ({ doubled: 2 * (body as { n: number }).n }) });
+    expect(await send({ path: "/double?timeout=5s", body: '{"n":21}' })).toEqual({ code: 200, text: '{"doubled":42}' });
+    expect(await send({ path: "/double", type: "application/json; charset=utf-8", body: '{"n":1}' })).toMatchObject({ code: 200 });
+  });
+
+  it.each<[Sent, number, string]>([
+    [{ path: "/other" }, 404, "not found"],
+    [{ method: "GET", body: "" }, 405, "only POST"],
+    [{ type: "text/plain" }, 415, "content-type must be application/json"],
+    [{ body: "{" }, 400, "the body isn't JSON"],
+    [{ body: "" }, 400, "the body isn't JSON"],
+    [{ path: "/refuse" }, 422, "not this"],
+    [{ path: "/fail" }, 500, "broken"],
+    [{ body: Buffer.alloc(MAX_BODY_BYTES + 1, " ") }, 413, "longer than"],
+    [{ body: `[${"{},".repeat(MAX_VALUES)}{}]` }, 413, "values"],
+  ])("refuses in clear words: %o", async (sent, code, text) => {
+    const told: string[] = [];
+    const routes = {
+      "/": () => ({}),
+      "/refuse": () => {
+        throw new HttpRefusal(422, "not this");
+      },
+      "/fail": () => Promise.reject(new Error("broken")),
+    };
+    await start(routes, { onError: (path) => void told.push(path) });
+    expect(await send(sent)).toEqual({ code, text: expect.stringContaining(text) });
+    assert.deepEqual(told, code === 500 ? ["/fail"] : []);
+    expect(await send(), "and continues").toMatchObject({ code: 200 });
+  });
+
+  it("holds no more bodies at once than fit, and takes further ones afterwards", async () => {
+    const release = Promise.withResolvers<void>();
+    let inside = 0;
+    const wait: JsonRoute = async () => {
+      inside++;
+      await release.promise;
+      return {};
+    };
+    await start({ "/": wait, "/next": () => ({}) });
+    const body = JSON.stringify("x".repeat(MAX_BODY_BYTES - 2));
+    const large = Array.from({ length: MAX_BODIES_BYTES / MAX_BODY_BYTES }, () => send({ body }));
+    await expect.poll(() => inside, { timeout: 60_000 }).toBe(large.length);
+    expect(await send({ path: "/next" })).toMatchObject({ code: 503 });
+    release.resolve();
+    await Promise.allSettled(large);
+    expect(await send({ path: "/next" })).toMatchObject({ code: 200 });
+  });
+
+  it("counts back the bodies of clients that go away", async () => {
+    await start({ "/": () => ({}) });
+    const port = server?.port ?? 0;
+    for (let client = 0; client < 4; client++) {
+      const socket = await open(port);
+      socket.write(`POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: ${MAX_BODY_BYTES}\r\n\r\n${"x".repeat(MAX_BODY_BYTES - 1)}`);
+      await new Promise<void>((resolve) => void socket.once("drain", resolve));
+      socket.destroy();
+    }
+    const body = JSON.stringify("x".repeat(MAX_BODY_BYTES - 2));
+    await expect.poll(async () => (await send({ body })).code, { timeout: 60_000 }).toBe(200);
+  });
+
+  it("closes the connection of a client that is slow to ask", async () => {
+    await start({ "/": () => ({}) }, { requestMs: 100 });
+    const letGo = async (begin: string): Promise<void> => {
+      const socket = await open(server?.port ?? 0);
+      const closed = new Promise<void>((resolve) => void socket.on("error", () => socket.destroy()).once("close", () => resolve()));
+      socket.resume().write(begin);
+      await closed;
+    };
+    await Promise.all([letGo("POST / HTTP/1.1\r\nhost: x\r\nx-slow: "), letGo("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{")]);
+  });
+
+  it("shows a new certificate to new connections, and keeps the open ones", async () => {
+    await start({ "/": () => ({}) });
+    const early = await open(server?.port ?? 0);
+    assert.equal(shown(early), 0);
+    server?.setCertificate(certificate(1));
+    const late = await open(server?.port ?? 0);
+    assert.equal(shown(late), 1);
+    early.write("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}");
+    const answer = await new Promise<Buffer>((resolve) => void early.once("data", resolve));
+    assert.match(answer.toString(), /^HTTP\/1.1 200/);
+    assert.throws(() => server?.setCertificate({ certificatePem: "nonsense", privateKeyPem: "nonsense" }));
+    assert.equal(shown(await open(server?.port ?? 0)), 1);
+    early.destroy();
+    late.destroy();
+  });
+
+  it("closes a connection that sends a request before the last one is answered", async () => {
+    let asked = 0;
+    await start({ "/": () => {
+      asked++;
+      return new Promise(() => {});
+    } });
+    const socket = await open(server?.port ?? 0);
+    const closed = new Promise<void>((resolve) => void socket.on("error", () => {}).once("close", () => resolve()));
+    socket.resume().write("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}".repeat(100));
+    await closed;
+    assert.ok(asked <= 1);
+  });
+
+  it("keeps to the TLS version that is asked for", async () => {
+    const settings = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256", ecdhCurve: "X25519" } as const;
+    await start({ "/": () => ({}) }, { tls: settings });
+    await expect(open(server?.port ?? 0, "TLSv1.2")).rejects.toThrow(/protocol version/);
+    const socket = await open(server?.port ?? 0);
+    assert.equal(socket.getCipher().standardName, "TLS_AES_128_GCM_SHA256");
+    socket.destroy();
+  });
+
+  it("says which port it can't have", async () => {
+    const { port } = await start({});
+    await expect(startJsonServer({ host: HOST, port, certificate: certificate(0), routes: new Map() })).rejects.toThrow(`Cannot serve webhooks on ${HOST}:${port}`);
+  });
+});
+
+function open(port: number, maxVersion?: "TLSv1.2"): Promise<TLSSocket> {
+  return new Promise((resolve, reject) => {
+    const socket = connect({ host: HOST, port, ca: certificates.map(({ certificatePem }) => certificatePem), ...(maxVersion === undefined ? {} : { maxVersion }) }, () => resolve(socket));
+    socket.once("error", reject);
+  });
+}
+
+/** The position of the certificate that the server shows. */
+function shown(socket: TLSSocket): number {
+  // Node returns it only once.
+  const peer = socket.getPeerX509Certificate()?.toString().trim();
+  return certificates.findIndex(({ certificatePem }) => certificatePem.trim() === peer);
+}

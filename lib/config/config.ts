@@ -1,0 +1,106 @@
+/**
+ * Herald's own types for its custom resources: validated, with parsed addresses. All code outside lib/config/ and lib/kube/ uses
+ * only these types.
+ */
+import type { IpRange } from "../net/ip-address.ts";
+
+/** A valid label selector. All fields must match. An empty selector matches everything. */
+export interface LabelSelector {
+  readonly matchLabels: Readonly<Record<string, string>>;
+  readonly matchExpressions: readonly LabelRequirement[];
+}
+
+export interface LabelRequirement {
+  readonly key: string;
+  readonly operator: "In" | "NotIn" | "Exists" | "DoesNotExist";
+  readonly values: readonly string[];
+}
+
+export type Labels = Readonly<Record<string, string>>;
+
+/**
+ * The Services that can use a pool: in one of the namespaces (by name or selector), and matching one of the
+ * serviceSelectors.
+ */
+export interface ServiceAllocation {
+  /** The lowest number comes first, and 0 comes last. */
+  readonly priority: number;
+  readonly namespaces: readonly string[];
+  readonly namespaceSelectors: readonly LabelSelector[];
+  readonly serviceSelectors: readonly LabelSelector[];
+}
+
+export interface Pool {
+  readonly name: string;
+  /** In the order of the spec. They overlap neither each other nor those of other pools. */
+  readonly ranges: readonly IpRange[];
+  /** What the spec contains, if another pool has a part of it. */
+  readonly declared?: readonly IpRange[];
+  /** Its ranges are unknown. The Services that have its addresses keep them. */
+  readonly hasError?: true;
+  readonly autoAssign: boolean;
+  /** Skip IPv4 addresses that end in .0 or .255. */
+  readonly avoidBuggyIps: boolean;
+  readonly serviceAllocation?: ServiceAllocation;
+}
+
+/** A weighted node preference of an L2Advertisement. `weight` is 1 to 100. */
+export interface PreferredNodes {
+  readonly weight: number;
+  readonly preference: LabelSelector;
+}
+
+export interface L2Advertisement {
+  readonly name: string;
+  /** Names of the selected pools, sorted. They exist in the same Config. */
+  readonly pools: readonly string[];
+  /** ORed; empty means every node. */
+  readonly nodeSelectors: readonly LabelSelector[];
+  /** ORed; empty means every Service. */
+  readonly serviceSelectors: readonly LabelSelector[];
+  /** Exact names; empty means every interface. */
+  readonly interfaces: readonly string[];
+  readonly preferredNodes: readonly PreferredNodes[];
+  /** Canonical texts. A router sends the traffic of the pools to these addresses, so nodes answer for them instead of for those of Services. */
+  readonly nextHops?: readonly string[];
+  /** One of the next hops, and the node that should answer for it from now on: "192.0.2.1=node1". `kubectl herald rebalance` writes it. */
+  readonly movedNextHop?: string;
+}
+
+export interface Config {
+  /** By name, sorted. */
+  readonly pools: ReadonlyMap<string, Pool>;
+  readonly l2Advertisements: readonly L2Advertisement[];
+}
+
+/** One error in one object. */
+export interface FieldError {
+  /** The object conflicts with another one. A change of either can solve it, so both may be stored. */
+  readonly isConflict?: true;
+  /** Kind of the resource, e.g. "IPAddressPool". */
+  readonly kind: string;
+  /** metadata.name of the object. */
+  readonly name: string;
+  /** Path of the field, e.g. "spec.addresses[1]". */
+  readonly path: string;
+  /** The error, as a sentence for the user. */
+  readonly message: string;
+}
+
+/** What can be used of the resources, and what is wrong with the rest. */
+export interface Reading<T> {
+  readonly config: T;
+  /** Sorted by kind, name, and field. */
+  readonly errors: readonly FieldError[];
+}
+
+/** Whether two parts of a configuration are equal. The same parser made them, so that their fields have the same order. */
+export function isSameConfig(a: unknown, b: unknown): boolean {
+  const text = (part: unknown): string => JSON.stringify(part, (_key, value: unknown) => (typeof value === "bigint" ? String(value) : value instanceof Map ? [...value] : value));
+  return text(a) === text(b);
+}
+
+/** One error with its object, for the user: `IPAddressPool "a": spec.addresses[0]: ...`. */
+export function describeFieldError({ kind, name, path, message }: FieldError): string {
+  return `${kind} ${JSON.stringify(name)}: ${path}: ${message}`;
+}

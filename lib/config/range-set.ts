@@ -1,0 +1,44 @@
+/** A set of address ranges that don't overlap. Each has a note that says where it was defined. */
+import type { IpRange } from "../net/ip-address.ts";
+
+interface Member<Note> {
+  readonly range: IpRange;
+  readonly note: Note;
+}
+
+export class RangeSet<Note> {
+  /** By family, sorted. */
+  readonly #sorted: Record<IpRange["family"], Member<Note>[]> = { IPv4: [], IPv6: [] };
+
+  /** Adds the parts of the range that are free, and returns them. `overlapped`: the note of the first range that has the rest. */
+  add(range: IpRange, note: Note): { readonly free: readonly IpRange[]; readonly overlapped: Note | undefined } {
+    const list = this.#sorted[range.family];
+    let low = 0;
+    let high = list.length;
+    // Number of ranges that end before this range.
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const member = list[middle];
+      if (member !== undefined && member.range.last < range.first) low = middle + 1;
+      else high = middle;
+    }
+    const free: IpRange[] = [];
+    const members: Member<Note>[] = [];
+    let { first } = range;
+    const take = (last: bigint): void => {
+      if (first > last) return;
+      free.push({ ...range, first, last });
+      members.push({ range: { ...range, first, last }, note });
+    };
+    let end = low;
+    for (let member = list[end]; member !== undefined && member.range.first <= range.last; member = list[++end]) {
+      take(member.range.first - 1n);
+      members.push(member);
+      first = member.range.last + 1n;
+    }
+    take(range.last);
+    const overlapped = list[low];
+    list.splice(low, end - low, ...members);
+    return { free, overlapped: end > low ? overlapped?.note : undefined };
+  }
+}

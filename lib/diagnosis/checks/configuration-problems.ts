@@ -1,0 +1,35 @@
+/** Errors in Herald's custom resources. */
+import type { ClusterView } from "../cluster-view.ts";
+import type { Problem } from "../problem.ts";
+import { fieldsOf, textOf } from "../speaker-statuses.ts";
+
+const EFFECT = "Herald uses the rest of the configuration.";
+
+export function configurationProblems({ errors, snapshot: { namespace, configurationStates } }: ClusterView): Problem[] {
+  if (errors.length > 0) {
+    return [...Map.groupBy(errors, ({ kind, name }) => `${kind} ${name}`).values()].map((own) => {
+      const { kind = "", name = "" } = own[0] ?? {};
+      return {
+        severity: "error",
+        subject: { kind, namespace, name },
+        reason: "ConfigurationError",
+        message: `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${EFFECT}`,
+        nextStep: "Correct the resource.",
+        command: `kubectl edit ${kind.toLowerCase()} ${name} --namespace ${namespace}`,
+      };
+    });
+  }
+  // A speaker can refuse a configuration because of something that only it knows.
+  return configurationStates.flatMap(({ metadata: { name }, status }): Problem[] => {
+    const { result, errorSummary } = fieldsOf(status);
+    if (result !== "Invalid") return [];
+    return [{
+      severity: "error",
+      subject: { kind: "ConfigurationState", namespace, name },
+      reason: "ConfigurationError",
+      message: `${textOf(errorSummary)}. ${EFFECT}`,
+      nextStep: "Correct the resource in this message.",
+      command: `kubectl describe configurationstate ${name} --namespace ${namespace}`,
+    }];
+  });
+}

@@ -1,0 +1,34 @@
+/** What the answer for every Service depends on, apart from the Service itself. */
+import { Coverage, type NodeFacts } from "../placement/eligibility.ts";
+import type { Config } from "../config/config.ts";
+import type { BgpConfig } from "../config/parse-bgp.ts";
+import type { NextHop } from "./next-hops.ts";
+import type { SessionFact } from "./speaker-statuses.ts";
+import type { Speakers } from "./speaker-settings.ts";
+
+export interface ClusterParts {
+  /** Herald's own namespace. */
+  readonly namespace: string;
+  readonly nodes: readonly NodeFacts[];
+  /** Names of the nodes that Kubernetes reports as not ready. */
+  readonly notReady: ReadonlySet<string>;
+  /** Without the resources that have errors. */
+  readonly config: Config;
+  readonly bgp: BgpConfig;
+  readonly sessions: readonly SessionFact[];
+  readonly speakers: Speakers;
+  readonly nextHops: readonly NextHop[];
+}
+
+/** Build it once, and again after a change of one of its parts. */
+export class ClusterFacts {
+  readonly parts: ClusterParts;
+  /** The speakers decide with the same class. */
+  readonly coverage: Coverage;
+
+  constructor(parts: ClusterParts) {
+    this.parts = parts;
+    // Only the interfaces depend on the own node, and the model doesn't use them.
+    this.coverage = new Coverage(parts.config, parts.nodes, { ...parts.speakers.settings, node: "" });
+  }
+}

@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { beforeEach, test } from "vitest";
+import { FakeClock } from "../runtime/clock-fake.ts";
+import { FakeKubeClient } from "./client-fake.ts";
+import { findMetalLb, whenAlone } from "./coexistence.ts";
+import type { EventRecorder } from "./event-recorder.ts";
+import { pods } from "./objects.ts";
+
+const namespace = "metallb-system";
+const CHART = { "app.kubernetes.io/name": "metallb", "app.kubernetes.io/component": "controller" };
+const MANIFESTS = { app: "metallb", component: "controller" };
+let client = new FakeKubeClient();
+beforeEach(() => {
+  client = new FakeKubeClient();
+});
+
+function pod(name: string, { labels = CHART, args = ["--port=7472"], phase = "Running", ...metadata }: { labels?: Record<string, string>; args?: string[]; phase?: string; deletionTimestamp?: string } = {}): void {
+  client.put(pods, { metadata: { name, namespace, labels, ...metadata }, spec: { containers: [{ name: "controller", args }] }, status: { phase } });
+}
+
+test.each([CHART, MANIFESTS])("finds MetalLB's controller by %j", async (labels) => {
+  pod("controller-x", { labels });
+  assert.equal((await findMetalLb(client, namespace))?.metadata.name, "controller-x");
+});
+
+test("ignores MetalLB's speakers, pods that have ended or are about to, and Herald with MetalLB's name", async () => {
+  pod("speaker", { labels: { ...CHART, "app.kubernetes.io/component": "speaker" } });
+  pod("evicted", { phase: "Failed" });
+  pod("deleted", { deletionTimestamp: "2026-01-01T00:00:00Z" });
+  pod("herald", { args: ["/opt/herald/controller.mjs"] });
+  assert.equal(await findMetalLb(client, namespace), undefined);
+});
+
+test("waits until MetalLB's controller has stopped, says so on its own pod, and asks an API server that is away until it answers", async () => {
+  const clock = new FakeClock();
+  const told: string[] = [];
+  const recorder: Pick<EventRecorder, "event"> = { event: ({ name }, { reason }) => void told.push(`${name ?? ""} ${reason}`) };
+  let isAlone = false;
+  pod("controller-x");
+  pod("herald-1", { labels: {} });
+  const waiting = whenAlone({ client, clock, log: { debug() {}, info() {}, warn() {}, error() {} }, recorder, namespace, podName: "herald-1" }).then(() => (isAlone = true));
+  await clock.advance(10_000);
+  client.outage(true);
+  client.remove(pods, { namespace, name: "controller-x" });
+  await clock.advance(10_000);
+  assert.deepEqual([told, isAlone], [["herald-1 MetalLBRuns"], false]);
+  client.outage(false);
+  await clock.advance(2_000);
+  await waiting;
+});

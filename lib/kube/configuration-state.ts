@@ -1,0 +1,116 @@
+/**
+ * The ConfigurationState of one program, as MetalLB's tools read it: whether the program accepts the newest configuration, and if
+ * not, why.
+ */
+import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import type { Random } from "../runtime/random.ts";
+import type { KubeClient } from "./client.ts";
+import { Informer } from "./informer.ts";
+import { configurationStates, type CustomResource, type OwnerReference } from "./objects.ts";
+import { WorkQueue } from "./work-queue.ts";
+
+/** Longest summary, in characters. The API server takes 32,768, which is too long to read. */
+const MAX_SUMMARY = 4_096;
+/** Time before an edited or deleted object is written again (milliseconds): another program may insist on its edit. */
+const REWRITE_MS = 1_000;
+const KEY = "state";
+
+export interface ConfigurationStateOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly namespace: string;
+  /** `controller`, or `speaker-NODE`. */
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** MetalLB's names. The condition has the same name and ends with "Valid". */
+  readonly fieldManager: "poolReconciler" | "configReconciler";
+  /** The program's Pod, so that the object is deleted with it. */
+  readonly owner: () => Promise<OwnerReference | undefined>;
+}
+
+interface Summary {
+  readonly result: "Valid" | "Invalid";
+  readonly errorSummary: string;
+}
+
+/** Writes the object by server-side apply, and again when it was deleted or edited. */
+export class ConfigurationStateWriter {
+  readonly #options: ConfigurationStateOptions;
+  readonly #queue: WorkQueue;
+  readonly #informer: Informer<CustomResource>;
+  readonly #errors = new Map<string, readonly string[]>();
+  #summary: Summary | undefined;
+  /** Time of the last change between valid and invalid. */
+  #sinceWallMs = 0;
+
+  constructor(options: ConfigurationStateOptions) {
+    this.#options = options;
+    const { client, clock, random, log, namespace, name } = options;
+    this.#queue = new WorkQueue({ name: "configurationState", clock, random, log });
+    this.#informer = new Informer({
+      client, clock, random, log, namespace,
+      type: configurationStates,
+      fieldSelector: `metadata.name=${name}`,
+      onChange: () => {
+        if (!this.#isWritten()) this.#queue.addAfter(KEY, REWRITE_MS);
+      },
+    });
+  }
+
+  /** Starts to write. Call it once. */
+  start(): void {
+    this.#informer.start();
+    // A restart writes nothing when the object is right already.
+    void this.#informer.whenSynced().then(() =>
+      this.#queue.run(async () => {
+        if (!this.#isWritten()) await this.#write();
+        return "done";
+      }),
+    );
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#informer.stop(), this.#queue.stop()]);
+  }
+
+  /** Takes the errors of the newest configuration, one sentence each. Parts of it can be reported alone. Returns the result for all of it. */
+  report(ofPart: readonly string[], part = ""): Summary["result"] {
+    this.#errors.set(part, ofPart);
+    const errors = [...this.#errors.values()].flat();
+    const result = errors.length === 0 ? "Valid" : "Invalid";
+    if (this.#summary?.result !== result) this.#sinceWallMs = this.#options.clock.wallMs();
+    this.#summary = { result, errorSummary: errors.map((error) => `configuration error: ${error}`).join("\n").slice(0, MAX_SUMMARY) };
+    this.#queue.add(KEY);
+    return result;
+  }
+
+  #isWritten(): boolean {
+    const { namespace, name } = this.#options;
+    const shown = this.#informer.get(`${namespace}/${name}`)?.status as Partial<Summary> | undefined;
+    return this.#summary === undefined || (shown?.result === this.#summary.result && shown.errorSummary === this.#summary.errorSummary);
+  }
+
+  /** @throws KubeError */
+  async #write(): Promise<void> {
+    if (this.#summary === undefined) return;
+    const { client, namespace, name, labels, fieldManager } = this.#options;
+    const { result, errorSummary } = this.#summary;
+    const isValid = result === "Valid";
+    const condition = {
+      type: `${fieldManager}Valid`,
+      status: isValid ? "True" : "False",
+      reason: isValid ? "Reconciled" : "ConfigurationError",
+      message: errorSummary,
+      lastTransitionTime: rfc3339Seconds(this.#sinceWallMs),
+    };
+    const owner = await this.#options.owner();
+    const kind = { apiVersion: "metallb.io/v1beta1", kind: "ConfigurationState" };
+    const apply = { type: "apply", fieldManager, force: true } as const;
+    const metadata = { namespace, name, labels, ...(owner === undefined ? {} : { ownerReferences: [owner] }) };
+    await client.patch(configurationStates, { namespace, name }, { ...kind, metadata }, apply);
+    await client.patch(configurationStates, { namespace, name }, { ...kind, metadata: { namespace, name }, status: { result, errorSummary, conditions: [condition] } }, { ...apply, subresource: "status" });
+  }
+}

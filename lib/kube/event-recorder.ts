@@ -1,0 +1,151 @@
+/**
+ * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait for them: the queue is
+ * bounded, and a single request at a time writes it.
+ */
+import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import type { Random } from "../runtime/random.ts";
+import { KubeError, type KubeClient } from "./client.ts";
+import { events, type CoreEvent, type KubeObject, type ResourceType } from "./objects.ts";
+
+/** The object that an event is about. */
+export type ObjectReference = CoreEvent["involvedObject"];
+
+export interface EventRecorderOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** `source.component`, e.g. "metallb-controller". */
+  readonly component: string;
+  /** `source.host`: the name of the node or pod. */
+  readonly host?: string;
+}
+
+export interface EventBody {
+  readonly type: "Normal" | "Warning";
+  /** CamelCase. */
+  readonly reason: string;
+  /** The API takes 1,024 characters; the rest is cut off. */
+  readonly message: string;
+}
+
+/** Events that wait to be written; further ones are dropped. */
+export const maxQueuedEvents = 10_000;
+/** Events that are remembered to count repeats. The event with the oldest repeat is forgotten first. */
+const maxRememberedEvents = 4_096;
+/** A repeat within this time raises the count of the first event (milliseconds). */
+export const repeatWindowMs = 600_000;
+const maxMessageLength = 1_024;
+/** Time between two attempts while the API server is busy or away (milliseconds). */
+const retryMs = 1_000;
+
+interface Entry {
+  /** As the API server should have it. */
+  readonly event: CoreEvent;
+  repeatedMs: number;
+  isCreated: boolean;
+}
+
+/** See the head of the file. */
+export class EventRecorder {
+  readonly #options: EventRecorderOptions;
+  /** By object, type, reason and message. The entry with the oldest repeat comes first. */
+  readonly #entries = new Map<string, Entry>();
+  readonly #queue = new Set<Entry>();
+  #writing: Promise<void> | undefined;
+
+  constructor(options: EventRecorderOptions) {
+    this.#options = options;
+  }
+
+  /** Records an event; `reference` comes from `referenceTo`. */
+  event(reference: ObjectReference, { type, reason, message }: EventBody): void {
+    const { clock } = this.#options;
+    const body = { type, reason, message: message.slice(0, maxMessageLength) };
+    const key = JSON.stringify([reference.kind, reference.namespace, reference.name, reference.uid, ...Object.values(body)]);
+    let entry = this.#entries.get(key);
+    if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) entry = { event: this.#newEvent(reference, body), repeatedMs: 0, isCreated: false };
+    entry.event.count += 1;
+    entry.event.lastTimestamp = rfc3339Seconds(clock.wallMs());
+    entry.repeatedMs = clock.now();
+    this.#entries.delete(key);
+    this.#entries.set(key, entry);
+    const [oldest = ""] = this.#entries.keys();
+    if (this.#entries.size > maxRememberedEvents) this.#entries.delete(oldest);
+    if (this.#queue.size < maxQueuedEvents) this.#queue.add(entry);
+    this.#writing ??= this.#writeAll();
+  }
+
+  /** Resolves when all events have been written or dropped. During an outage that may take long. */
+  async flush(): Promise<void> {
+    await this.#writing;
+  }
+
+  #newEvent(reference: ObjectReference, body: EventBody): CoreEvent {
+    const { clock, random, component, host } = this.#options;
+    const suffix = Math.floor(random.next() * 2 ** 48).toString(16).padStart(12, "0");
+    const now = rfc3339Seconds(clock.wallMs());
+    return {
+      apiVersion: "v1",
+      kind: "Event",
+      metadata: { namespace: reference.namespace ?? "default", name: `${reference.name.slice(0, 200)}.${suffix}` },
+      involvedObject: reference,
+      ...body,
+      source: { component, ...(host === undefined ? {} : { host }) },
+      firstTimestamp: now,
+      lastTimestamp: now,
+      count: 0,
+      reportingComponent: component,
+      ...(host === undefined ? {} : { reportingInstance: host }),
+    };
+  }
+
+  async #writeAll(): Promise<void> {
+    // Repeats of the same turn make one write.
+    await Promise.resolve();
+    for (const entry of this.#queue) {
+      this.#queue.delete(entry);
+      while (!(await this.#write(entry))) await sleep(this.#options.clock, retryMs);
+    }
+    this.#writing = undefined;
+  }
+
+  /** Writes one event, or drops it when the API server refuses it. False: try again later. */
+  async #write(entry: Entry): Promise<boolean> {
+    const { client, log } = this.#options;
+    const { event } = entry;
+    const { metadata, count, lastTimestamp } = event;
+    try {
+      if (entry.isCreated) await client.patch(events, metadata, { count, lastTimestamp });
+      else await client.create(events, event);
+      entry.isCreated = true;
+      return true;
+    } catch (error) {
+      const code = error instanceof KubeError ? error.code : -1;
+      if (code === 0 || code === 429 || code >= 500) return false;
+      // An earlier attempt created the event, and its answer got lost.
+      if (code === 409) return (entry.isCreated = true);
+      // The API server deletes events after an hour; then a repeat creates the event again.
+      if (code === 404 && entry.isCreated) {
+        entry.isCreated = false;
+        return this.#write(entry);
+      }
+      log.debug("eventDropped", { msg: "Couldn't record a Kubernetes event", reason: event.reason, object: event.involvedObject.name, error });
+      return true;
+    }
+  }
+}
+
+/** The reference to an object, for `EventRecorder.event`. */
+export function referenceTo<T extends KubeObject>(type: ResourceType<T>, object: T): ObjectReference {
+  const { namespace, name, uid, resourceVersion } = object.metadata;
+  return {
+    apiVersion: type.group === "" ? type.version : `${type.group}/${type.version}`,
+    kind: type.kind,
+    name,
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(uid === undefined ? {} : { uid }),
+    ...(resourceVersion === undefined ? {} : { resourceVersion }),
+  };
+}

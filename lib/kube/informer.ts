@@ -1,0 +1,263 @@
+/**
+ * A cache of one kind of object that follows the API server by list and watch. It keeps its content during an outage, and
+ * reports the differences afterwards.
+ */
+import { type Clock, sleep } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import type { Random } from "../runtime/random.ts";
+import { KubeError, type KubeClient, type ListOptions, type WatchEvent } from "./client.ts";
+import type { KubeObject, ResourceType } from "./objects.ts";
+import { stripFor } from "./strip.ts";
+
+/** One change of the cache, reported after the cache has changed. `previous` is what the cache held before. */
+export type Change<T extends KubeObject> =
+  | { readonly kind: "added"; readonly object: T; readonly previous?: undefined }
+  | { readonly kind: "updated"; readonly object: T; readonly previous: T }
+  | { readonly kind: "deleted"; readonly object: T; readonly previous: T };
+
+export interface InformerListener<T extends KubeObject> {
+  /** Called for each change, in order. The objects of the first list are "added" once the cache holds all of them. */
+  readonly onChange?: (change: Change<T>) => void;
+  /** Called when `isFollowing` has changed. */
+  readonly onFollowing?: () => void;
+}
+
+export interface InformerOptions<T extends KubeObject> extends InformerListener<T> {
+  readonly client: KubeClient;
+  readonly type: ResourceType<T>;
+  /** Follows one namespace only; without it, all. */
+  readonly namespace?: string;
+  readonly labelSelector?: string;
+  readonly fieldSelector?: string;
+  /** Gives what the cache keeps of an object; the default is `stripFor(type)`. */
+  readonly transform?: (object: T) => T;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+/** The wait after a failure doubles from the first to the second value (milliseconds); half of it is random. */
+const baseBackoffMs = 200;
+const maxBackoffMs = 10_000;
+/** A watch that ends sooner and brought no event counts as a failure (milliseconds). */
+const shortWatchMs = 1_000;
+
+/** See the head of the file. Never change an object of the cache. */
+export class Informer<T extends KubeObject> {
+  readonly #options: InformerOptions<T>;
+  readonly #listeners: InformerListener<T>[];
+  readonly #list: ListOptions;
+  readonly #abort = new AbortController();
+  /** Ends the current list, watch or wait. */
+  #attempt = new AbortController();
+  readonly #synced: Promise<void>;
+  #resolveSynced: () => void = () => {};
+  #cache = new Map<string, T>();
+  #isSynced = false;
+  #isFollowing = false;
+  #failures = 0;
+  /** Whether the log has a warning about the current failures. */
+  #isWarned = false;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(options: InformerOptions<T>) {
+    this.#options = options;
+    this.#listeners = [options];
+    const transform = options.transform ?? stripFor(options.type);
+    this.#list = {
+      ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
+      ...(options.labelSelector === undefined ? {} : { labelSelector: options.labelSelector }),
+      ...(options.fieldSelector === undefined ? {} : { fieldSelector: options.fieldSelector }),
+      // The client hands over objects of this informer's own type.
+      transform: (object) => transform(object as T),
+    };
+    this.#synced = new Promise((resolve) => {
+      this.#resolveSynced = resolve;
+    });
+  }
+
+  /** Adds a listener. Call it before `start`. */
+  listen(listener: InformerListener<T>): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Starts to follow, and tries until the API server answers. Call it once. */
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  /** Ends the watch. The cache stays as it is. */
+  async stop(): Promise<void> {
+    this.#abort.abort();
+    this.#attempt.abort();
+    await this.#running;
+  }
+
+  /** Ends the current list, watch or wait, and continues from the same version. For a caller that knows that the connection is dead. */
+  reconnect(): void {
+    this.#setFollowing(false);
+    this.#attempt.abort();
+  }
+
+  /** Resolves once the first list is in the cache. */
+  whenSynced(): Promise<void> {
+    return this.#synced;
+  }
+
+  /** Whether the cache holds the first list. Stays true during an outage. */
+  get isSynced(): boolean {
+    return this.#isSynced;
+  }
+
+  /** Whether a watch is open: true once the API server has accepted it, false after two failures in a row or `reconnect`. */
+  get isFollowing(): boolean {
+    return this.#isFollowing;
+  }
+
+  /** `key` is "namespace/name", or "name" for cluster-scoped kinds. */
+  get(key: string): T | undefined {
+    return this.#cache.get(key);
+  }
+
+  /** All objects, in any order. */
+  list(): T[] {
+    return [...this.#cache.values()];
+  }
+
+  async #run(): Promise<void> {
+    const { client, clock, type } = this.#options;
+    let version: string | undefined;
+    while (!this.#abort.signal.aborted) {
+      this.#attempt = new AbortController();
+      const { signal } = this.#attempt;
+      let openedMs = Infinity;
+      let failure: unknown;
+      try {
+        version ??= await this.#relist(signal);
+        const onOpen = (): void => {
+          openedMs = clock.now();
+          this.#opened(signal);
+        };
+        for await (const event of client.watch(type, { ...this.#list, resourceVersion: version, signal, onOpen })) {
+          if (signal.aborted) break;
+          version = this.#take(event) ?? version;
+          // A watch that brings an event works, even if it is short.
+          openedMs = -Infinity;
+        }
+      } catch (error) {
+        failure = error;
+      }
+      if (signal.aborted) continue;
+      const worked = clock.now() - openedMs >= shortWatchMs;
+      if (worked) this.#failures = 0;
+      if (worked && failure === undefined) continue;
+      const endedAtOnce = openedMs !== Infinity && !worked;
+      if (endedAtOnce || needsRelist(failure)) version = undefined;
+      await this.#waitAfterFailure(failure, signal);
+    }
+    this.#setFollowing(false);
+  }
+
+  #opened(signal: AbortSignal): void {
+    if (this.#isWarned) this.#options.log.info("watchRecovered", { msg: `Receiving changes of ${this.#options.type.kind} objects again`, kind: this.#options.type.kind, failures: this.#failures });
+    this.#isWarned = false;
+    this.#setFollowing(!signal.aborted);
+  }
+
+  #setFollowing(following: boolean): void {
+    if (following === this.#isFollowing) return;
+    this.#isFollowing = following;
+    for (const { onFollowing } of this.#listeners) onFollowing?.();
+  }
+
+  /** @throws Error when the signal was aborted before the list came; the cache is unchanged then. */
+  async #relist(signal: AbortSignal): Promise<string> {
+    const { items, resourceVersion } = await unlessAborted(this.#options.client.list(this.#options.type, this.#list), signal);
+    signal.throwIfAborted();
+    const before = this.#cache;
+    this.#cache = new Map(items.map((object) => [keyOf(object), object]));
+    this.#isSynced = true;
+    this.#resolveSynced();
+    for (const [key, object] of this.#cache) {
+      const previous = before.get(key);
+      if (previous === undefined) this.#report({ kind: "added", object });
+      else if (previous.metadata.uid !== object.metadata.uid) {
+        this.#report({ kind: "deleted", object: previous, previous });
+        this.#report({ kind: "added", object });
+      } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) this.#report({ kind: "updated", object, previous });
+    }
+    for (const [key, previous] of before) if (!this.#cache.has(key)) this.#report({ kind: "deleted", object: previous, previous });
+    return resourceVersion;
+  }
+
+  /** Gives the version from which to resume. */
+  #take(event: WatchEvent<T>): string | undefined {
+    if (event.type === "BOOKMARK") return event.resourceVersion === "" ? undefined : event.resourceVersion;
+    const { object } = event;
+    const key = keyOf(object);
+    const previous = this.#cache.get(key);
+    if (event.type === "DELETED") {
+      this.#cache.delete(key);
+      if (previous !== undefined) this.#report({ kind: "deleted", object, previous });
+    } else {
+      this.#cache.set(key, object);
+      if (previous === undefined) this.#report({ kind: "added", object });
+      else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) this.#report({ kind: "updated", object, previous });
+    }
+    return object.metadata.resourceVersion;
+  }
+
+  #report(change: Change<T>): void {
+    for (const { onChange } of this.#listeners) this.#tell(change, onChange);
+  }
+
+  #tell(change: Change<T>, onChange: InformerListener<T>["onChange"]): void {
+    try {
+      onChange?.(change);
+    } catch (error) {
+      // A defect that one object triggers must not end the watch of all others.
+      this.#options.log.error("changeHandlerFailed", { msg: "Herald failed to process a change of this object. Please report this as a bug", kind: this.#options.type.kind, key: keyOf(change.object), error });
+    }
+  }
+
+  async #waitAfterFailure(error: unknown, signal: AbortSignal): Promise<void> {
+    // Servers and proxies cut an open watch now and then. A second failure in a row means that something is wrong.
+    if (this.#failures > 0) this.#setFollowing(false);
+    const { clock, random, log, type } = this.#options;
+    const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
+    const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
+    const waitMs = Math.max(full / 2 + (full / 2) * random.next(), Math.min(asked, maxBackoffMs));
+    this.#failures += 1;
+    const fields = { msg: `Not receiving changes of ${type.kind} objects; trying again`, kind: type.kind, waitMs: Math.round(waitMs), reason: error ?? "the server closed the watch at once" };
+    // One warning per outage is enough. A kind that never changes may have a silent watch without any outage. If it has no bookmarks, as
+    // events have none, its version is then too old for the next watch.
+    const isIdle = error instanceof KubeError && (error.code === 410 ? this.#failures <= 2 : this.#failures === 1 && error.reason === "Silent");
+    if (this.#isWarned || isIdle) log.debug("watchFailed", fields);
+    else log.warn("watchFailed", fields);
+    this.#isWarned ||= !isIdle;
+    await sleep(clock, waitMs, signal);
+  }
+}
+
+/** The value of `promise`. @throws Error as soon as `signal` is aborted; the result of the promise is then ignored. */
+function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(new Error("aborted"));
+    signal.addEventListener("abort", onAbort, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", onAbort));
+  });
+}
+
+/**
+ * Whether to list again instead of resuming the watch. Resuming helps when the API server was busy or out of reach. Any other
+ * error would come again: an event that can't be read, a version that is too old, or one that a restored etcd doesn't know.
+ */
+function needsRelist(failure: unknown): boolean {
+  return !(failure instanceof KubeError) || ![0, 429, 502, 503].includes(failure.code);
+}
+
+/** "namespace/name", or "name" for cluster-scoped kinds. */
+export function keyOf(object: KubeObject): string {
+  const { namespace, name } = object.metadata;
+  return namespace === undefined ? name : `${namespace}/${name}`;
+}

@@ -1,0 +1,126 @@
+/** A queue of keys: one worker per key at a time, bounded concurrency, and retries with growing waits. */
+import type { Clock, Timer } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import type { Random } from "../runtime/random.ts";
+import { KubeError } from "./client.ts";
+
+/** The result of a worker. "retry" waits longer after each failure; "retryAfter" waits `ms` milliseconds. */
+export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
+
+export interface WorkQueueOptions {
+  /** For the log. */
+  readonly name: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** The wait after "retry" doubles from the first to the second value (milliseconds); 5 and 30,000 by default. */
+  readonly baseBackoffMs?: number;
+  readonly maxBackoffMs?: number;
+  /** Called with each result. `error` is what the worker threw, which counts as "retry". */
+  readonly onResult?: (key: string, result: WorkResult, error?: unknown) => void;
+}
+
+/** See the head of the file. */
+export class WorkQueue {
+  readonly #options: WorkQueueOptions;
+  /** Keys that wait for a worker, in the order of arrival. */
+  readonly #queued = new Set<string>();
+  readonly #active = new Map<string, Promise<void>>();
+  /** Keys that were added while a worker had them. */
+  readonly #again = new Set<string>();
+  readonly #delayed = new Map<string, { readonly at: number; readonly timer: Timer }>();
+  readonly #failures = new Map<string, number>();
+  #worker: ((key: string) => Promise<WorkResult>) | undefined;
+  #concurrency = 1;
+  #isStopped = false;
+  #isPumping = false;
+
+  constructor(options: WorkQueueOptions) {
+    this.#options = options;
+  }
+
+  /** Queues `key` now, even if it was to wait. Never calls the worker synchronously. */
+  add(key: string): void {
+    if (this.#isStopped) return;
+    this.#delayed.get(key)?.timer.cancel();
+    this.#delayed.delete(key);
+    if (this.#active.has(key)) this.#again.add(key);
+    else this.#queued.add(key);
+    this.#pump();
+  }
+
+  /** Queues `key` in `ms` milliseconds. Of several calls, the earliest time counts. */
+  addAfter(key: string, ms: number): void {
+    if (this.#isStopped || this.#queued.has(key)) return;
+    if (ms <= 0) return this.add(key);
+    const at = this.#options.clock.now() + ms;
+    const waiting = this.#delayed.get(key);
+    if (waiting !== undefined && waiting.at <= at) return;
+    waiting?.timer.cancel();
+    this.#delayed.set(key, { at, timer: this.#options.clock.after(ms, () => this.add(key)) });
+  }
+
+  /** Starts to work, on `concurrency` keys at a time (1 by default). Call it once. */
+  run(worker: (key: string) => Promise<WorkResult>, options: { concurrency?: number } = {}): void {
+    this.#worker = worker;
+    this.#concurrency = options.concurrency ?? 1;
+    this.#pump();
+  }
+
+  /** Starts no more work, and resolves when the current work has ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const { timer } of this.#delayed.values()) timer.cancel();
+    this.#queued.clear();
+    await Promise.all(this.#active.values());
+  }
+
+  /** Number of keys that wait for a worker now. */
+  get depth(): number {
+    return this.#queued.size + this.#again.size;
+  }
+
+  #pump(): void {
+    if (this.#isPumping || this.#worker === undefined) return;
+    const worker = this.#worker;
+    this.#isPumping = true;
+    queueMicrotask(() => {
+      this.#isPumping = false;
+      for (const key of this.#queued) {
+        if (this.#active.size >= this.#concurrency) return;
+        this.#queued.delete(key);
+        this.#active.set(key, this.#work(worker, key));
+      }
+    });
+  }
+
+  async #work(worker: (key: string) => Promise<WorkResult>, key: string): Promise<void> {
+    let result: WorkResult = "retry";
+    let error: unknown;
+    try {
+      result = await worker(key);
+    } catch (thrown) {
+      error = thrown;
+    }
+    this.#active.delete(key);
+    this.#options.onResult?.(key, result, error);
+    if (result !== "retry") this.#failures.delete(key);
+    const waitMs = result === "retry" ? this.#backoff(key, error) : result === "done" ? undefined : result.ms;
+    // A key that was added again has changed, which may have removed the cause of a failure.
+    if (this.#again.delete(key)) this.add(key);
+    else if (waitMs !== undefined) this.addAfter(key, waitMs);
+    this.#pump();
+  }
+
+  /** The wait after a failure (milliseconds): half of it is random, and it's never shorter than what the API server asks for. */
+  #backoff(key: string, error: unknown): number {
+    const { name, log, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
+    const failures = this.#failures.get(key) ?? 0;
+    this.#failures.set(key, failures + 1);
+    const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
+    const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
+    const waitMs = Math.max(full / 2 + (full / 2) * random.next(), asked);
+    log.debug("workRetried", { msg: "An update failed; trying again", queue: name, key, reason: error, waitMs: Math.round(waitMs) });
+    return waitMs;
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * The table of addresses, as the packet thread gets it. Stores one Announcement per Service and the rows that follow from them. A
+ * change of a Service changes only the rows of its group.
+ *
+ * A group has all addresses that must move together: those of a Service, those of all Services that share one of them, and
+ * so on. Its name is its first address (IPv4 before IPv6). All its rows have the same candidates:
+ * - the nodes that may announce all Services of the group, each with its highest score;
+ * - if there is no such node, the candidates of the Service whose key comes first. This happens when Services share an
+ *   address but have their endpoints on different nodes. Then some of the traffic arrives, and every node decides the same.
+ *
+ * An address is announced on the interfaces of all the Services that have it.
+ */
+import { compareText } from "../compare-text.ts";
+import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
+import type { Announcement, Candidate, ClientSample } from "./eligibility.ts";
+
+/** An address that this network segment can have. */
+export interface AddressRow {
+  /** The address as canonical text (RFC 5952). */
+  readonly address: string;
+  /**
+   * Name of the group of addresses that move together: the first address of the group as canonical text. The rank depends on
+   * it.
+   */
+  readonly group: string;
+  /** Names of the interfaces that may announce the address. "all" means every usable one. */
+  readonly interfaces: readonly string[] | "all";
+  /**
+   * Nodes that may announce the address. Doesn't have to contain this node. The same on every node that sees the same state
+   * of the cluster.
+   */
+  readonly candidates: readonly Candidate[];
+  /** Of the first Service that has the address. */
+  readonly sample?: ClientSample | undefined;
+  /** See `Announcement`. */
+  readonly order?: readonly string[] | undefined;
+}
+
+/** The changes of the rows since the last delta. */
+export interface TableDelta {
+  readonly upsert: readonly AddressRow[];
+  /** Canonical texts of the addresses. */
+  readonly remove: readonly string[];
+}
+
+/** The announcement of a Service, or undefined if there is none. Key: "namespace/name". */
+export type TableChange = readonly [key: string, announcement: Announcement | undefined];
+
+/** Computes the rows. `apply` changes everything or nothing. */
+export class AddressTable {
+  readonly #services = new Map<string, Announcement>();
+  readonly #holders = new Map<string, Set<string>>();
+  readonly #rows = new Map<string, AddressRow>();
+
+  /** All rows, in no particular order. */
+  rows(): AddressRow[] {
+    return [...this.#rows.values()];
+  }
+
+  row(address: string): AddressRow | undefined {
+    return this.#rows.get(address);
+  }
+
+  /** Canonical addresses of a Service, or [] if it isn't announced. Key: "namespace/name". */
+  addressesOf(key: string): readonly string[] {
+    return this.#services.get(key)?.addresses ?? [];
+  }
+
+  announcementOf(key: string): Announcement | undefined {
+    return this.#services.get(key);
+  }
+
+  /** Keys of the Services that have the address, sorted. */
+  servicesOf(address: string): readonly string[] {
+    return [...(this.#holders.get(address) ?? [])].sort(compareText);
+  }
+
+  /** Keys of all Services in the table. */
+  serviceKeys(): IterableIterator<string> {
+    return this.#services.keys();
+  }
+
+  /** Takes changes of Services and returns the changes of the rows. Leaves out rows that stay the same. */
+  apply(changes: Iterable<TableChange>): TableDelta {
+    const touched = new Set<string>();
+    for (const [key, announcement] of changes) {
+      if (sameAnnouncement(this.#services.get(key), announcement)) continue;
+      for (const address of this.addressesOf(key)) touched.add(address);
+      this.#replace(key, announcement);
+      for (const address of announcement?.addresses ?? []) touched.add(address);
+    }
+    const upsert: AddressRow[] = [];
+    const remove: string[] = [];
+    const done = new Set<string>();
+    for (const start of touched) {
+      if (done.has(start)) continue;
+      if (!this.#holders.has(start)) {
+        done.add(start);
+        if (this.#rows.delete(start)) remove.push(start);
+        continue;
+      }
+      for (const row of this.#groupRows(start, done)) {
+        if (sameRow(this.#rows.get(row.address), row)) continue;
+        this.#rows.set(row.address, row);
+        upsert.push(row);
+      }
+    }
+    return { upsert: upsert.sort((a, b) => compareText(a.address, b.address)), remove: remove.sort(compareText) };
+  }
+
+  #replace(key: string, announcement: Announcement | undefined): void {
+    for (const address of this.addressesOf(key)) {
+      const holders = this.#holders.get(address);
+      holders?.delete(key);
+      if (holders?.size === 0) this.#holders.delete(address);
+    }
+    if (announcement === undefined) {
+      this.#services.delete(key);
+      return;
+    }
+    this.#services.set(key, announcement);
+    for (const address of announcement.addresses) {
+      const holders = this.#holders.get(address);
+      if (holders === undefined) this.#holders.set(address, new Set([key]));
+      else holders.add(key);
+    }
+  }
+
+  /** Rows of the group that contains `start`. Adds all its addresses to `done`. */
+  #groupRows(start: string, done: Set<string>): AddressRow[] {
+    const addresses: string[] = [start];
+    const members = new Set<string>();
+    done.add(start);
+    // The list grows during the loop. This is a breadth-first search over Services and their addresses.
+    for (const address of addresses) {
+      for (const key of this.#holders.get(address) ?? []) {
+        if (members.has(key)) continue;
+        members.add(key);
+        for (const other of this.addressesOf(key)) {
+          if (done.has(other)) continue;
+          done.add(other);
+          addresses.push(other);
+        }
+      }
+    }
+    const group = firstAddress(addresses);
+    const announcements = [...members].sort(compareText).flatMap((key) => this.#services.get(key) ?? []);
+    const candidates = mergeCandidates(announcements);
+    const order = announcements[0]?.order;
+    return addresses.map((address) => ({ address, group, candidates, interfaces: this.#interfacesOf(address), sample: this.#sampleOf(address), ...(order === undefined ? {} : { order }) }));
+  }
+
+  #sampleOf(address: string): ClientSample | undefined {
+    return this.servicesOf(address).map((key) => this.#services.get(key)?.sample).find((sample) => sample !== undefined);
+  }
+
+  #interfacesOf(address: string): readonly string[] | "all" {
+    const names = new Set<string>();
+    for (const key of this.#holders.get(address) ?? []) {
+      const interfaces = this.#services.get(key)?.interfaces ?? [];
+      if (interfaces === "all") return "all";
+      for (const name of interfaces) names.add(name);
+    }
+    return [...names].sort(compareText);
+  }
+}
+
+function firstAddress(addresses: readonly string[]): string {
+  return addresses.reduce((first, address) => (compareIpAddresses(parseIpAddress(address), parseIpAddress(first)) < 0 ? address : first));
+}
+
+function mergeCandidates(announcements: readonly Announcement[]): readonly Candidate[] {
+  const [first, ...others] = announcements;
+  if (first === undefined) return [];
+  if (others.every((other) => other.candidates === first.candidates)) return first.candidates;
+  const scores = new Map(first.candidates.map((candidate) => [candidate.node, candidate.score]));
+  for (const other of others) {
+    const theirs = new Map(other.candidates.map((candidate) => [candidate.node, candidate.score]));
+    for (const [node, score] of scores) {
+      const their = theirs.get(node);
+      if (their === undefined) scores.delete(node);
+      else scores.set(node, Math.max(score, their));
+    }
+  }
+  if (scores.size === 0) return first.candidates;
+  return [...scores].map(([node, score]) => ({ node, score }));
+}
+
+function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return sameTexts(a.addresses, b.addresses) && sameInterfaces(a.interfaces, b.interfaces) && sameCandidates(a.candidates, b.candidates) && sameSample(a.sample, b.sample) && sameTexts(a.order ?? [], b.order ?? []);
+}
+
+function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
+  return a !== undefined && a.group === b.group && sameInterfaces(a.interfaces, b.interfaces) && sameCandidates(a.candidates, b.candidates) && sameSample(a.sample, b.sample) && sameTexts(a.order ?? [], b.order ?? []);
+}
+
+function sameInterfaces(a: readonly string[] | "all", b: readonly string[] | "all"): boolean {
+  return a === "all" || b === "all" ? a === b : sameTexts(a, b);
+}
+
+function sameSample(a: ClientSample | undefined, b: ClientSample | undefined): boolean {
+  return a === b || (a?.protocol === b?.protocol && a?.port === b?.port && sameTexts(a?.clients ?? [], b?.clients ?? []));
+}
+
+function sameTexts(a: readonly string[], b: readonly string[]): boolean {
+  return a.length === b.length && a.every((text, index) => text === b[index]);
+}
+
+function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
+  return a === b || (a.length === b.length && a.every((candidate, index) => candidate.node === b[index]?.node && candidate.score === b[index]?.score));
+}

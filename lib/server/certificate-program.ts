@@ -1,0 +1,17 @@
+/**
+ * The child process of `certificates.ts`. It reads a CertificateRequest as JSON from standard input, and writes an
+ * IssuedCertificate to standard output. After an error it exits with 1 and a message on standard error.
+ */
+import { readStandardInput } from "../runtime/child-process.ts";
+import { exit, printError, printOut } from "../runtime/process.ts";
+import { makeCertificate } from "./certificate-maker.ts";
+import type { CertificateRequest } from "./certificates.ts";
+
+try {
+  // certificates.ts writes a request of this shape.
+  const request = JSON.parse(await readStandardInput()) as CertificateRequest;
+  printOut(JSON.stringify(await makeCertificate(request)));
+} catch (error) {
+  printError(error instanceof Error ? error.message : String(error));
+  exit(1);
+}

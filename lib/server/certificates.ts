@@ -1,0 +1,38 @@
+/**
+ * Makes X.509 certificates. The library that does it would keep 15 MB of memory in each program, so a child process loads it, for
+ * 0.15 s.
+ */
+import { runNodeProgram } from "../runtime/child-process.ts";
+
+/** A certificate and its private key, both PEM. */
+export interface IssuedCertificate {
+  readonly certificatePem: string;
+  /** PKCS #8, not encrypted. Never log it. */
+  readonly privateKeyPem: string;
+}
+
+/** A certificate for a server. It signs itself, so clients must know it. */
+export interface CertificateRequest {
+  /** DNS names and IP addresses as text. */
+  readonly names: readonly [string, ...string[]];
+  /** Now, in milliseconds since 1970. */
+  readonly wallMs: number;
+  /** How long it's valid. */
+  readonly days: number;
+  /** ECDSA on P-256 (the default), or RSA of 2,048 bits. */
+  readonly key?: "ecdsa" | "rsa";
+}
+
+const makeTimeoutMs = 30_000;
+
+/** Makes a key and its certificate. @throws Error when no process can start */
+export async function issueCertificate(request: CertificateRequest): Promise<IssuedCertificate> {
+  const text = await runNodeProgram({ entry: programEntry(), input: JSON.stringify(request), timeoutMs: makeTimeoutMs });
+  // certificate-program.ts writes exactly this.
+  return JSON.parse(text) as IssuedCertificate;
+}
+
+/** A bundle starts the bundle in its directory, and the source starts the source. */
+function programEntry(): URL {
+  return new URL(import.meta.url.endsWith(".mjs") ? "./certificate-program.mjs" : "./certificate-program.ts", import.meta.url);
+}

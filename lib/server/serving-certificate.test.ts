@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { FakeClock } from "../runtime/clock-fake.ts";
+import { silentLogger } from "../runtime/log.ts";
+import { makeCertificate } from "./certificate-maker.ts";
+import type { IssuedCertificate } from "./certificates.ts";
+import { followCertificate } from "./serving-certificate.ts";
+
+let folder = "";
+let clock = new FakeClock();
+let stopping = new AbortController();
+let shown: IssuedCertificate[] = [];
+let problems: string[] = [];
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "herald-certificate-"));
+  clock = new FakeClock();
+  stopping = new AbortController();
+  shown = [];
+  problems = [];
+});
+afterEach(() => {
+  stopping.abort();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+function follow(from = folder): Promise<void> {
+  const log = { ...silentLogger, error: (_event: string, fields: object = {}) => void problems.push(JSON.stringify(fields)) };
+  return followCertificate({ clock, log, folder: from, names: ["a"], key: "ecdsa", onCertificate: (certificate) => void shown.push(certificate), signal: stopping.signal });
+}
+
+function make(name: string): Promise<IssuedCertificate> {
+  return makeCertificate({ names: [name], wallMs: clock.wallMs(), days: 10 });
+}
+
+function put({ certificatePem, privateKeyPem }: IssuedCertificate): void {
+  writeFileSync(join(folder, "tls.crt"), certificatePem);
+  writeFileSync(join(folder, "tls.key"), privateKeyPem);
+}
+
+test("files are awaited, and taken again when they are replaced", async () => {
+  const [first, second] = await Promise.all([make("first"), make("second")]);
+  void follow();
+  await clock.advance(10_000);
+  put(first);
+  await clock.advance(30_000);
+  assert.deepEqual(shown, [first]);
+  put(second);
+  await clock.advance(10_000);
+  assert.deepEqual(shown, [first, second]);
+  stopping.abort();
+  assert.equal(clock.timers, 0);
+});
+
+test("files that can't be used are reported once, and the last good certificate stays", async () => {
+  const [first, second] = await Promise.all([make("first"), make("second")]);
+  put(first);
+  void follow();
+  await clock.advance(0);
+  put({ certificatePem: second.certificatePem, privateKeyPem: first.privateKeyPem });
+  await clock.advance(60_000);
+  rmSync(join(folder, "tls.key"));
+  await clock.advance(60_000);
+  assert.deepEqual(shown, [first]);
+  expect(problems).toEqual([expect.stringContaining("tls.key doesn't belong to tls.crt"), expect.stringContaining("tls.key is missing")]);
+});
+
+test("without a directory it makes a certificate, once", async () => {
+  await follow("");
+  expect(shown.map(({ certificatePem }) => new X509Certificate(certificatePem).subjectAltName)).toEqual(["DNS:a"]);
+  assert.equal(clock.timers, 0);
+});

@@ -1,0 +1,57 @@
+/** The certificate that a server shows: from a directory, or made here. */
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { type Clock, sleep } from "../runtime/clock.ts";
+import { readTextFileIfPresent } from "../runtime/files.ts";
+import type { Logger } from "../runtime/log.ts";
+import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
+
+/** Time between two looks at the files, and between two attempts after a failure (milliseconds). */
+const LOOK_MS = 10_000;
+/** A certificate made here outlives the process that shows it. */
+const OWN_DAYS = 3650;
+
+export interface ServingCertificateOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Directory with tls.crt and tls.key; "" to make a certificate here. */
+  readonly folder: string;
+  /** Names in a certificate made here, and the kind of its key. */
+  readonly names: readonly [string, ...string[]];
+  readonly key: "ecdsa" | "rsa";
+  /** Called with the first certificate, and with each that replaces it. */
+  readonly onCertificate: (certificate: IssuedCertificate) => void;
+  /** Ends the looking. */
+  readonly signal: AbortSignal;
+}
+
+/** Finds the certificate, and follows the files of a directory, which are replaced when it is renewed. Never rejects. */
+export async function followCertificate({ clock, log, folder, names, key, onCertificate, signal }: ServingCertificateOptions): Promise<void> {
+  let shown: string | undefined;
+  let problem: string | undefined;
+  while (!signal.aborted) {
+    try {
+      const certificate = folder === "" ? await issueCertificate({ names, wallMs: clock.wallMs(), days: OWN_DAYS, key }) : readCertificate(folder);
+      if (certificate.certificatePem !== shown && !signal.aborted) onCertificate(certificate);
+      shown = certificate.certificatePem;
+      problem = undefined;
+      if (folder === "") return;
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      // Once is enough for the log. The last good certificate stays.
+      if (reason !== problem) log.error("servingCertificateUnusable", { msg: `The certificate can't be used: ${reason}. ${shown === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`, folder, reason });
+      problem = reason;
+    }
+    await sleep(clock, LOOK_MS, signal);
+  }
+}
+
+/** The certificate in a directory. @throws Error when a file is missing, or the two don't belong together */
+export function readCertificate(folder: string): IssuedCertificate {
+  const [certificatePem, privateKeyPem] = ["tls.crt", "tls.key"].map((name) => {
+    const text = readTextFileIfPresent(`${folder}/${name}`);
+    if (text === undefined) throw new Error(`${folder}/${name} is missing`);
+    return text;
+  }) as [string, string];
+  if (!new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(privateKeyPem))) throw new Error(`the key in ${folder}/tls.key doesn't belong to tls.crt`);
+  return { certificatePem, privateKeyPem };
+}

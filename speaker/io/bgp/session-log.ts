@@ -1,0 +1,46 @@
+/** Logs when BGP sessions come up and go down: one line for each change, and none for the attempts in between. */
+import type { Logger } from "../../../lib/runtime/log.ts";
+
+export interface LoggedSession {
+  /** Name of the BGPPeer. */
+  readonly name: string;
+  /** Its address or interface. */
+  readonly peer: string;
+  readonly isUp: boolean;
+  /** Why it isn't up: a sentence for the user. Undefined before the first failure, and after an end on purpose. */
+  readonly problem: string | undefined;
+}
+
+export class SessionLog {
+  readonly #log: Logger;
+  /** The sessions as the last line about each of them says, by name of the BGPPeer. */
+  readonly #logged = new Map<string, LoggedSession>();
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** Takes all sessions of this node. */
+  take(sessions: readonly LoggedSession[]): void {
+    const missing = new Map(this.#logged);
+    for (const session of sessions) {
+      const { name, isUp, problem } = session;
+      const last = this.#logged.get(name);
+      missing.delete(name);
+      const isNews = isUp ? last?.isUp !== true : last?.isUp === true || (problem !== undefined && last?.problem === undefined);
+      if (!isNews) continue;
+      this.#write(session);
+      this.#logged.set(name, session);
+    }
+    for (const session of missing.values()) {
+      if (session.isUp) this.#write({ ...session, isUp: false, problem: undefined });
+      this.#logged.delete(session.name);
+    }
+  }
+
+  #write({ name, peer, isUp, problem }: LoggedSession): void {
+    if (isUp) this.#log.info("bgpSessionUp", { msg: `The BGP session with ${peer} is established`, name, peer });
+    else if (problem === undefined) this.#log.info("bgpSessionDown", { msg: `This node ended the BGP session with ${peer}`, name, peer });
+    else this.#log.warn("bgpSessionDown", { msg: `There is no BGP session with ${peer}. This node keeps trying`, name, peer, reason: problem });
+  }
+}

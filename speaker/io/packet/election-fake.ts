@@ -1,0 +1,83 @@
+/** Fakes for tests of the driver: an elector that follows a script, and membership sockets that the test fills. */
+
+import type { AgreementInput, AgreementOutput, Elector } from "../../election/election-protocol.ts";
+import type { AgreementIo } from "./packet-loop-system.ts";
+
+/** An elector that answers what the test sets. */
+export class ScriptedElector implements Elector {
+  /** The outputs for the next input of a kind. Used once. */
+  readonly script = new Map<AgreementInput["kind"], readonly AgreementOutput[]>();
+  readonly inputs: AgreementInput[] = [];
+  deadline: number | undefined;
+  readonly #heard: (kind: AgreementInput["kind"]) => void;
+
+  /** @param heard receives each input, in order */
+  constructor(heard: (kind: AgreementInput["kind"]) => void) {
+    this.#heard = heard;
+  }
+
+  handle(input: AgreementInput): AgreementOutput[] {
+    this.inputs.push(input);
+    this.#heard(input.kind);
+    if (input.kind === "timeout") this.deadline = undefined;
+    const outputs = this.script.get(input.kind) ?? [];
+    this.script.delete(input.kind);
+    return [...outputs];
+  }
+
+  nextTimeout(): number | undefined {
+    return this.deadline;
+  }
+}
+
+/** The membership's sockets: what waits in them, and what they were asked to do. */
+export class FakeAgreementDoor implements AgreementIo {
+  readonly waiting: AgreementInput[] = [];
+  readonly performed: string[] = [];
+  /** What an output returns at once. */
+  readonly replies = new Map<string, readonly AgreementInput[]>();
+  /** How long reading each part of the datagrams takes. */
+  costMs = 0;
+  /** A datagram that arrives again and again. */
+  flood: AgreementInput | undefined;
+  isOpen = true;
+  readonly #fd: number;
+  readonly #spend: (ms: number) => void;
+
+  constructor(options: { readonly fd: number; readonly spend: (ms: number) => void }) {
+    this.#fd = options.fd;
+    this.#spend = options.spend;
+  }
+
+  uses(fd: number): boolean {
+    return fd === this.#fd;
+  }
+
+  ready(): AgreementInput[] {
+    if (!this.isOpen) throw new Error("closed");
+    return this.waiting.splice(0);
+  }
+
+  drain(): AgreementInput[] {
+    this.#spend(this.costMs);
+    return this.flood === undefined ? this.ready() : [this.flood];
+  }
+
+  perform(output: { readonly kind: string }): AgreementInput[] {
+    if (!this.isOpen) throw new Error("closed");
+    this.performed.push(output.kind);
+    return [...(this.replies.get(output.kind) ?? [])];
+  }
+
+  timeout(): never {
+    throw new Error("nothing is due");
+  }
+
+  nextTimeout(): undefined {
+    return undefined;
+  }
+
+  close(): void {
+    this.isOpen = false;
+  }
+}

@@ -1,0 +1,64 @@
+import { createServer, type AddressInfo } from "node:net";
+import { once } from "node:events";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { openIcmpSocket } from "../../linux/sockets/icmp-socket.ts";
+import { createPoller, type Poller } from "../../linux/poll.ts";
+import { connectTcp } from "../../linux/probes/tcp-probe.ts";
+import { openUdpSocket } from "../../linux/sockets/udp-socket.ts";
+import { whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
+import type { AgreementInput } from "../../election/election-protocol.ts";
+import { AgreementSockets } from "./election-sockets.ts";
+
+const ONE = "127.0.0.1";
+const TWO = "127.0.0.2";
+
+let poller: Poller;
+let port: number;
+let open: AgreementSockets[];
+
+beforeEach(async () => {
+  poller = createPoller();
+  open = [];
+  // No program uses this port.
+  const server = createServer().listen(0, ONE);
+  await once(server, "listening");
+  ({ port } = server.address() as AddressInfo);
+  await new Promise((closed) => server.close(closed));
+});
+afterEach(() => {
+  for (const sockets of open) sockets.close();
+});
+
+function socketsOn(address: string): AgreementSockets {
+  const sockets = new AgreementSockets({ endpoint: { address, port }, icmpIdentifier: 7 }, { poller, openUdpSocket, connectTcp, openIcmpSocket, dropped: () => {}, warn: () => {} });
+  open.push(sockets);
+  return sockets;
+}
+
+/** What arrives within a second, until there is something. */
+function arrives(sockets: AgreementSockets): AgreementInput[] {
+  for (const end = performance.now() + 1_000; performance.now() < end;) {
+    const inputs = poller.wait(50).flatMap((fd) => (sockets.uses(fd) ? sockets.ready(fd) : []));
+    if (inputs.length > 0) return inputs;
+  }
+  return [];
+}
+
+// ICMP needs a right that only root has.
+const needsRoot = test.skipIf(whyNoNamespaces() !== undefined);
+
+needsRoot("a datagram arrives with the address of its sender", () => {
+  const [one, two] = [socketsOn(ONE), socketsOn(TWO)];
+  one.perform({ kind: "datagram", to: TWO, bytes: Uint8Array.of(1, 2) }, 0);
+  expect(arrives(two)).toEqual([{ kind: "datagram", from: ONE, bytes: Uint8Array.of(1, 2) }]);
+});
+
+needsRoot("a kernel answers although no program has the port", () => {
+  const sockets = socketsOn(ONE);
+  expect([...sockets.perform({ kind: "ask", address: TWO }, 0), ...arrives(sockets)]).toContainEqual({ kind: "answer", address: TWO });
+});
+
+needsRoot("a port that is taken is an error that says by whom", () => {
+  socketsOn(ONE);
+  expect(() => socketsOn(ONE)).toThrow(/UDP port \d+ of 127.0.0.1 is taken: another speaker runs on this node/);
+});

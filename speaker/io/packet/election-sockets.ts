@@ -1,0 +1,152 @@
+/**
+ * The sockets of the agreement: its UDP socket, and the questions to the kernels of other nodes. It takes outputs of the agreement
+ * and returns what the network does as inputs.
+ */
+
+import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
+import type { Poller } from "../../linux/poll.ts";
+import { SysError } from "../../linux/sys-error.ts";
+import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
+import type { TcpQuestion } from "../../linux/probes/tcp-probe.ts";
+import { MAX_DATAGRAM_BYTES } from "../../linux/sockets/udp-socket.ts";
+import type { UdpSocket } from "../../linux/sockets/udp-socket.ts";
+import type { AgreementInput, AgreementOutput } from "../../election/election-protocol.ts";
+import { KernelQuestions } from "./liveness-prober.ts";
+import type { Instant } from "../../machine.ts";
+import { NetworkFailures } from "./network-failures.ts";
+import type { AgreementIo } from "./packet-loop-system.ts";
+
+/** The system calls that the sockets need. Tests pass fakes. Every function that opens something throws SysError. */
+export interface AgreementSocketsSystem {
+  readonly poller: Pick<Poller, "add" | "remove">;
+  openUdpSocket(at: IpEndpoint): UdpSocket;
+  connectTcp(to: IpEndpoint): TcpQuestion;
+  openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
+  /** Counts something that was dropped. */
+  dropped(reason: string): void;
+  warn(event: string, fields: Readonly<Record<string, string | number>>): void;
+}
+
+export interface AgreementSocketsOptions {
+  /** Address and port of the UDP socket. All speakers have the same port. */
+  readonly endpoint: IpEndpoint;
+  /** Tells our echo replies from those of other programs on this host. 16 bits, preferably random. */
+  readonly icmpIdentifier: number;
+}
+
+/** The outputs that this class performs. The driver performs the others. */
+export type AgreementIoOutput = Extract<AgreementOutput, { kind: "datagram" | "ask" }>;
+
+/** Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping takes up to 0.2 ms. */
+const MAX_DATAGRAMS_PER_TURN = 16;
+
+export class AgreementSockets implements AgreementIo {
+  readonly #system: AgreementSocketsSystem;
+  readonly #failures: NetworkFailures;
+  readonly #port: number;
+  readonly #udp: UdpSocket;
+  readonly #questions: KernelQuestions;
+  readonly #buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
+
+  /** Opens the sockets. @throws SysError with a full sentence if the port is in use or this host doesn't have the address */
+  constructor(options: AgreementSocketsOptions, system: AgreementSocketsSystem) {
+    const { endpoint } = options;
+    this.#system = system;
+    this.#failures = new NetworkFailures(system);
+    this.#port = endpoint.port;
+    this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
+    try {
+      this.#questions = opening("ICMP", endpoint, () => new KernelQuestions({ endpoint, identifier: options.icmpIdentifier }, { ...system, failures: this.#failures }));
+    } catch (error) {
+      this.#udp.close();
+      throw error;
+    }
+    system.poller.add(this.#udp.fd);
+  }
+
+  /** Whether the descriptor belongs to these sockets. If so, call `ready` with it. */
+  uses(fd: number): boolean {
+    return fd === this.#udp.fd || this.#questions.uses(fd);
+  }
+
+  /**
+   * Reads a limited amount from one of its descriptors. The descriptor stays ready if there is more. Does nothing if the
+   * descriptor is closed.
+   */
+  ready(fd: number): AgreementInput[] {
+    return fd === this.#udp.fd ? this.drain() : this.#questions.ready(fd);
+  }
+
+  /**
+   * The next waiting datagrams, or none when all are read. After this process was paused, read them all before you conclude
+   * anything from silence.
+   */
+  drain(): AgreementInput[] {
+    const inputs: AgreementInput[] = [];
+    while (inputs.length < MAX_DATAGRAMS_PER_TURN) {
+      try {
+        const received = this.#udp.receive(this.#buffer);
+        if (received === undefined) break;
+        const { address, length } = received;
+        inputs.push({ kind: "datagram", from: address, bytes: this.#buffer.slice(0, length) });
+      } catch (error) {
+        this.#failures.record(error, "datagramReceive");
+        break;
+      }
+    }
+    return inputs;
+  }
+
+  /** Performs an output and returns what is known at once, such as a failure. */
+  perform(output: AgreementIoOutput, now: Instant): AgreementInput[] {
+    switch (output.kind) {
+      case "datagram":
+        this.#send(output.to, output.bytes);
+        return [];
+      case "ask":
+        return this.#questions.ask(output.address, now);
+    }
+  }
+
+  /** Does what is due. You can call it late, or when nothing is due. */
+  timeout(now: Instant): [] {
+    this.#questions.timeout(now);
+    return [];
+  }
+
+  /** When to call `timeout` if nothing else happens before. */
+  nextTimeout(): Instant | undefined {
+    return this.#questions.nextTimeout();
+  }
+
+  /** Closes everything. Don't use the object afterwards. */
+  close(): void {
+    this.#system.poller.remove(this.#udp.fd);
+    this.#udp.close();
+    this.#questions.close();
+  }
+
+  #send(to: string, bytes: Uint8Array): void {
+    try {
+      this.#udp.send(bytes, { address: to, port: this.#port });
+    } catch (error) {
+      this.#failures.record(error, "datagramSend");
+    }
+  }
+}
+
+/** Adds a sentence for administrators to the system's error. */
+function opening<Socket>(protocol: string, { address, port }: IpEndpoint, open: () => Socket): Socket {
+  try {
+    return open();
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    const detail =
+      error.code === "EADDRINUSE"
+        ? `${protocol} port ${port} of ${address} is taken: another speaker runs on this node, Herald's or MetalLB's`
+        : error.code === "EADDRNOTAVAIL"
+          ? `this node doesn't have the address ${address}`
+          : `${protocol} socket on ${address}, port ${port}`;
+    throw new SysError({ code: error.code, syscall: error.syscall, detail });
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6 link-local address also
+ * has a socket for NDP. Sockets are opened when an interface becomes usable and closed when it no longer is. The frames go to
+ * `Layer2Answers`, which answers requests, and to `NetworkWatch`. Failures of the network are counted and never thrown.
+ */
+
+import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import type { Poller } from "../../linux/poll.ts";
+import { SysError } from "../../linux/sys-error.ts";
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { parseMacAddress } from "../../wire/mac-address.ts";
+import { encodeQuestion, subnetOf } from "../../layer2/neighbor-frames.ts";
+import type { AgreementInput } from "../../election/election-protocol.ts";
+import { type InterfaceFact, interfaceFacts, sameInterfaceFacts } from "../../layer2/network-interface.ts";
+import { NetworkWatch, type QuestionFrame } from "../../layer2/network-watch.ts";
+import { withSegments } from "../../layer2/own-segments.ts";
+import { type Instant, isDue } from "../../machine.ts";
+import { type FamilyInterface, isIpv6Frame, Layer2Answers, type Layer2AnswersSystem } from "./layer2-driver.ts";
+import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
+import type { LoopPart } from "./packet-loop-system.ts";
+import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
+
+export interface SegmentSocketsSystem extends Omit<Layer2AnswersSystem, "send"> {
+  readonly poller: Poller;
+  readonly interfaces: InterfaceMonitor;
+  /** A socket for ARP, or for NDP. @throws SysError */
+  openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
+  post(fact: FromPacketThread): void;
+}
+
+export interface SegmentSocketsOptions {
+  /** Interfaces that never announce. */
+  readonly exclude: readonly Pick<RegExp, "test">[];
+  /** With membership: the address at which the other speakers reach this node, as canonical text. */
+  readonly nodeAddress?: string | undefined;
+}
+
+/** Frames read from one socket per turn, so that a flood on one interface doesn't delay the others. */
+export const MAX_FRAMES_PER_SOCKET = 64;
+/** Bytes kept of a frame. An ARP packet has 42, a neighbour solicitation 86. */
+const FRAME_BYTES = 2048;
+
+export class SegmentSockets implements LoopPart {
+  readonly answers: Layer2Answers;
+  readonly #system: SegmentSocketsSystem;
+  readonly #options: SegmentSocketsOptions;
+  /** Only with membership. */
+  readonly #watch: NetworkWatch | undefined;
+  /** By interface, one map for ARP and one for NDP. */
+  readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = { IPv4: new Map(), IPv6: new Map() };
+  readonly #byFd = new Map<number, FamilyInterface>();
+  readonly #buffer = new Uint8Array(FRAME_BYTES);
+  readonly #failures: NetworkFailures;
+  #facts: readonly InterfaceFact[] = [];
+  #gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"] = [];
+
+  constructor(system: SegmentSocketsSystem, options: SegmentSocketsOptions) {
+    this.#system = system;
+    this.#options = options;
+    this.#watch = options.nodeAddress === undefined ? undefined : new NetworkWatch();
+    this.#failures = new NetworkFailures({ dropped: (reason) => system.counters.dropped(reason), warn: (event, fields) => system.warn(event, fields) });
+    this.answers = new Layer2Answers({ ...system, send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }) });
+    system.poller.add(system.interfaces.fd);
+  }
+
+  uses(fd: number): boolean {
+    return fd === this.#system.interfaces.fd || this.#byFd.has(fd);
+  }
+
+  ready(fd: number, now: Instant): AgreementInput[] {
+    if (fd === this.#system.interfaces.fd) return this.#system.interfaces.update() ? this.apply("interfaces") : [];
+    const at = this.#byFd.get(fd);
+    const socket = at === undefined ? undefined : this.#sockets[at.family].get(at.interfaceIndex);
+    // The socket was closed earlier in this turn.
+    if (at === undefined || socket === undefined) return [];
+    const inputs: AgreementInput[] = [];
+    for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
+      let length: number | undefined;
+      try {
+        length = socket.receive(this.#buffer);
+      } catch (error) {
+        return isInterfaceDown(this.#failures.record(error, "receive")) ? [...inputs, ...this.#openAgain(at)] : inputs;
+      }
+      if (length === undefined) break;
+      const bytes = this.#buffer.subarray(0, length);
+      inputs.push(...this.answers.frame(at.interfaceIndex, bytes));
+      if (this.#watch?.frame(at.interfaceIndex, bytes, now) === true) inputs.push({ kind: "frame" });
+    }
+    return inputs;
+  }
+
+  /** Reads the waiting frames of all interfaces. */
+  readAll(now: Instant): AgreementInput[] {
+    return [...this.#byFd.keys()].flatMap((fd) => this.ready(fd, now));
+  }
+
+  timeout(now: Instant): [] {
+    this.answers.timeout();
+    if (isDue(this.#watch?.nextTimeout(), now)) this.askGateway(now);
+    return [];
+  }
+
+  nextTimeout(): Instant {
+    return Math.min(this.answers.nextTimeout() ?? Infinity, this.#watch?.nextTimeout() ?? Infinity);
+  }
+
+  close(): void {
+    this.#lowerAllBut("IPv6", new Set());
+    this.#lowerAllBut("IPv4", new Set());
+  }
+
+  /** Asks the default gateway, to find out whether the network works. */
+  askGateway(now: Instant): void {
+    for (const frame of this.#watch?.askGateway(now) ?? []) this.#send(frame);
+  }
+
+  /** Asks the network who has the address. */
+  whoHas(address: string, interfaces: readonly InterfaceFact[]): void {
+    this.answers.ask(address);
+    for (const { index, mac, addresses = [] } of interfaces) {
+      const subnets = addresses.map((own) => subnetOf(parseIpAddress(own.address), own.prefixLength));
+      const bytes = encodeQuestion({ target: parseIpAddress(address), mac: parseMacAddress(mac), subnets, to: undefined });
+      if (bytes !== undefined) this.#send({ interfaceIndex: index, bytes });
+    }
+  }
+
+  /** The default gateways of this node, best first. */
+  setGateways(gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"]): void {
+    this.#gateways = gateways;
+    this.#chooseGateway();
+  }
+
+  /** Opens and closes sockets to match the current interfaces, and reports them if anything changed. */
+  apply(kind: "started" | "interfaces"): AgreementInput[] {
+    const { nodeAddress, exclude } = this.#options;
+    const raised = interfaceFacts(this.#system.interfaces.links(), exclude).map((fact) => (fact.usable ? this.#raise(fact) : fact));
+    const facts = nodeAddress === undefined ? raised : withSegments(raised, nodeAddress);
+    const usable = facts.filter((fact) => fact.usable);
+    this.#lowerAllBut("IPv4", new Set(usable.map(({ index }) => index)));
+    this.#lowerAllBut("IPv6", new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))));
+    if (kind === "interfaces" && sameInterfaceFacts(this.#facts, facts)) return [];
+    this.#facts = facts;
+    this.#watch?.setInterfaces(usable);
+    this.#chooseGateway();
+    this.#system.post({ kind, interfaces: facts });
+    return [{ kind: "interfaces", interfaces: facts }];
+  }
+
+  #chooseGateway(): void {
+    const found = this.#gateways.flatMap(({ address, interfaceName }) => {
+      const interfaces = this.#facts.filter(({ usable, name }) => usable && name === interfaceName);
+      return interfaces.map(({ index }) => ({ interfaceIndex: index, address }));
+    });
+    this.#watch?.setGateway(found[0]);
+  }
+
+  /** Sends a frame. Returns false and counts it if it wasn't sent. */
+  #send({ interfaceIndex, bytes }: QuestionFrame): boolean {
+    try {
+      const socket = this.#sockets[isIpv6Frame(bytes) ? "IPv6" : "IPv4"].get(interfaceIndex);
+      if (socket === undefined) return false;
+      socket.send(bytes);
+      return true;
+    } catch (error) {
+      this.#failures.record(error, "send");
+      return false;
+    }
+  }
+
+  /**
+   * The device of a socket is gone or was down. Netlink normally reports that, but events can be lost, and another device can
+   * have the same index now. So this reads the interfaces again, and opens a new socket if the interface is usable.
+   */
+  #openAgain(at: FamilyInterface): AgreementInput[] {
+    this.#lower(at);
+    this.#system.interfaces.refresh();
+    return this.apply("interfaces");
+  }
+
+  /** Opens the missing sockets of an interface, and reports its MAC address. */
+  #raise(fact: InterfaceFact): InterfaceFact {
+    const before = this.#facts.find(({ index, usable }) => usable && index === fact.index);
+    const isSameMac = before?.mac === fact.mac;
+    if (!this.#raiseFamily({ family: "IPv4", interfaceIndex: fact.index }, fact.mac, isSameMac)) {
+      // The interface was removed after the kernel reported it. The event for that is on its way.
+      return { ...fact, usable: false, reason: "down" };
+    }
+    if (fact.linkLocal === undefined || this.#raiseFamily({ family: "IPv6", interfaceIndex: fact.index }, fact.mac, isSameMac)) return fact;
+    const { linkLocal: _, ...without } = fact;
+    return without;
+  }
+
+  /** False if the interface no longer exists. @throws SysError */
+  #raiseFamily(at: FamilyInterface, mac: string, isSameMac: boolean): boolean {
+    const sockets = this.#sockets[at.family];
+    if (sockets.has(at.interfaceIndex)) {
+      if (isSameMac) return true;
+    } else {
+      try {
+        const socket = this.#system.openSocket(at.interfaceIndex, at.family);
+        sockets.set(at.interfaceIndex, socket);
+        this.#byFd.set(socket.fd, at);
+        this.#system.poller.add(socket.fd);
+      } catch (error) {
+        if (!(error instanceof SysError) || !isInterfaceDown(error)) throw error;
+        return false;
+      }
+    }
+    this.answers.up(at, parseMacAddress(mac));
+    return true;
+  }
+
+  #lowerAllBut(family: IpFamily, kept: ReadonlySet<number>): void {
+    for (const interfaceIndex of this.#sockets[family].keys()) if (!kept.has(interfaceIndex)) this.#lower({ family, interfaceIndex });
+  }
+
+  #lower(at: FamilyInterface): void {
+    const socket = this.#sockets[at.family].get(at.interfaceIndex);
+    if (socket === undefined) return;
+    this.#sockets[at.family].delete(at.interfaceIndex);
+    this.#byFd.delete(socket.fd);
+    this.#system.poller.remove(socket.fd);
+    socket.close();
+    this.answers.down(at);
+  }
+}

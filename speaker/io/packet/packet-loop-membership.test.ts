@@ -1,0 +1,364 @@
+import { beforeEach, describe, expect, test } from "vitest";
+
+import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
+import type { Link } from "../../linux/network/interfaces.ts";
+import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts";
+import { FakePoller } from "../../linux/poll-fake.ts";
+import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import type { AgreementInput, AgreementOutput } from "../../election/election-protocol.ts";
+import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import { CATCH_UP_BUDGET_MS, PacketLoop, STOP_WITHIN_MS, WOKE_AFTER_MS } from "./packet-loop.ts";
+import { FakeAgreementDoor, ScriptedElector } from "./election-fake.ts";
+import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
+import { MIN_GATEWAY_INTERVAL_MS } from "../../layer2/network-watch.ts";
+import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
+import type { ArpPacket } from "../../layer2/arp-packet.ts";
+import { PacketCounters } from "./packet-counters.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
+import type { PacketThreadMessage } from "./table-queue.ts";
+
+const MAC = parseMacAddress("02:00:00:00:00:0a");
+const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
+const WAKE_FD = -800;
+const PEERS_FD = -700;
+const VIP = "192.0.2.80";
+const PEER = { address: "192.0.2.2", port: 7946 };
+const NODE_ADDRESS = { address: "192.0.2.9", prefixLength: 24 };
+const link: Link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC };
+const eth0 = { name: "eth0", index: 2, mac: MAC, usable: true };
+const row: AddressRow = { address: VIP, group: VIP, interfaces: "all", candidates: [{ node: "node1", score: 0 }] };
+const led: AgreementOutput = { kind: "leads", address: VIP, reason: "FirstInRank", interfaces: [eth0], taken: true };
+const lost: AgreementOutput = { kind: "lost", address: VIP, reason: "HandedOver" };
+
+let now: number;
+/** How long the process is paused during the next wait. */
+let sleepMs: number;
+let story: string[];
+let segment: FakeSegment;
+let client: FakePacketSocket;
+let sockets: FakePacketSocket[];
+let poller: FakePoller;
+let elector: ScriptedElector;
+let door: FakeAgreementDoor;
+let messages: PacketThreadMessage[];
+let facts: FromPacketThread[];
+let counters: PacketCounters;
+let loop: PacketLoop;
+let interfaces: FakeInterfaceMonitor;
+
+beforeEach(() => {
+  [now, sleepMs] = [0, 0];
+  [story, messages, facts, sockets] = [[], [], [], []];
+  segment = new FakeSegment();
+  client = segment.open();
+  elector = new ScriptedElector((kind) => story.push(kind));
+  door = new FakeAgreementDoor({ fd: PEERS_FD, spend: (ms) => (now += ms) });
+  counters = new PacketCounters();
+  interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
+  poller = new FakePoller({
+    isReadable: (fd) => (fd === WAKE_FD ? messages.length > 0 : fd === PEERS_FD ? door.waiting.length > 0 : fd === interfaces.fd ? interfaces.hasNews : sockets.some((socket) => socket.fd === fd && socket.waiting > 0)),
+    onWait: (timeoutMs) => (now += timeoutMs),
+  });
+  poller.add(PEERS_FD);
+  const wait = poller.wait.bind(poller);
+  poller.wait = (timeoutMs) => {
+    const before = now;
+    const ready = wait(timeoutMs);
+    if (sleepMs > 0) now = before + timeoutMs + sleepMs;
+    sleepMs = 0;
+    return ready;
+  };
+  loop = new PacketLoop(
+    { exclude: [], nodeAddress: NODE_ADDRESS.address },
+    {
+      clock: { now: () => now, wallMs: () => 1_700_000_000_000 + now },
+      poller,
+      interfaces,
+      wake: { fd: WAKE_FD, drain: () => {} },
+      openSocket() {
+        const socket = segment.open();
+        sockets.push(socket);
+        return socket;
+      },
+      receive: () => messages.shift(),
+      post(fact) {
+        facts.push(fact);
+        story.push(`reported ${fact.kind}`);
+      },
+      sliceTaken: () => {},
+      beat: () => {},
+      trimHeap: () => {},
+      counters,
+      elector,
+      agreement: door,
+    },
+  );
+  loop.turn();
+  story = [];
+  facts.length = 0;
+  elector.inputs.length = 0;
+});
+
+function datagram(): AgreementInput {
+  return { kind: "datagram", from: PEER.address, bytes: Uint8Array.of(1) };
+}
+
+/** Makes the elector answer the next datagram with these outputs, and sends it a datagram. */
+function conclude(...outputs: readonly AgreementOutput[]): boolean {
+  elector.script.set("datagram", outputs);
+  door.waiting.push(datagram());
+  return loop.turn();
+}
+
+function ask(address = VIP): void {
+  client.send(
+    encodeArpPacket({
+      ethernetDestination: BROADCAST_MAC,
+      ethernetSource: CLIENT_MAC,
+      operation: ArpOperation.request,
+      senderHardwareAddress: CLIENT_MAC,
+      senderProtocolAddress: parseIpAddress("192.0.2.1"),
+      targetHardwareAddress: ZERO_MAC,
+      targetProtocolAddress: parseIpAddress(address),
+    }),
+  );
+}
+
+function heard(): ArpPacket[] {
+  const buffer = new Uint8Array(100);
+  const packets: ArpPacket[] = [];
+  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) packets.push(decodeArpPacket(buffer.subarray(0, length)));
+  return packets;
+}
+
+/** Everything that was sent, as text: answers, announcements and questions. */
+function said(): string[] {
+  return heard().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
+    const [sender, target] = [formatIpAddress(senderProtocolAddress), formatIpAddress(targetProtocolAddress)];
+    return sender === target ? `announce ${sender}` : operation === ArpOperation.reply ? `answer ${sender}` : `ask ${target}`;
+  });
+}
+
+function slice(upsert: readonly AddressRow[], isLast = false): void {
+  messages.push({ kind: "slice", upsert, remove: [], isLast });
+}
+
+const dropped = (): Readonly<Record<string, number>> => counters.collect().dropped;
+
+describe("loop with membership", () => {
+  test("within a turn peers come first, then what ran out of time, then ARP, then the table", () => {
+    conclude(led);
+    said();
+    story = [];
+    ask();
+    door.waiting.push(datagram());
+    elector.deadline = now;
+    messages.push({ kind: "fresh", fresh: true });
+    loop.turn();
+    // The client's own frame, received for the first time.
+    expect(story).toEqual(["datagram", "timeout", "frame", "fresh"]);
+    expect(said()).toEqual(["answer 192.0.2.80"]);
+  });
+
+  test("what a peer said just before decides whether a request is answered", () => {
+    conclude(led);
+    said();
+    ask();
+    conclude(lost);
+    expect(said()).toEqual([]);
+    expect(dropped()["notOwner"]).toBe(1);
+  });
+
+  test("an input that the sockets give back at once goes to the elector in the same turn", () => {
+    door.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    conclude({ kind: "ask", address: PEER.address }, { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(2) });
+    expect(door.performed).toEqual(["ask", "datagram"]);
+    expect(story).toEqual(["datagram", "answer"]);
+  });
+
+  test("sockets and elector that go round in circles end the thread", () => {
+    elector.handle = () => [{ kind: "ask", address: PEER.address }];
+    door.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    door.waiting.push(datagram());
+    expect(() => loop.turn()).toThrow("go round in circles");
+  });
+
+  test("what the main thread knows of peers and of its watches reaches the elector", () => {
+    messages.push({ kind: "peers", peers: [{ node: "node2", address: PEER.address }] }, { kind: "fresh", fresh: true });
+    loop.turn();
+    expect(elector.inputs).toEqual([{ kind: "peers", peers: [{ node: "node2", address: PEER.address }] }, { kind: "fresh", fresh: true }]);
+  });
+
+  test("sends ready once, when the first table is complete, and to the elector before the main thread", () => {
+    slice([row]);
+    slice([], true);
+    slice([], true);
+    loop.turn();
+    expect(story).toEqual(["row", "ready", "reported tableApplied", "reported tableApplied"]);
+  });
+
+  test("facts of the agreement reach the main thread, and reasons are counted", () => {
+    conclude(
+      { kind: "member", node: "node2", state: "alive", before: undefined },
+      { kind: "nodeDead", node: "node2", silentForMs: 210 },
+      { kind: "dropped", reason: "oldMessage" },
+      { kind: "dropped", reason: "oldMessage" },
+    );
+    expect(facts).toEqual([
+      { kind: "member", node: "node2", state: "alive", before: undefined },
+      { kind: "nodeDead", node: "node2", silentForMs: 210 },
+    ]);
+    expect(dropped()).toEqual({ oldMessage: 2 });
+  });
+
+  test("a question to a node goes to the sockets, and the gateway is asked too", () => {
+    messages.push({ kind: "gateways", gateways: [{ address: "192.0.2.254", interfaceName: "eth0" }] });
+    loop.turn();
+    loop.turn();
+    now += MIN_GATEWAY_INTERVAL_MS;
+    said();
+    conclude({ kind: "ask", address: PEER.address }, { kind: "ask", address: "192.0.2.3" });
+    expect(said()).toEqual(["ask 192.0.2.254"]);
+    expect(door.performed).toEqual(["ask", "ask"]);
+  });
+
+  test("while handing over it answers, and announces nothing more", () => {
+    conclude(led, { kind: "handingOver", address: VIP, to: "node2" });
+    expect(said()).toEqual(["announce 192.0.2.80"]);
+    expect(facts.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
+    for (let turn = 0; turn < 200; turn++) loop.turn();
+    ask();
+    loop.turn();
+    expect(said()).toEqual(["answer 192.0.2.80"]);
+    conclude(lost);
+    ask();
+    loop.turn();
+    expect(said()).toEqual([]);
+  });
+
+  test("announcing again restarts the schedule, and does nothing for an address of another node", () => {
+    conclude(led);
+    for (let turn = 0; turn < 100; turn++) loop.turn();
+    expect(said()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
+    conclude({ kind: "reannounce", address: VIP }, { kind: "reannounce", address: "192.0.2.81" });
+    for (let turn = 0; turn < 100; turn++) loop.turn();
+    expect(said()).toEqual(Array.from(ANNOUNCE_SCHEDULE_MS, () => "announce 192.0.2.80"));
+  });
+});
+
+test("the elector learns which interface has the node's address, also after a change", () => {
+  const marks = (): unknown[] => elector.inputs.flatMap((input) => (input.kind === "interfaces" ? input.interfaces.map(({ isNodeInterface }) => isNodeInterface) : []));
+  interfaces.set([link]);
+  loop.turn();
+  interfaces.set([{ ...link, addresses: [NODE_ADDRESS] }]);
+  loop.turn();
+  expect(marks()).toEqual([undefined, true]);
+});
+
+test("the gateway is asked on the interface that leads to it, and the elector learns of the answer", () => {
+  messages.push({ kind: "gateways", gateways: [{ address: "10.0.0.1", interfaceName: "wg0" }, { address: "192.0.2.254", interfaceName: "eth0" }] });
+  loop.turn();
+  loop.turn();
+  expect(said()).toEqual(["ask 192.0.2.254"]);
+  client.send(
+    encodeArpPacket({
+      ethernetDestination: MAC,
+      ethernetSource: CLIENT_MAC,
+      operation: ArpOperation.reply,
+      senderHardwareAddress: CLIENT_MAC,
+      senderProtocolAddress: parseIpAddress("192.0.2.254"),
+      targetHardwareAddress: MAC,
+      targetProtocolAddress: parseIpAddress(NODE_ADDRESS.address),
+    }),
+  );
+  loop.turn();
+  expect(elector.inputs).toEqual([{ kind: "frame" }]);
+});
+
+describe("after the process was paused", () => {
+  test("the elector learns for how long before it gets the waiting messages", () => {
+    door.waiting.push(datagram(), datagram());
+    elector.deadline = now + 10;
+    sleepMs = 1_500;
+    loop.turn();
+    expect(story).toEqual(["woke", "datagram", "datagram", "timeout"]);
+    expect(elector.inputs[0]).toEqual({ kind: "woke", lagMs: 1_500 });
+    expect(dropped()).toEqual({ woke: 1 });
+  });
+
+  test("a small delay doesn't count as a pause", () => {
+    sleepMs = WOKE_AFTER_MS - 1;
+    loop.turn();
+    expect(story).toEqual([]);
+  });
+
+  test("a flood while it catches up does not look like another sleep", () => {
+    door.flood = datagram();
+    door.costMs = 5;
+    sleepMs = 2_000;
+    loop.turn();
+    expect(story.filter((kind) => kind === "datagram")).toHaveLength(CATCH_UP_BUDGET_MS / door.costMs);
+    loop.turn();
+    expect(story.filter((kind) => kind === "woke")).toHaveLength(1);
+  });
+
+  test("a process that was paused in the middle of a turn reads what it missed before it answers", () => {
+    conclude(led);
+    said();
+    ask();
+    elector.script.set("datagram", [{ kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) }]);
+    const perform = door.perform.bind(door);
+    door.perform = (output) => {
+      now += 3_000;
+      return perform(output);
+    };
+    door.waiting.push(datagram());
+    loop.turn();
+    expect(said().filter((what) => what.startsWith("answer"))).toEqual([]);
+    story = [];
+    elector.script.set("woke", [lost]);
+    loop.turn();
+    expect(story.slice(0, 2)).toEqual(["woke", "reported lost"]);
+    expect(said().filter((what) => what.startsWith("answer"))).toEqual([]);
+  });
+});
+
+describe("stopping", () => {
+  const stop = (): boolean => {
+    messages.push({ kind: "stop", handsOver: true });
+    return loop.turn();
+  };
+
+  test("it answers and listens until the agreement is done with its goodbye", () => {
+    conclude(led);
+    expect(stop()).toBe(true);
+    said();
+    ask();
+    loop.turn();
+    expect(said()).toContain("answer 192.0.2.80");
+    expect(conclude(lost, { kind: "stopped" })).toBe(false);
+    expect(facts.slice(-2)).toEqual([{ kind: "lost", address: VIP, reason: "HandedOver" }, { kind: "stopped" }]);
+    expect(door.isOpen).toBe(false);
+  });
+
+  test("whatever else comes in its last turn meets open sockets", () => {
+    stop();
+    ask();
+    door.waiting.push(datagram(), datagram());
+    elector.script.set("datagram", [{ kind: "stopped" }, { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) }, { kind: "ask", address: PEER.address }]);
+    now += 2_000;
+    expect(loop.turn()).toBe(false);
+    expect(door.performed).toEqual(["datagram", "ask"]);
+    expect(facts.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
+  });
+
+  test("an agreement that never gets done does not keep it", () => {
+    const begun = now;
+    let turns = 0;
+    for (let goesOn = stop(); goesOn && turns < 100; turns++) goesOn = loop.turn();
+    expect(now - begun).toBe(STOP_WITHIN_MS);
+    expect(facts.at(-1)).toEqual({ kind: "stopped" });
+  });
+});

@@ -1,0 +1,66 @@
+/** Everything outside the packet thread that its loop uses. Tests pass fakes. */
+
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import type { EventFd } from "../../linux/event-fd.ts";
+import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import type { Poller } from "../../linux/poll.ts";
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import type { AgreementIoOutput } from "./election-sockets.ts";
+import type { BfdSockets } from "./bfd-sockets.ts";
+import type { PacketCounters } from "./packet-counters.ts";
+import type { AgreementInput, Elector } from "../../election/election-protocol.ts";
+import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import type { Instant } from "../../machine.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
+import type { PacketThreadMessage } from "./table-queue.ts";
+
+/** A part of the loop that has sockets. `ready` and `timeout` return what the elector must know. */
+export interface LoopPart {
+  uses(fd: number): boolean;
+  /** Reads a limited amount from one of its descriptors, which stays ready if there is more. */
+  ready(fd: number, now: Instant): readonly AgreementInput[];
+  /** Does what is due. */
+  timeout(now: Instant): readonly AgreementInput[];
+  /** When to call `timeout` if nothing else happens before. */
+  nextTimeout(): Instant | undefined;
+  close(): void;
+}
+
+/** The membership's sockets. */
+export interface AgreementIo extends LoopPart {
+  /** The next waiting datagrams, or none when all are read. After a pause of this process, read them all. */
+  drain(): readonly AgreementInput[];
+  /** Performs an output and returns what is known at once, such as a failure. */
+  perform(output: AgreementIoOutput, now: Instant): AgreementInput[];
+}
+
+/** The BFD sessions. */
+export type BfdIo = LoopPart & Pick<BfdSockets, "replace" | "counters">;
+
+/** What the loop uses. Tests pass fakes. */
+export interface PacketLoopSystem {
+  readonly clock: Pick<Clock, "now" | "wallMs">;
+  readonly poller: Poller;
+  readonly interfaces: InterfaceMonitor;
+  /** Readable when messages wait. */
+  readonly wake: Pick<EventFd, "fd" | "drain">;
+  /** A socket for ARP, or for NDP. @throws SysError */
+  openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
+  /** The next message from the main thread, if there is one. */
+  receive(): PacketThreadMessage | undefined;
+  post(fact: FromPacketThread): void;
+  /** A slice of the table has been read, so the main thread can send another. */
+  sliceTaken(): void;
+  /** Called once a turn, to show that the thread is alive. */
+  beat(): void;
+  /** Frees memory after a burst. Can take milliseconds. */
+  trimHeap(): void;
+  readonly counters: PacketCounters;
+  readonly elector: Elector;
+  /** If undefined, new addresses are announced at once. */
+  readonly forwarding?: ForwardingWait | undefined;
+  readonly bfd?: BfdIo | undefined;
+  /** Only with membership. */
+  readonly agreement?: AgreementIo | undefined;
+}

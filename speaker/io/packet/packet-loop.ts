@@ -1,0 +1,280 @@
+/**
+ * The main loop of the packet thread. Each turn waits, passes inputs to the state machines, performs their outputs, and
+ * computes the next wait. It has no timers. Everything comes in through `PacketLoopSystem`.
+ *
+ * The order in a turn matters (docs/contributing/leadership.md): first messages from peers, then timeouts, then ARP and NDP.
+ * So a process that was paused learns that it lost its addresses before it answers for them.
+ */
+
+import type { AgreementInput, AgreementOutput, Elector } from "../../election/election-protocol.ts";
+import type { Layer2Answers } from "./layer2-driver.ts";
+import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
+import { type Instant, isDue } from "../../machine.ts";
+import { STOP_STEPS_MS } from "../../stop-times.ts";
+import type { PacketCounters } from "./packet-counters.ts";
+import { SegmentSockets, type SegmentSocketsOptions } from "./interface-sockets.ts";
+import type { PacketThreadMessage, TableSlice } from "./table-queue.ts";
+
+/** Longest wait. A thread that shows no sign of life for much longer is stuck. */
+export const MAX_WAIT_MS = 500;
+/** Time per turn for reading the table. The rest waits for the next turn, after the packets. */
+const TABLE_BUDGET_MS = 1;
+/** How long after the last change of the table a burst counts as over. Then its memory is freed. */
+export const TRIM_AFTER_MS = 10_000;
+/**
+ * If a turn starts this much too late, the process was paused. The state machines must know, because their measured times
+ * include the pause.
+ */
+export const WOKE_AFTER_MS = 100;
+/**
+ * Time for reading what peers sent during a pause. Less than WOKE_AFTER_MS, so that reading a flood doesn't count as another
+ * pause.
+ */
+export const CATCH_UP_BUDGET_MS = 50;
+/** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
+export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
+/** Most inputs that can follow from one input. More means an endless loop. */
+const MAX_FOLLOW_UPS = 10_000;
+
+export class PacketLoop {
+  readonly #system: PacketLoopSystem;
+  readonly #elector: Elector;
+  readonly #segments: SegmentSockets;
+  readonly #answers: Layer2Answers;
+  readonly #counters: PacketCounters;
+  readonly #parts: readonly LoopPart[];
+  readonly #sinceUnixMs = new Map<string, number>();
+  /** The slice that is being read, and the position in it. */
+  #slice: { readonly slice: TableSlice; position: number } | undefined;
+  #isReady = false;
+  /** Messages may wait. Earlier ones didn't wake this thread, because the main thread didn't know the eventfd yet. */
+  #mayHaveMessages = true;
+  /** When to free memory. Undefined if nothing came since the last time. */
+  #trimAt: Instant | undefined;
+  /** How long the last turn worked. */
+  #lastTurnMs = 0;
+  #stopBy: Instant | undefined;
+  #stopped = false;
+
+  constructor(options: SegmentSocketsOptions, system: PacketLoopSystem) {
+    this.#system = system;
+    this.#elector = system.elector;
+    this.#counters = system.counters;
+    this.#segments = new SegmentSockets(
+      {
+        poller: system.poller,
+        interfaces: system.interfaces,
+        counters: system.counters,
+        forwarding: system.forwarding,
+        now: () => system.clock.now(),
+        openSocket: (interfaceIndex, family) => system.openSocket(interfaceIndex, family),
+        standIn: (address, interfaceIndex) => this.#elector.standIn?.(address, interfaceIndex),
+        post: (fact) => system.post(fact),
+        warn: (event, fields) => system.post({ kind: "warning", event, fields }),
+      },
+      options,
+    );
+    this.#answers = this.#segments.answers;
+    this.#parts = [system.bfd, system.agreement, this.#segments].filter((part) => part !== undefined);
+    system.poller.add(system.wake.fd);
+    this.#elect(...this.#segments.apply("started"));
+  }
+
+  /** Runs turns until it must stop. @throws SysError for errors that a retry can't fix, and any error for a bug */
+  run(): void {
+    while (this.turn());
+  }
+
+  /** One turn: waits, works, and returns whether there is another turn. */
+  turn(): boolean {
+    const { clock, poller, bfd, agreement } = this.#system;
+    const before = clock.now();
+    const waitMs = this.#waitMs(before);
+    const ready = poller.wait(waitMs);
+    this.#system.beat();
+    // BFD comes first, because its deadlines are the shortest.
+    this.#serve(bfd, ready);
+    const begin = clock.now();
+    this.#catchUp(Math.max(begin - before - waitMs, this.#lastTurnMs), begin);
+    this.#serve(agreement, ready);
+    if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect({ kind: "timeout" });
+    // If this process was paused during this turn, frames wait for the next one.
+    if (clock.now() - begin < WOKE_AFTER_MS) this.#serve(this.#segments, ready);
+    this.#takeMessages(ready);
+    if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
+    if (ready.length === 0 && isDue(this.#trimAt, begin)) {
+      // There is nothing to do now, and no part of the table waits.
+      this.#trimAt = undefined;
+      this.#system.trimHeap();
+    }
+    this.#lastTurnMs = clock.now() - begin;
+    this.#counters.turnTook(this.#lastTurnMs);
+    if (this.#stopped) {
+      for (const part of this.#parts) part.close();
+      this.#system.post({ kind: "stopped" });
+    }
+    return !this.#stopped;
+  }
+
+  #waitMs(now: Instant): number {
+    if (this.#slice !== undefined || this.#mayHaveMessages) return 0;
+    const deadlines = [...this.#parts, this.#elector].map((part) => part.nextTimeout() ?? Infinity);
+    return Math.min(MAX_WAIT_MS, Math.max(0, Math.ceil(Math.min(...deadlines, this.#stopBy ?? Infinity) - now)));
+  }
+
+  /** Lets a part read its sockets and do what is due. */
+  #serve(part: LoopPart | undefined, ready: readonly number[]): void {
+    if (part === undefined) return;
+    const { clock } = this.#system;
+    for (const fd of ready) if (part.uses(fd)) this.#elect(...part.ready(fd, clock.now()));
+    if (isDue(part.nextTimeout(), clock.now())) this.#elect(...part.timeout(clock.now()));
+  }
+
+  /** After a pause of this process, reads everything that peers sent meanwhile before it draws conclusions from silence. */
+  #catchUp(lagMs: number, now: Instant): void {
+    if (lagMs < WOKE_AFTER_MS) return;
+    this.#counters.dropped("woke");
+    this.#elect({ kind: "woke", lagMs });
+    const { agreement, clock } = this.#system;
+    do {
+      const inputs = agreement?.drain() ?? [];
+      if (inputs.length === 0) return;
+      this.#elect(...inputs);
+    } while (clock.now() - now < CATCH_UP_BUDGET_MS);
+  }
+
+  /** Reads messages for at most TABLE_BUDGET_MS. */
+  #takeMessages(ready: readonly number[]): void {
+    const { wake, clock } = this.#system;
+    if (ready.includes(wake.fd)) {
+      wake.drain();
+      this.#mayHaveMessages = true;
+    }
+    if (this.#slice === undefined && !this.#mayHaveMessages) return;
+    const end = clock.now() + TABLE_BUDGET_MS;
+    do {
+      if (this.#slice !== undefined) {
+        this.#takeRow(this.#slice);
+        continue;
+      }
+      const message = this.#system.receive();
+      if (message === undefined) {
+        this.#mayHaveMessages = false;
+        return;
+      }
+      this.#takeMessage(message);
+    } while (!this.#stopped && clock.now() < end);
+  }
+
+  #takeMessage(message: PacketThreadMessage): void {
+    switch (message.kind) {
+      case "slice":
+        this.#slice = { slice: message, position: 0 };
+        return;
+      case "peers":
+      case "fresh":
+      case "notReady":
+        this.#elect(message);
+        return;
+      case "bfdPeers":
+        this.#system.bfd?.replace(message.peers, this.#system.clock.now());
+        return;
+      case "gateways":
+        this.#segments.setGateways(message.gateways);
+        return;
+      case "collect":
+        this.#system.post({ ...this.#counters.collect(), bfd: this.#system.bfd?.counters() ?? [] });
+        return;
+      case "stop":
+        this.#stopBy = this.#system.clock.now() + STOP_WITHIN_MS;
+        this.#elect(message);
+        return;
+    }
+  }
+
+  #takeRow(current: { readonly slice: TableSlice; position: number }): void {
+    const { upsert, remove, isLast } = current.slice;
+    const at = current.position;
+    current.position += 1;
+    const removed = remove[at];
+    const row = upsert[at - remove.length];
+    if (removed !== undefined) {
+      this.#elect({ kind: "removeRow", address: removed });
+      this.#answers.forget(removed);
+    } else if (row !== undefined) {
+      this.#answers.know(row);
+      this.#elect({ kind: "row", row });
+    }
+    if (current.position < remove.length + upsert.length) return;
+    this.#slice = undefined;
+    this.#system.sliceTaken();
+    if (!isLast) return;
+    if (!this.#isReady) this.#elect({ kind: "ready" });
+    this.#isReady = true;
+    this.#trimAt = this.#system.clock.now() + TRIM_AFTER_MS;
+    this.#system.post({ kind: "tableApplied" });
+  }
+
+  /** Passes inputs to the elector, and performs everything that follows. */
+  #elect(...inputs: AgreementInput[]): void {
+    // The list grows during the loop: a connection that is refused at once is another input.
+    for (const input of inputs) {
+      if (inputs.length > MAX_FOLLOW_UPS) throw new Error("the sockets and the election go round in circles");
+      for (const output of this.#elector.handle(input, this.#system.clock.now())) inputs.push(...this.#perform(output));
+    }
+  }
+
+  #perform(output: AgreementOutput): AgreementInput[] {
+    const { clock, agreement, post } = this.#system;
+    switch (output.kind) {
+      case "leads":
+        this.#own(output);
+        return [];
+      case "lost":
+        this.#sinceUnixMs.delete(output.address);
+        this.#answers.disown(output.address);
+        post(output);
+        return [];
+      case "reannounce":
+        this.#answers.again(output.address);
+        return [];
+      case "handingOver":
+        this.#answers.handOver(output.address);
+        post(output);
+        return [];
+      case "whoHas":
+        this.#segments.whoHas(output.address, output.interfaces);
+        return [];
+      case "readFrames":
+        return this.#segments.readAll(clock.now());
+      case "inUse":
+      case "member":
+      case "blocked":
+      case "settled":
+      case "unreachable":
+      case "nodeDead":
+        post(output);
+        return [];
+      case "dropped":
+        this.#counters.dropped(output.reason);
+        return [];
+      case "stopped":
+        // The sockets stay open for the rest of this turn.
+        this.#stopped = true;
+        return [];
+      case "ask":
+        this.#segments.askGateway(clock.now());
+        return agreement?.perform(output, clock.now()) ?? [];
+      case "datagram":
+        return agreement?.perform(output, clock.now()) ?? [];
+    }
+  }
+
+  #own({ address, reason, interfaces, taken }: Extract<AgreementOutput, { kind: "leads" }>): void {
+    const { clock, post } = this.#system;
+    const sinceUnixMs = (taken ? undefined : this.#sinceUnixMs.get(address)) ?? clock.wallMs();
+    this.#sinceUnixMs.set(address, sinceUnixMs);
+    this.#answers.own(address, interfaces.map(({ index }) => index));
+    post({ kind: "leads", address, sinceUnixMs, reason, interfaces });
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * The host's interfaces and their addresses. Changes arrive as netlink events. The fake for tests is `interfaces-fake.ts`.
+ */
+
+import { bindRoute, close, hostByteOrder, openRouteDescriptor, PollSet, receive, sendToKernel, setReceiveBuffer } from "../libc.ts";
+import { decodeNetlinkMessages, encodeAddressDumpRequest, encodeLinkDumpRequest, IPV4_ADDRESS_GROUP, IPV6_ADDRESS_GROUP, LINK_GROUP } from "./netlink-message.ts";
+import type { InterfaceAddress, Link, LinkAddress, NetlinkMessage } from "./netlink-message.ts";
+import { SysError } from "../sys-error.ts";
+
+export type { Link } from "./netlink-message.ts";
+
+export interface InterfaceMonitor {
+  /** The file descriptor to wait for. It's readable when something changed. */
+  readonly fd: number;
+  /** All interfaces, by index. Those without ARP have no addresses here, because kube-proxy can add thousands to them. */
+  links(): readonly Link[];
+  /** Processes a limited number of waiting messages. True if an interface may have changed. @throws SysError */
+  update(): boolean;
+  /** Reads everything again. @throws SysError ETIMEDOUT after 5 s */
+  refresh(): void;
+  close(): void;
+}
+
+/** Maximum size of the kernel's answer to one `recv`: 32 KiB since Linux 4. */
+const RECEIVE_BUFFER_BYTES = 64 * 1024;
+/** Size of the kernel's queue of events. */
+const SOCKET_BUFFER_BYTES = 1024 * 1024;
+/** Maximum number of messages per `update`. */
+const MAX_DATAGRAMS_PER_UPDATE = 64;
+/** Maximum wait for a part of a dump. The kernel sends it at once. */
+const DUMP_TIMEOUT_MS = 5_000;
+/** Maximum number of dumps in a row, if changes interrupt them. */
+const MAX_DUMPS = 3;
+
+/**
+ * Starts the monitor, and reads all interfaces before it returns.
+ * @throws SysError when netlink isn't available, ETIMEDOUT when the first dump takes over 5 s.
+ */
+export function watchInterfaces(): InterfaceMonitor {
+  const fd = openRouteDescriptor();
+  try {
+    setReceiveBuffer(fd, SOCKET_BUFFER_BYTES);
+    bindRoute(fd, LINK_GROUP | IPV4_ADDRESS_GROUP | IPV6_ADDRESS_GROUP);
+    const monitor = new RouteMonitor(fd);
+    monitor.refresh();
+    return monitor;
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
+}
+
+class RouteMonitor implements InterfaceMonitor {
+  readonly fd: number;
+  readonly #waiting: PollSet;
+  readonly #buffer = new Uint8Array(RECEIVE_BUFFER_BYTES);
+  readonly #links = new Map<number, Link>();
+  /** By interface, and then by address with its prefix. */
+  readonly #addresses = new Map<number, Map<string, LinkAddress>>();
+  /** Events were lost, so everything must be read again. */
+  #isStale = false;
+  #isDumping = false;
+  #wentDown = false;
+  #sequence = 0;
+  #open = true;
+
+  constructor(fd: number) {
+    this.fd = fd;
+    this.#waiting = new PollSet([fd]);
+  }
+
+  links(): readonly Link[] {
+    return [...this.#links.values()].sort((a, b) => a.index - b.index).map((link) => {
+      const addresses = this.#addresses.get(link.index);
+      return addresses === undefined ? link : { ...link, addresses: [...addresses.values()] };
+    });
+  }
+
+  update(): boolean {
+    let changed = false;
+    this.#wentDown = false;
+    // A link that went down can be back in the next message. The caller must see it down in between, because its neighbors and
+    // switches have forgotten its addresses.
+    for (let count = 0; count < MAX_DATAGRAMS_PER_UPDATE && !this.#wentDown; count++) {
+      const messages = this.#receive();
+      if (messages === undefined) break;
+      for (const message of messages) if (this.#apply(message)) changed = true;
+    }
+    if (!this.#isStale) return changed;
+    this.refresh();
+    return true;
+  }
+
+  refresh(): void {
+    this.#isStale = true;
+    for (let dumps = 0; this.#isStale && dumps < MAX_DUMPS; dumps++) {
+      this.#isStale = false;
+      this.#links.clear();
+      this.#addresses.clear();
+      for (const request of [encodeLinkDumpRequest, encodeAddressDumpRequest]) this.#dump(request);
+    }
+  }
+
+  close(): void {
+    if (this.#open) close(this.fd);
+    this.#open = false;
+  }
+
+  /** Requests a list, and waits until it's complete. Events that arrive meanwhile are newer than the parts before them. */
+  #dump(request: typeof encodeLinkDumpRequest): void {
+    this.#sequence += 1;
+    this.#isDumping = true;
+    sendToKernel(this.fd, request(this.#sequence, hostByteOrder));
+    while (this.#isDumping) {
+      if (this.#waiting.wait(DUMP_TIMEOUT_MS).length === 0) throw new SysError({ code: "ETIMEDOUT", syscall: "recv", detail: "netlink dump" });
+      for (const message of this.#receive() ?? []) this.#apply(message);
+    }
+  }
+
+  /** The messages of one `recv`. Undefined if there are none. */
+  #receive(): readonly NetlinkMessage[] | undefined {
+    try {
+      const length = receive(this.fd, this.#buffer);
+      return length === undefined ? undefined : decodeNetlinkMessages(this.#buffer.subarray(0, length), hostByteOrder, (index) => this.#links.get(index)?.noArp === true);
+    } catch (error) {
+      if (!(error instanceof SysError) || error.code !== "ENOBUFS") throw error;
+      // The kernel dropped events because its queue was full.
+      this.#isStale = true;
+      return [];
+    }
+  }
+
+  #apply(message: NetlinkMessage): boolean {
+    switch (message.kind) {
+      case "link": {
+        const before = this.#links.get(message.link.index);
+        this.#links.set(message.link.index, message.link);
+        if (before !== undefined && isLive(before) && !isLive(message.link)) this.#wentDown = true;
+        return before === undefined || !sameLink(before, message.link);
+      }
+      case "linkRemoved":
+        this.#addresses.delete(message.index);
+        if (!this.#links.delete(message.index)) return false;
+        // A new device can get the same index. A socket of the old device doesn't work for it.
+        this.#wentDown = true;
+        return true;
+      case "address":
+      case "addressRemoved":
+        return this.#applyAddress(message.kind, message.address);
+      case "done":
+        this.#isDumping = false;
+        return false;
+      case "overrun":
+        this.#isStale = true;
+        return false;
+      case "error":
+        if (message.errno !== 0) throw new SysError({ code: `E${message.errno}`, syscall: "netlink", detail: "dump" });
+        return false;
+    }
+  }
+
+  #applyAddress(kind: "address" | "addressRemoved", { interfaceIndex, address, prefixLength }: InterfaceAddress): boolean {
+    const known = this.#addresses.get(interfaceIndex) ?? new Map<string, LinkAddress>();
+    const key = `${address}/${prefixLength}`;
+    if (kind === "addressRemoved") return known.delete(key);
+    // Each router advertisement changes the lifetime of the address.
+    if (known.has(key)) return false;
+    this.#addresses.set(interfaceIndex, known.set(key, { address, prefixLength }));
+    return true;
+  }
+}
+
+function isLive(link: Link): boolean {
+  return link.up && link.carrier;
+}
+
+function sameLink(a: Link, b: Link): boolean {
+  return (
+    a.name === b.name &&
+    a.up === b.up &&
+    a.carrier === b.carrier &&
+    a.broadcast === b.broadcast &&
+    a.noArp === b.noArp &&
+    a.master === b.master &&
+    a.mac === b.mac
+  );
+}

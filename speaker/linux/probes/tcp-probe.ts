@@ -1,0 +1,35 @@
+/** TCP connections that only find out whether a host answers. Nothing here waits. */
+import { close } from "../libc.ts";
+import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
+import type { IpEndpoint } from "../sockets/socket-address.ts";
+
+export interface TcpQuestion {
+  /** The file descriptor to wait for. It's writable when the host has answered. */
+  readonly fd: number;
+  /** @throws SysError ECONNREFUSED, which is an answer too; EHOSTUNREACH, ETIMEDOUT */
+  connected(): "pending" | "connected";
+  /** Ends the connection with a reset, so that nothing remains of it. Call this once. */
+  abort(): void;
+}
+
+/**
+ * Starts to connect. @throws SysError with errors that the kernel knows at once (ENETUNREACH, EADDRNOTAVAIL, EMFILE), or
+ * ECONNREFUSED from this host
+ */
+export function connectTcp(to: IpEndpoint): TcpQuestion {
+  const fd = openIpDescriptor(to.address, "tcp");
+  try {
+    connectIp(fd, to);
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
+  return {
+    fd,
+    connected: () => connectionState(fd),
+    abort() {
+      setResetOnClose(fd);
+      close(fd);
+    },
+  };
+}

@@ -1,0 +1,98 @@
+/**
+ * Sends ICMP echo requests to other hosts (RFC 792, RFC 4443 §4). The fake for tests is `icmp-socket-fake.ts`.
+ * `icmp-socket.test.ts` runs the same tests on both.
+ */
+
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import { JUMP_IF_EQUAL, RETURN } from "./bpf.ts";
+import { attachFilter, close } from "../libc.ts";
+import type { BpfInstruction } from "../libc.ts";
+import { bindIp, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
+import { familyOf } from "./socket-address.ts";
+import { SysError } from "../sys-error.ts";
+
+export interface IcmpSocket {
+  /** The file descriptor to wait for. */
+  readonly fd: number;
+  /** Sends one echo request to the address. Never waits. @throws SysError (EAGAIN, ENOBUFS, ENETUNREACH, EHOSTUNREACH, EAFNOSUPPORT) */
+  send(address: string): void;
+  /** The next host that replied, as canonical text. Undefined when no reply waits. @throws SysError */
+  receive(): string | undefined;
+  /** Closes the socket. Calling it again has no effect. */
+  close(): void;
+}
+
+export interface IcmpSocketOptions {
+  /** The source address of the requests, and its family. */
+  readonly address: string;
+  /** 16 bits that distinguish our replies from those for other programs on this host. */
+  readonly identifier: number;
+}
+
+/** Types of the messages. RFC 792 page 14; RFC 4443 §4.1 and §4.2. */
+const ECHO_TYPES = { IPv4: { request: 8, reply: 0 }, IPv6: { request: 128, reply: 129 } } as const;
+
+// The operations that only this filter uses, as in `bpf.ts`.
+const LOAD_BYTE_AT_X = 0x50;
+const LOAD_HALF_AT_X = 0x48;
+const LOAD_X_HEADER_LENGTH = 0xb1;
+const LOAD_X = 0x01;
+
+/** Accepts echo replies with this identifier. Every raw socket receives the replies to all requests of the host. */
+function replyFilter(family: IpFamily, identifier: number): readonly BpfInstruction[] {
+  return [
+    // A raw IPv4 socket receives the IP header, whose length is in its first byte. A raw IPv6 socket doesn't.
+    family === "IPv4" ? { code: LOAD_X_HEADER_LENGTH, jt: 0, jf: 0, k: 0 } : { code: LOAD_X, jt: 0, jf: 0, k: 0 },
+    { code: LOAD_BYTE_AT_X, jt: 0, jf: 0, k: 0 },
+    { code: JUMP_IF_EQUAL, jt: 0, jf: 3, k: ECHO_TYPES[family].reply },
+    { code: LOAD_HALF_AT_X, jt: 0, jf: 0, k: 4 },
+    { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: identifier },
+    { code: RETURN, jt: 0, jf: 0, k: 0xffff },
+    { code: RETURN, jt: 0, jf: 0, k: 0 },
+  ];
+}
+
+/** A request without data. All requests have the sequence number 0, because one reply is as good as another. */
+function echoRequest(family: IpFamily, identifier: number): Uint8Array {
+  const type = ECHO_TYPES[family].request;
+  // The kernel fills in the checksum of ICMPv6, which covers addresses that it chooses (RFC 3542 §3.1).
+  const sum = (type << 8) + identifier;
+  const checksum = family === "IPv6" ? 0 : ~((sum & 0xffff) + (sum >> 16)) & 0xffff;
+  return Uint8Array.of(type, 0, checksum >> 8, checksum & 0xff, identifier >> 8, identifier & 0xff, 0, 0);
+}
+
+/** Opens a raw ICMP or ICMPv6 socket. Needs CAP_NET_RAW. @throws SysError EPERM without it, EADDRNOTAVAIL */
+export function openIcmpSocket({ address, identifier }: IcmpSocketOptions): IcmpSocket {
+  const family = familyOf(address);
+  const fd = openIpDescriptor(address, "icmp");
+  try {
+    attachFilter(fd, replyFilter(family, identifier));
+    bindIp(fd, { address, port: 0 });
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
+  const request = echoRequest(family, identifier);
+  // Only the sender of a reply matters. The filter has checked the rest.
+  const buffer = new Uint8Array(1);
+  let isOpen = true;
+  const mustBeOpen = (syscall: string): void => {
+    if (!isOpen) throw new SysError({ code: "EBADF", syscall });
+  };
+  return {
+    fd,
+    send(to) {
+      mustBeOpen("sendto");
+      if (familyOf(to) !== family) throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+      sendToIp(fd, request, { address: to, port: 0 });
+    },
+    receive() {
+      mustBeOpen("recvfrom");
+      return receiveFromIp(fd, buffer)?.address;
+    },
+    close() {
+      if (isOpen) close(fd);
+      isOpen = false;
+    },
+  };
+}

@@ -1,0 +1,116 @@
+/**
+ * Joins IPv6 multicast groups without receiving anything here. The interface then accepts frames for the group, and MLD
+ * reports tell switches to forward them. The fake for tests is `multicast-groups-fake.ts`. `multicast-groups.test.ts` runs
+ * the same tests on both.
+ *
+ * Every call needs the kernel's lock on its interfaces, which other programs can hold for long. Don't call it from a thread
+ * that must not wait.
+ */
+
+import { formatIpAddress, ipAddressToBytes } from "../../../lib/net/ip-address.ts";
+import type { IpAddress } from "../../../lib/net/ip-address.ts";
+import { close } from "../libc.ts";
+import { changeIpv6Group, openIpDescriptor } from "../libc-inet.ts";
+import { SysError } from "../sys-error.ts";
+
+/** A group on an interface. */
+export interface GroupMembership {
+  readonly interfaceIndex: number;
+  readonly group: IpAddress;
+}
+
+export interface MulticastGroups {
+  /**
+   * Joins the group. Has no effect if it has joined already. @throws SysError (ENODEV without the interface or IPv6 on it,
+   * ENOBUFS, EMFILE)
+   */
+  join(membership: GroupMembership): void;
+  /** Leaves the group. Has no effect if it hasn't joined, or if the interface is gone. */
+  leave(membership: GroupMembership): void;
+  /** Leaves all groups and closes the sockets. Calling it again has no effect. */
+  close(): void;
+}
+
+/**
+ * The kernel limits the memberships of one socket (net.core.optmem_max, 20 KiB on older kernels). We open another socket
+ * when one is full.
+ */
+export const MAX_GROUPS_PER_SOCKET = 256;
+
+interface Joiner {
+  readonly fd: number;
+  count: number;
+}
+
+/** Opens the first socket when the first group is joined. */
+export function openMulticastGroups(): MulticastGroups {
+  return new SocketGroups();
+}
+
+class SocketGroups implements MulticastGroups {
+  readonly #joined = new Map<string, Joiner>();
+  /** Sockets with at least one membership. All but the full ones can take more. */
+  readonly #joiners = new Set<Joiner>();
+  #open = true;
+
+  join(membership: GroupMembership): void {
+    this.#mustBeOpen();
+    const key = keyOf(membership);
+    if (this.#joined.has(key)) return;
+    const { interfaceIndex, group } = membership;
+    const joiner = this.#joinerWithRoom();
+    try {
+      changeIpv6Group(joiner.fd, "join", { interfaceIndex, group: ipAddressToBytes(group) });
+      joiner.count += 1;
+      this.#joined.set(key, joiner);
+    } finally {
+      this.#closeIfEmpty(joiner);
+    }
+  }
+
+  leave(membership: GroupMembership): void {
+    this.#mustBeOpen();
+    const key = keyOf(membership);
+    const joiner = this.#joined.get(key);
+    if (joiner === undefined) return;
+    this.#joined.delete(key);
+    const { interfaceIndex, group } = membership;
+    try {
+      changeIpv6Group(joiner.fd, "leave", { interfaceIndex, group: ipAddressToBytes(group) });
+    } catch (error) {
+      // The kernel removed the membership together with the interface, or never had it.
+      if (!(error instanceof SysError) || !["ENODEV", "EADDRNOTAVAIL"].includes(error.code)) throw error;
+    }
+    joiner.count -= 1;
+    this.#closeIfEmpty(joiner);
+  }
+
+  close(): void {
+    if (!this.#open) return;
+    this.#open = false;
+    for (const { fd } of this.#joiners) close(fd);
+    this.#joiners.clear();
+    this.#joined.clear();
+  }
+
+  #joinerWithRoom(): Joiner {
+    for (const joiner of this.#joiners) if (joiner.count < MAX_GROUPS_PER_SOCKET) return joiner;
+    const joiner = { fd: openIpDescriptor("::", "udp"), count: 0 };
+    this.#joiners.add(joiner);
+    return joiner;
+  }
+
+  #closeIfEmpty(joiner: Joiner): void {
+    if (joiner.count > 0) return;
+    this.#joiners.delete(joiner);
+    close(joiner.fd);
+  }
+
+  #mustBeOpen(): void {
+    if (!this.#open) throw new SysError({ code: "EBADF", syscall: "setsockopt" });
+  }
+}
+
+function keyOf({ interfaceIndex, group }: GroupMembership): string {
+  return `${interfaceIndex} ${formatIpAddress(group)}`;
+}

@@ -1,0 +1,152 @@
+/**
+ * Sends and receives frames of one EtherType on one interface. The fake for tests is `packet-socket-fake.ts`.
+ * `packet-socket.test.ts` runs the same tests on both.
+ */
+
+import type { IpAddress } from "../../../lib/net/ip-address.ts";
+import { JUMP_IF_EQUAL, LOAD_BYTE, LOAD_HALF, LOAD_WORD, RETURN } from "./bpf.ts";
+import { attachFilter, bindPacket, close, openPacketDescriptor, receive, send } from "../libc.ts";
+import type { BpfInstruction } from "../libc.ts";
+import { SysError } from "../sys-error.ts";
+
+/** Whole Ethernet frames, with the header and without the checksum. */
+export interface PacketSocket {
+  /** The file descriptor to wait for. */
+  readonly fd: number;
+  /**
+   * Copies the next frame into `buffer`, cut to its length, and returns the length. Undefined if there is none. @throws
+   * SysError (ENETDOWN after the link went down)
+   */
+  receive(buffer: Uint8Array): number | undefined;
+  /** Sends a frame without waiting. @throws SysError (ENETDOWN, ENXIO, ENOBUFS, EAGAIN) */
+  send(frame: Uint8Array): void;
+  /** Closes the socket. Calling it again has no effect. */
+  close(): void;
+}
+
+const ETHER_TYPE_ARP = 0x0806;
+const ETHER_TYPE_IPV4 = 0x0800;
+const ETHER_TYPE_IPV6 = 0x86dd;
+
+/** Offset of the packet type, which says whether the frame is for this host. */
+const PACKET_TYPE = 0xfffff000 + 4;
+const PACKET_OTHERHOST = 3;
+const WHOLE_FRAME = 0xffff;
+
+/**
+ * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own questions, and show that the network
+ * works. The kernel removes VLAN tags before a packet socket receives the frame, so a request from another VLAN would look like
+ * a normal one. But without a device for this VLAN, the kernel marks the frame as one for another host, which the filter checks.
+ * Frames with priority tags (VLAN ID 0) pass.
+ */
+const arpFilter: readonly BpfInstruction[] = [
+  { code: LOAD_BYTE, jt: 0, jf: 0, k: PACKET_TYPE },
+  { code: JUMP_IF_EQUAL, jt: 6, jf: 0, k: PACKET_OTHERHOST },
+  { code: LOAD_HALF, jt: 0, jf: 0, k: 12 },
+  { code: JUMP_IF_EQUAL, jt: 0, jf: 4, k: ETHER_TYPE_ARP },
+  { code: LOAD_HALF, jt: 0, jf: 0, k: 20 },
+  { code: JUMP_IF_EQUAL, jt: 1, jf: 0, k: 1 },
+  { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: 2 },
+  { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
+  { code: RETURN, jt: 0, jf: 0, k: 0 },
+];
+
+/** Hop limit, next header, and ICMP type of an IPv6 packet without extension headers. */
+const NEXT_HEADER_OFFSET = 20;
+const HOP_LIMIT_OFFSET = 21;
+const ICMP_TYPE_OFFSET = 54;
+const ICMPV6 = 58;
+const NEIGHBOR_SOLICITATION = 135;
+const NEIGHBOR_ADVERTISEMENT = 136;
+
+/**
+ * Accepts neighbor solicitations and advertisements from the local network (hop limit 255) for this host or for a multicast
+ * group. VLANs are handled as in `arpFilter`. RFC 4861 §7.1.1.
+ */
+const neighborFilter: readonly BpfInstruction[] = [
+  { code: LOAD_BYTE, jt: 0, jf: 0, k: NEXT_HEADER_OFFSET },
+  { code: JUMP_IF_EQUAL, jt: 0, jf: 8, k: ICMPV6 },
+  { code: LOAD_BYTE, jt: 0, jf: 0, k: HOP_LIMIT_OFFSET },
+  { code: JUMP_IF_EQUAL, jt: 0, jf: 6, k: 255 },
+  { code: LOAD_BYTE, jt: 0, jf: 0, k: PACKET_TYPE },
+  { code: JUMP_IF_EQUAL, jt: 4, jf: 0, k: PACKET_OTHERHOST },
+  { code: LOAD_BYTE, jt: 0, jf: 0, k: ICMP_TYPE_OFFSET },
+  { code: JUMP_IF_EQUAL, jt: 1, jf: 0, k: NEIGHBOR_SOLICITATION },
+  { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: NEIGHBOR_ADVERTISEMENT },
+  { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
+  { code: RETURN, jt: 0, jf: 0, k: 0 },
+];
+
+/** Accepts every frame of the socket's EtherType: for clients in tests and benchmarks. */
+export const acceptAllFilter: readonly BpfInstruction[] = [{ code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME }];
+
+/**
+ * Opens a packet socket for ARP on an interface, with a filter in the kernel. Needs CAP_NET_RAW.
+ * @throws SysError EPERM without the capability, ENODEV or ENXIO when the interface is gone.
+ */
+export function openArpSocket(interfaceIndex: number, filter: readonly BpfInstruction[] = arpFilter): PacketSocket {
+  return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_ARP, filter });
+}
+
+/**
+ * Opens a packet socket for neighbor discovery on an interface, with a filter in the kernel. `multicast-groups.ts` joins the
+ * groups. Needs CAP_NET_RAW.
+ * @throws SysError EPERM without the capability, ENODEV or ENXIO when the interface is gone.
+ */
+export function openNdpSocket(interfaceIndex: number, filter: readonly BpfInstruction[] = neighborFilter): PacketSocket {
+  return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_IPV6, filter });
+}
+
+/** Where a frame has its protocol, and the last 32 bits of its sender's address. */
+const IP_OFFSETS = { IPv4: { protocol: 23, sender: 26, icmp: 1 }, IPv6: { protocol: 20, sender: 34, icmp: 58 } } as const;
+
+/**
+ * Opens a packet socket for IP packets from this address, and for ICMP messages from any. Needs CAP_NET_RAW.
+ * @throws SysError as `openArpSocket`
+ */
+export function openAnswerSocket(interfaceIndex: number, { family, value }: IpAddress): PacketSocket {
+  const { protocol, sender, icmp } = IP_OFFSETS[family];
+  return openPacketSocket({
+    interfaceIndex,
+    etherType: family === "IPv4" ? ETHER_TYPE_IPV4 : ETHER_TYPE_IPV6,
+    filter: [
+      { code: LOAD_WORD, jt: 0, jf: 0, k: sender },
+      { code: JUMP_IF_EQUAL, jt: 2, jf: 0, k: Number(value & 0xffff_ffffn) },
+      { code: LOAD_BYTE, jt: 0, jf: 0, k: protocol },
+      { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: icmp },
+      { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
+      { code: RETURN, jt: 0, jf: 0, k: 0 },
+    ],
+  });
+}
+
+function openPacketSocket({ interfaceIndex, etherType, filter }: { readonly interfaceIndex: number; readonly etherType: number; readonly filter: readonly BpfInstruction[] }): PacketSocket {
+  const fd = openPacketDescriptor();
+  try {
+    // The filter is set before the socket is bound, so that no unwanted frame arrives.
+    attachFilter(fd, filter);
+    bindPacket(fd, { interfaceIndex, etherType });
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
+  let open = true;
+  const mustBeOpen = (syscall: string): void => {
+    if (!open) throw new SysError({ code: "EBADF", syscall });
+  };
+  return {
+    fd,
+    receive(buffer) {
+      mustBeOpen("recv");
+      return receive(fd, buffer);
+    },
+    send(frame) {
+      mustBeOpen("send");
+      send(fd, frame);
+    },
+    close() {
+      if (open) close(fd);
+      open = false;
+    },
+  };
+}

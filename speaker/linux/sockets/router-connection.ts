@@ -1,0 +1,174 @@
+/**
+ * TCP connections to routers, for BGP. libc opens the socket and sets the options that Node doesn't know: the password (RFC 2385),
+ * the source address and the interface. Node does the rest. The fake for tests is `router-connection-fake.ts`.
+ */
+
+import { Socket } from "node:net";
+import { networkInterfaces } from "node:os";
+
+import { ByteWriter } from "../../wire/byte-writer.ts";
+import { close, hostByteOrder, SOL_SOCKET } from "../libc.ts";
+import { bindIp, openIpDescriptor, setOption } from "../libc-inet.ts";
+import { findLocalEnd, type LocalEnd, onlyAddress } from "../network/local-end.ts";
+import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
+import { encodeSocketAddress, familyOf } from "./socket-address.ts";
+
+export interface RouterTarget {
+  /** Canonical text. If undefined, the target is the router on the other end of the link of `device`. */
+  readonly address: string | undefined;
+  readonly port: number;
+  /** Must be an address of this node. If undefined, the kernel chooses one. */
+  readonly sourceAddress: string | undefined;
+  /** The connection uses this interface or VRF only. */
+  readonly device: string | undefined;
+  /** At most 80 bytes. */
+  readonly password: string | undefined;
+  /** The connection ends if the router accepts nothing for so long (milliseconds). RFC 9687. 0: it never ends. */
+  readonly maxSilenceMs: number;
+}
+
+export interface ConnectionEvents {
+  /** `router` is the address that answered, with its interface if it's link-local. */
+  readonly onConnected: (local: LocalEnd, router: string) => void;
+  readonly onReceived: (bytes: Uint8Array) => void;
+  /** Comes once, unless `close` was called before. `reason` is a phrase such as "connection refused". */
+  readonly onEnd: (reason: string) => void;
+}
+
+export interface RouterConnection {
+  send(bytes: Uint8Array): void;
+  /** The present addresses of this node. Undefined without a connection, and while its interface is down. */
+  localEnd(): LocalEnd | undefined;
+  /** Sends what is left, and closes. No event follows. Resolves when the router has closed its end too, or after LAST_BYTES_MS. */
+  close(): Promise<void>;
+}
+
+export type ConnectToRouter = (target: RouterTarget, events: ConnectionEvents) => RouterConnection;
+
+const IPPROTO_IP = 0;
+const IPPROTO_TCP = 6;
+const IPPROTO_IPV6 = 41;
+const IP_TOS = 1;
+const IP_TTL = 2;
+const IPV6_UNICAST_HOPS = 16;
+const IPV6_TCLASS = 67;
+const SO_BINDTODEVICE = 25;
+const TCP_MD5SIG = 14;
+const TCP_USER_TIMEOUT = 18;
+/** `struct tcp_md5sig`: the peer's address (128 bytes), flags and prefix length, length of the key, interface, key. tcp(7). */
+const MD5SIG_LENGTH = 216;
+const SOCKADDR_STORAGE_LENGTH = 128;
+/** A router with TTL security accepts nothing else (RFC 5082), and any other router accepts it too. */
+const MAX_HOPS = 255;
+/** Network control, so that a full link doesn't delay the session. RFC 4594 section 3.1. */
+const CLASS_SELECTOR_6 = 0xc0;
+/** How long a router may take to receive the last bytes and to close its end (milliseconds). */
+const LAST_BYTES_MS = 1_000;
+
+const REASONS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "connection reset",
+  EHOSTUNREACH: "the router doesn't answer on this network",
+  ENETUNREACH: "there is no route to the router",
+  ETIMEDOUT: "no answer",
+  EADDRNOTAVAIL: "sourceAddress isn't an address of this node",
+  ENODEV: "the interface doesn't exist",
+};
+
+/** Starts to connect. All errors arrive as `onEnd`, never before this returns. */
+export const connectToRouter: ConnectToRouter = (target, events) => {
+  let isOpen = true;
+  let search: NeighborSearch | undefined;
+  let socket: Socket | undefined;
+  /** The address that was found or given. */
+  let router = "";
+  const end = (reason: string): void => {
+    if (!isOpen) return;
+    isOpen = false;
+    events.onEnd(reason);
+  };
+  const connect = (address: string): void => {
+    search = undefined;
+    router = address;
+    socket = new Socket({ fd: openDescriptor({ ...target, address }) });
+    socket.on("connect", () => attempt(() => {
+      const own = isOpen ? socket?.localAddress : undefined;
+      // Without an address, the connection has ended already. The reason follows.
+      if (own !== undefined) events.onConnected(localEnd() ?? onlyAddress(own), address);
+    }));
+    socket.on("data", (bytes) => isOpen && events.onReceived(bytes));
+    // Without a configured address, the user needs to know who refuses.
+    socket.on("error", (error) => end(`${reasonOf(error, target)}${target.address === undefined ? ` (${address})` : ""}`));
+    socket.on("close", () => end("no reason given"));
+    socket.connect({ host: address, port: target.port });
+  };
+  let known: LocalEnd | undefined;
+  const localEnd = (): LocalEnd | undefined => (known = socket?.localAddress === undefined ? undefined : findLocalEnd(socket.localAddress, router, networkInterfaces(), known));
+  /** Any error only ends this connection. */
+  const attempt = (action: () => void): void => {
+    try {
+      action();
+    } catch (error) {
+      const reason = reasonOf(error, target);
+      queueMicrotask(() => end(reason));
+    }
+  };
+  attempt(() => {
+    if (target.address !== undefined) connect(target.address);
+    else search = findNeighborRouter(target.device ?? "", { onFound: (address) => attempt(() => connect(address)), onFailed: end });
+  });
+  return {
+    send: (bytes) => void socket?.write(bytes),
+    localEnd,
+    close() {
+      isOpen = false;
+      search?.cancel();
+      return closeBothEnds(socket);
+    },
+  };
+};
+
+function closeBothEnds(socket: Socket | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    if (socket === undefined || socket.closed) return resolve();
+    const timer = setTimeout(() => socket.destroy(), LAST_BYTES_MS).unref();
+    socket.once("close", () => {
+      clearTimeout(timer);
+      resolve();
+    });
+    if (socket.connecting) socket.destroy();
+    else socket.end();
+  });
+}
+
+function openDescriptor({ address, sourceAddress, device, password, maxSilenceMs }: RouterTarget & { readonly address: string }): number {
+  const [plain = ""] = address.split("%");
+  const fd = openIpDescriptor(plain, "tcp");
+  try {
+    const [level, hops, trafficClass] = familyOf(plain) === "IPv4" ? [IPPROTO_IP, IP_TTL, IP_TOS] : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
+    setOption(fd, { level, name: hops, value: Int32Array.of(MAX_HOPS) });
+    setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
+    setOption(fd, { level: IPPROTO_TCP, name: TCP_USER_TIMEOUT, value: Int32Array.of(maxSilenceMs) });
+    if (device !== undefined) setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value: new TextEncoder().encode(`${device}\0`) });
+    if (password !== undefined) setOption(fd, { level: IPPROTO_TCP, name: TCP_MD5SIG, value: encodePassword(plain, password) });
+    if (sourceAddress !== undefined) bindIp(fd, { address: sourceAddress, port: 0 });
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
+  return fd;
+}
+
+function encodePassword(address: string, password: string): Uint8Array {
+  const key = new TextEncoder().encode(password);
+  const writer = new ByteWriter(MD5SIG_LENGTH, hostByteOrder);
+  writer.bytes(encodeSocketAddress({ address, port: 0 }, hostByteOrder)).align(SOCKADDR_STORAGE_LENGTH);
+  return writer.u16(0).u16(key.length).u32(0).bytes(key).align(MD5SIG_LENGTH).finish();
+}
+
+function reasonOf(error: unknown, { address }: RouterTarget): string {
+  if (!(error instanceof Error)) return String(error);
+  const code: unknown = Reflect.get(error, "code");
+  if (code === "EADDRNOTAVAIL" && address === undefined) return "the interface has no IPv6 link-local address";
+  return REASONS[String(code)] ?? error.message;
+}

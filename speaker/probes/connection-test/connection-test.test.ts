@@ -1,0 +1,120 @@
+import { describe, expect, it } from "vitest";
+import { seededRandom } from "../../../lib/runtime/random.ts";
+import { ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { macAddressToBytes, parseMacAddress } from "../../wire/mac-address.ts";
+import { subnetOf } from "../../layer2/neighbor-frames.ts";
+import { answerNeighbor } from "../../layer2/ndp-responder.ts";
+import { answerArp } from "../../layer2/responder.ts";
+import { ConnectionTest } from "./connection-test.ts";
+
+const LEADER = "02:00:00:00:00:01";
+const ROUTER = "02:00:00:00:00:fe";
+const STRANGER = "02:00:00:00:00:99";
+const TESTER = parseMacAddress("02:00:00:00:00:02");
+const RST = 0x04;
+const SYN_ACK = 0x12;
+
+interface Host {
+  readonly mac: string;
+  /** The flags of its TCP answer, or the address that reports "destination unreachable" after 3 seconds. */
+  readonly says?: number | string;
+  /** The packet was forwarded too often. */
+  readonly expired?: true;
+  /** Number of frames for it that get lost. */
+  readonly loses?: number;
+}
+
+const IPV4 = { target: "10.0.0.80", own: "10.0.0.2", ipHeader: 20, source: 26, unreachable: [3, 1], expired: [11, 0] } as const;
+const IPV6 = { target: "2001:db8::80", own: "2001:db8::2", ipHeader: 40, source: 22, unreachable: [1, 3], expired: [3, 0] } as const;
+
+/** Tests the address on a network with these hosts. Returns the result, the time, and the number of connections that were ended. */
+function run(hosts: readonly Host[], { target, own, ipHeader, source, ...icmpTypes }: typeof IPV4 | typeof IPV6 = IPV4, router?: string): { readonly result: unknown; readonly ms: number; readonly resets: number } {
+  const isIpv6 = target.includes(":");
+  const via = { own: parseIpAddress(own), mac: TESTER, subnets: [subnetOf(parseIpAddress(own), isIpv6 ? 64 : 24)] };
+  const test = new ConnectionTest({ target: parseIpAddress(target), port: 80, router: router === undefined || router === "none" ? router : parseIpAddress(router), leader: LEADER }, via, seededRandom(1));
+  const waiting: { readonly at: number; readonly bytes: Uint8Array }[] = [];
+  const lost = new Map<string, number>();
+  const tcp = 14 + ipHeader;
+  let resets = 0;
+  const deliver = (frame: Uint8Array, now: number): void => {
+    for (const { mac, says, expired, loses = 0 } of hosts) {
+      const own = parseMacAddress(mac);
+      const isQuestion = frame.length <= 42 || frame[20] === 58;
+      if (isQuestion) {
+        const reply = (isIpv6 ? answerNeighbor : answerArp)(frame, { mac: own, macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined) });
+        if (reply.kind === "frame") waiting.push({ at: now + 1, bytes: reply.bytes });
+        continue;
+      }
+      if (!macAddressToBytes(own).every((byte, index) => byte === frame[index])) continue;
+      if (frame[tcp + 13] === RST) resets += 1;
+      lost.set(mac, (lost.get(mac) ?? 0) + 1);
+      if (says === undefined || frame[tcp + 13] === RST || (lost.get(mac) ?? 0) <= loses) continue;
+      const length = isIpv6 ? 16 : 4;
+      if (typeof says === "string") {
+        const icmp = new Uint8Array(tcp + 8 + frame.length - 14);
+        icmp.set(frame.subarray(0, tcp));
+        icmp[isIpv6 ? 20 : 23] = isIpv6 ? 58 : 1;
+        icmp.set(ipAddressToBytes(parseIpAddress(says)), source);
+        icmp.set(expired ? icmpTypes.expired : icmpTypes.unreachable, tcp);
+        icmp.set(frame.subarray(14), tcp + 8);
+        waiting.push({ at: now + 3_070, bytes: icmp });
+        continue;
+      }
+      const answer = frame.slice();
+      answer.copyWithin(source, source + length, source + 2 * length);
+      answer.set(frame.subarray(source, source + length), source + length);
+      answer.set([...frame.subarray(tcp + 2, tcp + 4), ...frame.subarray(tcp, tcp + 2)], tcp);
+      const view = new DataView(answer.buffer);
+      view.setUint32(tcp + 8, view.getUint32(tcp + 4) + 1);
+      answer[tcp + 13] = says;
+      waiting.push({ at: now + 1, bytes: answer });
+    }
+  };
+  let now = 0;
+  for (; test.outcome === undefined; now += 1) {
+    const arrived = waiting.filter(({ at }) => at === now);
+    for (const frame of [...arrived.flatMap(({ bytes }) => test.handle({ kind: "frame", bytes }, now)), ...test.handle({ kind: "timeout" }, now)]) deliver(frame, now);
+    expect(now, "the test ends").toBeLessThan(10_000);
+  }
+  return { result: test.outcome, ms: now, resets };
+}
+
+describe.each([["IPv4", IPV4], ["IPv6", IPV6]])("a connection test over %s", (_family, network) => {
+  it.each<[string, Host[], unknown]>([
+    ["the leader answers", [{ mac: LEADER, says: SYN_ACK }], { result: "Connected", durationMs: 1 }],
+    ["the first packet is lost", [{ mac: LEADER, says: SYN_ACK, loses: 1 }], { result: "Connected", durationMs: 1_001 }],
+    ["the pods refuse", [{ mac: LEADER, says: RST }], { result: "Refused" }],
+    ["the leader has no rule for the address", [{ mac: LEADER, says: network.own.replace(/2$/, "1") }], { result: "NotForwarded" }],
+    ["a NetworkPolicy rejects the connection", [{ mac: LEADER, says: network.target }], { result: "Silence" }],
+    ["a NetworkPolicy drops the connection", [{ mac: LEADER }], { result: "Silence" }],
+    ["another machine answers too", [{ mac: LEADER, says: SYN_ACK }, { mac: STRANGER, says: RST }], { result: "OtherHost", mac: STRANGER }],
+    ["no machine answers", [], { result: "NoHost" }],
+  ])("%s", (_name, hosts, expected) => {
+    expect(run(hosts, network).result).toEqual(expected);
+  });
+
+  it("finds packets that return to this network", () => {
+    const router = network.own.replace(/2$/, "254");
+    expect(run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router).result).toEqual({ result: "Circle" });
+    expect(run([{ mac: ROUTER, says: router.replace(/^\d+/, "99"), expired: true }], network, router).result).toEqual({ result: "Silence" });
+  });
+});
+
+describe("a connection test", () => {
+  it("ends the connection at once, and waits for answers of other machines", () => {
+    expect(run([{ mac: LEADER, says: SYN_ACK }])).toMatchObject({ resets: 1, ms: 401 });
+  });
+
+  it("connects through the router to an address of another network", () => {
+    const leader = { mac: LEADER, says: SYN_ACK };
+    expect(run([leader, { mac: ROUTER, says: SYN_ACK }], IPV4, "10.0.0.254").result).toMatchObject({ result: "Connected" });
+    expect(run([leader, { mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({ result: "NoRoute" });
+    expect(run([leader], IPV4, "none").result).toEqual({ result: "NoRoute" });
+    expect(run([leader, { mac: ROUTER }], IPV4, "10.0.0.254").result).toEqual({ result: "Silence" });
+  });
+
+  it("proves nothing on a node that isn't in the network of the leader", () => {
+    expect(run([{ mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({ result: "OtherNetwork" });
+    expect(run([], IPV4, "none").result).toEqual({ result: "OtherNetwork" });
+  });
+});

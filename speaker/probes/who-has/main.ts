@@ -1,0 +1,25 @@
+/**
+ * Asks the local network of this node which hosts have these addresses: `node who-has.mjs ADDRESS...`. Prints a list of
+ * `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the pod of a speaker.
+ */
+import { systemClock as clock } from "../../../lib/runtime/clock.ts";
+import { watchInterfaces } from "../../linux/network/interfaces.ts";
+import { openArpSocket, openNdpSocket } from "../../linux/sockets/packet-socket.ts";
+import { createPoller } from "../../linux/poll.ts";
+import { commandLineArguments, exit, printError, printOut } from "../../../lib/runtime/process.ts";
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { whoHas } from "./who-has.ts";
+
+try {
+  const interfaces = watchInterfaces();
+  const answers = whoHas(commandLineArguments().map(parseIpAddress), interfaces.links(), {
+    clock,
+    poller: createPoller(),
+    openSocket: (index, family) => (family === "IPv4" ? openArpSocket(index) : openNdpSocket(index)),
+  });
+  interfaces.close();
+  printOut(`${JSON.stringify(answers)}\n`);
+} catch (error) {
+  printError(`${error instanceof Error ? error.message : String(error)}\n`);
+  exit(1);
+}

@@ -1,0 +1,83 @@
+/** Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a second. */
+import type { Clock } from "../../../lib/runtime/clock.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import type { Poller } from "../../linux/poll.ts";
+import { formatIpAddress, type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
+import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
+import { type InterfaceFact, interfaceFacts, type LinkState } from "../../layer2/network-interface.ts";
+import { decodeAnswer, encodeQuestion, ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
+
+/** The host with this MAC address says that it has the address. */
+export interface HostAnswer {
+  /** As canonical text. */
+  readonly address: string;
+  readonly mac: MacAddress;
+}
+
+export interface WhoHasSystem {
+  readonly clock: Clock;
+  readonly poller: Poller;
+  /** A socket for ARP, or for NDP. @throws SysError */
+  readonly openSocket: (interfaceIndex: number, family: IpFamily) => PacketSocket;
+}
+
+/** Every address is asked for three times, because frames can be lost. */
+const ASK_EVERY_MS = 350;
+const LISTEN_FOR_MS = 1000;
+/** Most interfaces to ask on. */
+const MAX_INTERFACES = 8;
+const MAX_ANSWERS = 1000;
+const FRAME_BYTES = 2048;
+
+interface Segment {
+  readonly index: number;
+  readonly mac: MacAddress;
+  readonly subnets: readonly Subnet[];
+}
+
+/**
+ * @param targets the first one decides on which interfaces to ask
+ * @throws SysError
+ */
+export function whoHas(targets: readonly IpAddress[], links: readonly LinkState[], { clock, poller, openSocket }: WhoHasSystem): HostAnswer[] {
+  const wanted = new Set(targets.map(formatIpAddress));
+  const answers = new Map<string, HostAnswer>();
+  const sockets = segmentsFor(targets[0], interfaceFacts(links, [])).flatMap((segment) =>
+    [...new Set(targets.map(({ family }) => family))].map((family) => ({ segment, family, socket: openSocket(segment.index, family) })));
+  const buffer = new Uint8Array(FRAME_BYTES);
+  const read = ({ segment, family, socket }: (typeof sockets)[number]): void => {
+    const length = socket.receive(buffer);
+    const answer = length === undefined ? undefined : decodeAnswer(buffer.subarray(0, length), family === "IPv6");
+    if (answer === undefined || answer.ethernetDestination !== segment.mac) return;
+    const address = formatIpAddress(answer.target);
+    if (wanted.has(address) && answers.size < MAX_ANSWERS) answers.set(`${address} ${answer.mac}`, { address, mac: answer.mac });
+  };
+  for (const { socket } of sockets) poller.add(socket.fd);
+  const end = clock.now() + LISTEN_FOR_MS;
+  for (let askAt = clock.now(); clock.now() < end; ) {
+    if (clock.now() >= askAt) {
+      for (const { segment, family, socket } of sockets) for (const frame of questions(targets, family, segment)) socket.send(frame);
+      askAt += ASK_EVERY_MS;
+    }
+    const ready = new Set(poller.wait(Math.max(0, Math.ceil(Math.min(askAt, end) - clock.now()))));
+    for (const each of sockets) if (ready.has(each.socket.fd)) read(each);
+  }
+  for (const { socket } of sockets) socket.close();
+  return [...answers.values()];
+}
+
+function questions(targets: readonly IpAddress[], family: IpFamily, { mac, subnets }: Segment): Uint8Array[] {
+  return targets.filter((target) => target.family === family).flatMap((target) => encodeQuestion({ target, mac, subnets, to: undefined }) ?? []);
+}
+
+/** The interfaces in the subnet of the address. If there are none, all that have an address. */
+function segmentsFor(target: IpAddress | undefined, facts: readonly InterfaceFact[]): Segment[] {
+  const segments = facts.filter(({ usable }) => usable).map(({ index, mac, addresses = [] }) => ({
+    index,
+    mac: parseMacAddress(mac),
+    subnets: addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength)),
+  }));
+  const near = segments.filter(({ subnets }) => target !== undefined && ownAddressFor(subnets, target) !== undefined);
+  return (near.length > 0 ? near : segments.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))).slice(0, MAX_INTERFACES);
+}

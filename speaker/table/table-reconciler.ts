@@ -1,0 +1,257 @@
+/**
+ * Keeps the packet thread's table up to date with the cluster. Collects the changes of one turn of the event loop and checks
+ * them together. A change of a Service or its endpoints checks only that Service. A change of a Node or the configuration
+ * checks all Services once.
+ */
+import type { Config } from "../../lib/config/config.ts";
+import type { EndpointSlice, Node, Service } from "../../lib/kube/objects.ts";
+import { keyOf } from "../../lib/kube/informer.ts";
+import type { Change, Informer } from "../../lib/kube/informer.ts";
+import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { ClusterView } from "../io/bgp/bgp-announcer.ts";
+import { Coverage, eligibilityOf, parseIngress, poolOf, servingOf } from "../../lib/placement/eligibility.ts";
+import type { EligibilityOptions, NodeFacts, Serving, Eligibility, WithdrawReason } from "../../lib/placement/eligibility.ts";
+import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
+import type { AddressTable, TableChange } from "../../lib/placement/address-table.ts";
+import { isNextHop, nextHopsOf } from "../../lib/placement/next-hops.ts";
+import { endpointFacts, isNotReady, nodeFacts, serviceFacts, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+
+/**
+ * The first change of the table is sent at once, and those within this time after it are sent together (milliseconds). Each one
+ * wakes the packet threads of all speakers. With a thousand new Services that would be most of the work.
+ */
+export const GATHER_MS = 50;
+
+export interface TableKeeperOptions {
+  readonly eligibility: EligibilityOptions;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly table: AddressTable;
+  readonly services: Pick<Informer<Service>, "get" | "list">;
+  /** See `LeaderStatuses`. */
+  readonly nodeOfMetalLb: (service: string) => string | undefined;
+  readonly send: (message: ToPacketThread) => void;
+  /** The announcements of these Services were checked again, and the packet thread has the changes. */
+  readonly onJudged: (keys: readonly string[]) => void;
+}
+
+/** Turns changes of the cluster into changes of the table. Sends nothing before `start`. */
+export class TableKeeper {
+  readonly #options: TableKeeperOptions;
+  readonly #nodes = new Map<string, NodeFacts>();
+  readonly #notReady = new Set<string>();
+  #frozen: ReadonlySet<string> = new Set();
+  readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
+  readonly #outcomes = new Map<string, string>();
+  readonly #dirty = new Set<string>();
+  #config: Config | undefined;
+  #coverage: Coverage | undefined;
+  #nextHops: ReadonlyMap<string, TableChange[1]> = new Map();
+  #allDirty = true;
+  #started = false;
+  #scheduled = false;
+  #flushedAt = Number.NEGATIVE_INFINITY;
+  #isFirst = true;
+
+  constructor(options: TableKeeperOptions) {
+    this.#options = options;
+  }
+
+  /** Sends the first table before it returns, and then every change. Call it once, when all caches are filled. */
+  start(): void {
+    this.#started = true;
+    this.#allDirty = true;
+    this.#flush();
+    const { log, table, services } = this.#options;
+    log.info("tableHandedOver", { msg: "Received all Services and nodes from the API server", addresses: table.rows().length, services: services.list().length });
+  }
+
+  /** Whether the first table was sent. */
+  get started(): boolean {
+    return this.#started;
+  }
+
+  /** Takes a new valid configuration. */
+  setConfig(config: Config): void {
+    this.#config = config;
+    this.#judgeAll();
+  }
+
+  serviceChanged(change: Change<Service>): void {
+    this.#dirty.add(keyOf(change.object));
+    this.#schedule();
+  }
+
+  /** MetalLB may have chosen another node for the Service ("namespace/name"). */
+  metalLbChanged(service: string): void {
+    this.#dirty.add(service);
+    this.#schedule();
+  }
+
+  endpointsChanged(change: Change<EndpointSlice>): void {
+    for (const service of this.#slices.apply(change)) this.#dirty.add(service);
+    this.#schedule();
+  }
+
+  /** Only changes of the labels and of the used conditions count, because Nodes are updated every few seconds. */
+  nodeChanged(change: Change<Node>): void {
+    const { name } = change.object.metadata;
+    this.#noteReadiness(name, change.kind !== "deleted" && isNotReady(change.object));
+    if (change.kind === "deleted") {
+      if (this.#nodes.delete(name)) this.#judgeAll();
+      return;
+    }
+    const facts = nodeFacts(change.object);
+    const before = this.#nodes.get(name);
+    this.#nodes.set(name, facts);
+    if (before === undefined || before.networkUnavailable !== facts.networkUnavailable || !sameLabels(before.labels, facts.labels)) this.#judgeAll();
+  }
+
+  /** Takes the nodes whose programs hang. */
+  setFrozen(nodes: ReadonlySet<string>): void {
+    this.#frozen = nodes;
+    this.#judgeAll();
+  }
+
+  #noteReadiness(node: string, notReady: boolean): void {
+    if (this.#notReady.has(node) === notReady) return;
+    if (notReady) this.#notReady.add(node);
+    else this.#notReady.delete(node);
+    this.#options.send({ kind: "notReady", nodes: [...this.#notReady] });
+    this.#judgeAll();
+  }
+
+  /** The data for BGP decisions. Undefined without a valid configuration or while this node is unknown. */
+  view(): ClusterView | undefined {
+    const options = this.#options.eligibility;
+    const node = this.#nodes.get(options.node);
+    const config = this.#config;
+    if (config === undefined || node === undefined) return undefined;
+    const balancers = this.#options.services.list().filter(({ spec }) => spec.type === "LoadBalancer");
+    return { config, node, options, services: balancers.map((service) => ({ facts: serviceFacts(service), serving: this.#serving(keyOf(service)) })) };
+  }
+
+  /**
+   * Keys of the announced Services whose addresses aren't in a single pool of `config`, sorted. Such a configuration has to
+   * wait until the controller has moved these Services.
+   * @param overBgp keys of the Services that this node announces over BGP
+   */
+  servicesOutside(config: Config, overBgp: readonly string[]): string[] {
+    const outside = [...new Set([...this.#options.table.serviceKeys(), ...overBgp])].filter((key) => {
+      const service = this.#options.services.get(key);
+      if (service === undefined || service.spec.type !== "LoadBalancer") return false;
+      const facts = serviceFacts(service);
+      const addresses = parseIngress(facts.ingress);
+      return addresses !== undefined && addresses.length > 0 && poolOf(config, facts, addresses) === undefined;
+    });
+    return outside.sort();
+  }
+
+  #judgeAll(): void {
+    this.#coverage = undefined;
+    this.#allDirty = true;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#scheduled || !this.#started) return;
+    this.#scheduled = true;
+    const { clock } = this.#options;
+    clock.after(Math.max(0, this.#flushedAt + GATHER_MS - clock.now()), () => {
+      this.#scheduled = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (this.#allDirty) this.#nextHops = this.#config === undefined ? new Map() : nextHopsOf(this.#config, this.#coverageOf(this.#config));
+    const keys = this.#allDirty ? new Set([...this.#options.services.list().map(keyOf), ...this.#nextHops.keys(), ...this.#options.table.serviceKeys()]) : new Set(this.#dirty);
+    this.#allDirty = false;
+    this.#dirty.clear();
+    const changes: TableChange[] = [];
+    const judged: string[] = [];
+    for (const key of keys) {
+      const eligibility = isNextHop(key) ? this.#nextHops.get(key) : this.#judge(key);
+      this.#note(key, eligibility);
+      changes.push([key, eligibility?.kind === "announce" ? eligibility : undefined]);
+      judged.push(key);
+    }
+    const { upsert, remove } = this.#options.table.apply(changes);
+    if (this.#isFirst || upsert.length > 0 || remove.length > 0) {
+      // A new Service changes nothing until it has an address, some milliseconds later. The address mustn't wait.
+      this.#flushedAt = this.#options.clock.now();
+      this.#isFirst = false;
+      this.#options.send({ kind: "table", upsert, remove });
+    }
+    this.#options.onJudged(judged);
+  }
+
+  /** Undefined if there is no such Service, or no configuration yet. */
+  #judge(key: string): Eligibility | undefined {
+    const service = this.#options.services.get(key);
+    if (service === undefined || this.#config === undefined) return undefined;
+    const eligibility = eligibilityOf(serviceFacts(service), this.#serving(key), this.#coverageOf(this.#config));
+    if (eligibility.kind !== "announce") return eligibility;
+    // During a migration, the address stays on its node, even if MetalLB is too slow to answer a question about it.
+    const chosen = this.#options.nodeOfMetalLb(key);
+    const kept = eligibility.candidates.filter(({ node }) => node === chosen && !this.#notReady.has(node));
+    return kept.length === 0 ? eligibility : { ...eligibility, candidates: kept };
+  }
+
+  #coverageOf(config: Config): Coverage {
+    return (this.#coverage ??= new Coverage(config, this.#nodes.values(), this.#options.eligibility));
+  }
+
+  /** Pods on frozen nodes count only if there are no others. */
+  #serving(key: string): Serving {
+    const endpoints = this.#slices.of(key).flatMap(endpointFacts);
+    const others = servingOf(endpoints.filter(({ nodeName = "" }) => !this.#frozen.has(nodeName)));
+    return others.any ? others : servingOf(endpoints);
+  }
+
+  /** Logs the result for a Service if it differs from the last one. */
+  #note(key: string, eligibility: Eligibility | undefined): void {
+    const { log } = this.#options;
+    const before = this.#outcomes.get(key);
+    if (eligibility === undefined) {
+      this.#outcomes.delete(key);
+      if (before === "announce") log.info("serviceWithdrawn", { msg: "This Service was deleted, so no node announces it any more", key, reason: "serviceDeleted" });
+      return;
+    }
+    const outcome = eligibility.kind === "announce" ? eligibility.kind : eligibility.reason;
+    if (outcome === before) return;
+    if (outcome === "notLoadBalancer" || outcome === "otherLoadBalancerClass") {
+      if (before === "announce") log.info("serviceWithdrawn", { msg: WITHDRAWN[outcome], key, reason: outcome });
+      // Most Services of a cluster aren't load balancers. They use no memory here.
+      this.#outcomes.delete(key);
+      return;
+    }
+    this.#outcomes.set(key, outcome);
+    if (eligibility.kind === "announce") log.info("serviceEligible", { msg: "These nodes can announce this Service", key, ips: eligibility.addresses, nodes: eligibility.candidates.map((candidate) => candidate.node) });
+    else if (before === "announce") log.info("serviceWithdrawn", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    // While the Service has no address, the controller reports the reason.
+    else if (outcome === "noIPAllocated") log.debug("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    else log.info("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+  }
+}
+
+/** The reason why no node announces a Service, for the log. */
+const WITHDRAWN: Readonly<Record<WithdrawReason, string>> = {
+  otherLoadBalancerClass: "Herald doesn't handle this Service, because of its loadBalancerClass",
+  notLoadBalancer: "This Service isn't of type LoadBalancer",
+  noIPAllocated: "This Service has no address yet",
+  invalidIP: "The status of this Service contains something else than IP addresses",
+  ipNotAllowed: "No pool contains all addresses of this Service",
+  noEndpoints: "No node announces this Service, because it has no ready pod",
+  noMatchingAdvertisement: "No L2Advertisement includes the pool and the labels of this Service. Create one",
+  sharedIPWithServiceSelector: "This Service can share its address, which doesn't work with serviceSelectors in the L2Advertisement",
+  hasNextHops: "A router sends the traffic of this Service to next hops",
+  noEligibleNode: "No node can announce this Service. Check the node selectors of the L2Advertisement and the conditions of the nodes",
+};
+
+function sameLabels(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
+  const keys = Object.keys(a);
+  return keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && a[key] === b[key]);
+}
