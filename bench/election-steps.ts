@@ -5,9 +5,9 @@
 import "../speaker/linux/no-turbofan.ts";
 import type { AddressRow } from "../lib/placement/address-table.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
-import { Agreement } from "../speaker/election/election.ts";
-import type { AgreementInput, AgreementOutput } from "../speaker/election/election-protocol.ts";
-import type { Station } from "../speaker/election/claims/claims-protocol.ts";
+import { Election } from "../speaker/election/election.ts";
+import type { ElectionInput, ElectionOutput } from "../speaker/election/election-protocol.ts";
+import type { PeerInterface } from "../speaker/election/claims/claims-protocol.ts";
 import { observedBy, observerRing } from "../speaker/election/failure-detector/observers.ts";
 import { PROFILES } from "../speaker/election/failure-detector/profiles.ts";
 import { Envelopes } from "../speaker/election/membership/envelope.ts";
@@ -27,10 +27,10 @@ const nodes = Array.from({ length: NODES }, (_, index) => `node-${String(index).
 const [own = ""] = nodes;
 const ipOf = (index: number): string => `10.1.${index >> 8}.${index & 255}`;
 const addressOf = (index: number): string => `10.${2 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
-const stationOf = (index: number): Station => ({ name: "eth0", mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`, addresses: [`${ipOf(index)}/8`], hasIpv6: false, isSecondary: false });
+const stationOf = (index: number): PeerInterface => ({ name: "eth0", mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`, addresses: [`${ipOf(index)}/8`], hasIpv6: false, isSecondary: false });
 
 class Scene {
-  readonly #agreement = new Agreement({ node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" }, seededRandom(1), (now) => BOOT + now);
+  readonly #agreement = new Election({ node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" }, seededRandom(1), (now) => BOOT + now);
   readonly #envelopes = new Envelopes([], seededRandom(2));
   readonly #dead = new Set<number>();
   /** The version of each speaker's list. */
@@ -41,7 +41,7 @@ class Scene {
   #total = 0;
 
   /** One step. */
-  give(input: AgreementInput): void {
+  give(input: ElectionInput): void {
     const before = process.cpuUsage();
     const outputs = this.#agreement.handle(input, this.#now);
     const { user, system } = process.cpuUsage(before);
@@ -50,7 +50,7 @@ class Scene {
     for (const output of outputs) this.#perform(output);
   }
 
-  #perform(output: AgreementOutput): void {
+  #perform(output: ElectionOutput): void {
     if (output.kind === "leads") this.led.add(output.address);
     if (output.kind === "lost") this.led.delete(output.address);
   }

@@ -2,7 +2,7 @@
 import { isNextHop } from "../lib/placement/next-hops.ts";
 import { PREFERRED_NODE } from "../lib/config/annotations.ts";
 import type { ClusterView } from "../lib/diagnosis/cluster-view.ts";
-import { leaderFact } from "../lib/diagnosis/speaker-statuses.ts";
+import { leaderStatus } from "../lib/diagnosis/speaker-statuses.ts";
 import type { KubeClient } from "../lib/kube/client.ts";
 import { l2Advertisements, serviceL2Statuses, services as serviceType } from "../lib/kube/objects.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
@@ -45,7 +45,7 @@ export async function handOver({ services, from, to }: HandOver, { client, clock
   const end = clock.now() + PATIENCE_MS;
   while (clock.now() < end) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
-    if (items.map(leaderFact).some(({ service, node }) => services.includes(service) && node === to)) return true;
+    if (items.map(leaderStatus).some(({ service, node }) => services.includes(service) && node === to)) return true;
     await sleep(clock, POLL_MS);
   }
   return false;

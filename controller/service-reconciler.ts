@@ -45,7 +45,7 @@ const QUIET_MS = 1_000;
 export const PATIENCE_MS = 30_000;
 const MAX_PATIENCE_MS = 600_000;
 
-export interface ServiceWorkerOptions {
+export interface ServiceReconcilerOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
@@ -74,8 +74,8 @@ interface Writes {
   readonly until: number;
 }
 
-export class ServiceWorker {
-  readonly #options: ServiceWorkerOptions;
+export class ServiceReconciler {
+  readonly #options: ServiceReconcilerOptions;
   readonly #queue: WorkQueue;
   readonly #waiting = new Map<string, Waiting>();
   /** Waiting Services for which an address may have become free, the oldest first. */
@@ -96,7 +96,7 @@ export class ServiceWorker {
   /** When Services changed that haven't been processed since (the clock's `now`). */
   readonly #changedAt = new Map<string, number>();
 
-  constructor(options: ServiceWorkerOptions) {
+  constructor(options: ServiceReconcilerOptions) {
     this.#options = options;
     const { clock, random, log, onResult } = options;
     this.#queue = new WorkQueue({ name: "services", clock, random, log, onResult, maxBackoffMs: MAX_BACKOFF_MS });

@@ -153,7 +153,7 @@ export class Cluster {
         defaultGateways: (family) => this.defaultGateways(node).filter(({ address }) => address.includes(":") === (family === "IPv6")),
         ownNetworks: () => [],
         connectToRouter: this.router.connect,
-        programHangs: async (host) => this.frozen.has(host),
+        probeKubelet: async (host) => this.frozen.has(host),
         forwarding: new ForwardingWait({ isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`), apiServer: { address: "10.96.0.1", port: 443 } }),
         // The threads report no networks, so there are no tests.
         openTestSockets: () => [new FakeSegment().open(), new FakeSegment().open()],

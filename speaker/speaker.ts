@@ -26,7 +26,7 @@ import type { FromPacketThread } from "./io/packet/thread-protocol.ts";
 import { AnnouncedServices } from "./status/announced-services.ts";
 import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
-import { FactLog } from "./status/event-log.ts";
+import { EventLog } from "./status/event-log.ts";
 import { LeaderStatuses, serviceOf } from "./status/leader-statuses.ts";
 import { registerSpeakerMetrics } from "./status/metrics.ts";
 import { NetworkEvents } from "./status/network-events.ts";
@@ -35,10 +35,10 @@ import { PoolWarnings } from "./status/pool-warnings.ts";
 import { ServiceEvents } from "./status/service-events.ts";
 import { StatusObjects } from "./status/status-objects.ts";
 import { STOP_STEPS_MS } from "./stop-times.ts";
-import { ConfigKeeper } from "./table/config-reconciler.ts";
+import { ConfigReconciler } from "./table/config-reconciler.ts";
 import { FrozenNodes, type FrozenNodesOptions } from "./table/frozen-nodes.ts";
 import { SpeakerPods } from "./table/speaker-pods.ts";
-import { TableKeeper } from "./table/table-reconciler.ts";
+import { TableReconciler } from "./table/table-reconciler.ts";
 
 /** A packet thread that is silent for longer counts as stuck, and the process should be restarted (milliseconds). */
 export const stuckThreadMs = 5_000;
@@ -70,7 +70,7 @@ export interface SpeakerOptions {
   /** See `PoolWarnings`. */
   readonly ownNetworks: () => readonly string[];
   readonly connectToRouter: ConnectToRouter;
-  readonly programHangs: FrozenNodesOptions["programHangs"];
+  readonly probeKubelet: FrozenNodesOptions["probeKubelet"];
   /** For BGP. The packet thread has its own. */
   readonly forwarding: ForwardingWait;
   readonly openTestSockets: TestSystem["openTestSockets"];
@@ -103,8 +103,8 @@ export class Speaker {
   readonly #watchers: readonly Watcher[] = [];
   /** Parts that only need to stop. */
   readonly #parts: readonly { stop(): void }[];
-  readonly #tableKeeper: TableKeeper;
-  readonly #configKeeper: ConfigKeeper;
+  readonly #tableReconciler: TableReconciler;
+  readonly #configReconciler: ConfigReconciler;
   readonly #bgp: BgpAnnouncer;
   readonly #statuses: StatusObjects;
   readonly #state: ConfigurationStateWriter;
@@ -163,7 +163,7 @@ export class Speaker {
       onProblems: (problems) => report(problems, "bgp"),
       onAnnounced: (key) => events.nodeAssigned(key, "bgp"),
     });
-    const tableKeeper = new TableKeeper({
+    const tableReconciler = new TableReconciler({
       eligibility: { node, ignoreExcludeLb: options.ignoreExcludeLb, loadBalancerClass: options.loadBalancerClass },
       clock, log, table,
       services: informers.services,
@@ -171,18 +171,18 @@ export class Speaker {
       send: (message) => thread.send(message),
       onJudged: (keys) => (announced.review(keys), bgp.changed()),
     });
-    const configKeeper = new ConfigKeeper({
+    const configReconciler = new ConfigReconciler({
       clock, log, metrics,
       resources: () => ({ pools: informers.pools.list(), l2Advertisements: informers.advertisements.list() }),
-      servicesOutside: (config) => tableKeeper.servicesOutside(config, bgp.announcedAddresses().map(({ service }) => service)),
+      servicesOutside: (config) => tableReconciler.servicesOutside(config, bgp.announcedAddresses().map(({ service }) => service)),
       onConfig: (config) => {
-        tableKeeper.setConfig(config);
+        tableReconciler.setConfig(config);
         poolWarnings.review(config);
         tester.config = config;
       },
       onProblems: (problems) => report(problems, "layer2"),
     });
-    const frozenNodes = new FrozenNodes({ clock, log, programHangs: options.programHangs, nodeOf: (name) => informers.nodes.get(name), onChange: (frozen) => tableKeeper.setFrozen(frozen) });
+    const frozenNodes = new FrozenNodes({ clock, log, probeKubelet: options.probeKubelet, nodeOf: (name) => informers.nodes.get(name), onChange: (frozen) => tableReconciler.setFrozen(frozen) });
     const tester = new ConnectionTester({ ...own, node, hasMembership: options.membership !== undefined, registry: metrics.registry, table, statuses: leaders, defaultGateways, openTestSockets: options.openTestSockets });
     const counters = new CountersRequest(clock, () => thread.send({ kind: "collect" }));
     registerSpeakerMetrics({
@@ -194,27 +194,27 @@ export class Speaker {
       lastTurnAgoMs: () => thread.lastTurnAgoMs(),
     });
 
-    informers.services.listen({ onChange: (change) => tableKeeper.serviceChanged(change) });
-    informers.slices.listen({ onChange: (change) => tableKeeper.endpointsChanged(change) });
-    informers.nodes.listen({ onChange: (change) => tableKeeper.nodeChanged(change) });
+    informers.services.listen({ onChange: (change) => tableReconciler.serviceChanged(change) });
+    informers.slices.listen({ onChange: (change) => tableReconciler.endpointsChanged(change) });
+    informers.nodes.listen({ onChange: (change) => tableReconciler.nodeChanged(change) });
     leaders.listen({ onChange: (change) => (leaderStatuses.changed(change), tester.statusChanged(change)) });
-    leaders.listen({ onChange: ({ object }) => tableKeeper.metalLbChanged(serviceOf(object) ?? "") });
+    leaders.listen({ onChange: ({ object }) => tableReconciler.metalLbChanged(serviceOf(object) ?? "") });
     informers.services.listen({ onChange: (change) => tester.serviceChanged(change) });
     informers.slices.listen({ onChange: (change) => tester.endpointsChanged(change) });
     // `start` does the first check, when all resources are known.
-    const onChange = (): void => void (tableKeeper.started && configKeeper.changed());
+    const onChange = (): void => void (tableReconciler.started && configReconciler.changed());
     for (const informer of [informers.pools, informers.advertisements]) informer.listen({ onChange });
-    listeners.push(new FactLog(log, metrics.registry), networkEvents, announced, tester, counters, bgp, frozenNodes, { take: (fact) => this.#take(fact) }, ...options.listeners);
+    listeners.push(new EventLog(log, metrics.registry), networkEvents, announced, tester, counters, bgp, frozenNodes, { take: (fact) => this.#take(fact) }, ...options.listeners);
 
     this.#thread = thread;
-    this.#tableKeeper = tableKeeper;
-    this.#configKeeper = configKeeper;
+    this.#tableReconciler = tableReconciler;
+    this.#configReconciler = configReconciler;
     this.#bgp = bgp;
     this.#statuses = statuses;
     this.#state = state;
     this.#informers = Object.values(informers);
     this.#leaders = leaders;
-    this.#parts = [configKeeper, poolWarnings, networkEvents, announced, tester, frozenNodes];
+    this.#parts = [configReconciler, poolWarnings, networkEvents, announced, tester, frozenNodes];
     const { membership } = options;
     if (membership !== undefined) {
       this.#speakerPods = new SpeakerPods({ ...options, ...membership, onPeers: (peers) => thread.send({ kind: "peers", peers }) });
@@ -232,10 +232,10 @@ export class Speaker {
     // Older custom resource definitions of MetalLB lack this kind. Clients don't need it.
     await Promise.race([this.#leaders.whenSynced(), sleep(this.#options.clock, leadersWithinMs, this.#abort.signal)]);
     if (this.#abort.signal.aborted) return;
-    this.#configKeeper.judge();
-    this.#tableKeeper.start();
+    this.#configReconciler.judge();
+    this.#tableReconciler.start();
     void this.#startWriting();
-    void this.#bgp.start(() => this.#tableKeeper.view());
+    void this.#bgp.start(() => this.#tableReconciler.view());
   }
 
   /** For /healthz: the problem, or undefined. */
@@ -247,7 +247,7 @@ export class Speaker {
 
   /** For /readyz: what is missing, or undefined. */
   readiness(): string | undefined {
-    if (!this.#tableKeeper.started) return "the first table was not handed over yet";
+    if (!this.#tableReconciler.started) return "the first table was not handed over yet";
     // In a rolling update the next speaker stops when this one is ready, which must be able to take its addresses and its traffic then.
     if (!this.#isSettled) return "the other speakers are not known yet";
     return this.#bgp.isReady ? undefined : "no BGP session is established yet";

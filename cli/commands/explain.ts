@@ -4,7 +4,7 @@ import { type BackupReport, backupOf } from "../../lib/diagnosis/backup-report.t
 import { reportOf } from "../../lib/diagnosis/cluster-report.ts";
 import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
 import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
-import { explainStranger } from "../../lib/diagnosis/unmanaged-service.ts";
+import { explainUnmanagedService } from "../../lib/diagnosis/unmanaged-service.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";
@@ -32,7 +32,7 @@ export const explainCommand = buildCommand<ExplainFlags, [wanted: string], CliCo
       const sample = view.services.get(each.service)?.facts.sample;
       return { ...each, ...(backup === undefined ? {} : { backup }), ...(sample?.protocol === "TCP" && each.addresses.length > 0 ? { tcpPort: sample.port } : {}) };
     });
-    if (found.length === 0) throw new CliError(explainStranger(key, view));
+    if (found.length === 0) throw new CliError(explainUnmanagedService(key, view));
     print(this, output, { data: found.length === 1 ? (found[0] ?? {}) : found, text: () => found.map((service) => describe(service, report.at)).join("\n") });
     if (found.some(({ problem }) => problem !== undefined)) this.process.exitCode = PROBLEMS_FOUND;
   },

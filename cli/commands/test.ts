@@ -4,8 +4,8 @@ import { type ClusterReport, reportOf } from "../../lib/diagnosis/cluster-report
 import { type ClusterView, type ServiceEntry, viewOf } from "../../lib/diagnosis/cluster-view.ts";
 import { isOnPurpose, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
 import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
-import { leaderFact } from "../../lib/diagnosis/speaker-statuses.ts";
-import { explainStranger } from "../../lib/diagnosis/unmanaged-service.ts";
+import { leaderStatus } from "../../lib/diagnosis/speaker-statuses.ts";
+import { explainUnmanagedService } from "../../lib/diagnosis/unmanaged-service.ts";
 import { countOf } from "../../lib/diagnosis/wording.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
@@ -59,7 +59,7 @@ interface TestReport {
 async function testServices(wanted: { readonly key: string; readonly address: string } | undefined, options: SnapshotOptions): Promise<TestReport & { readonly exitCode: number }> {
   const view = viewOf(await readSnapshot(options));
   const entries = [...view.services.values()].filter(({ facts }) => wanted === undefined || facts.key === wanted.key || facts.ingress.includes(wanted.address));
-  if (wanted !== undefined && entries.length === 0) throw new CliError(explainStranger(wanted.key, view));
+  if (wanted !== undefined && entries.length === 0) throw new CliError(explainUnmanagedService(wanted.key, view));
   await testAgain(entries, view, options);
   const report = reportOf(viewOf(await readSnapshot(options)));
   const keys = new Set(entries.map(({ facts }) => facts.key));
@@ -79,14 +79,14 @@ async function testAgain(entries: readonly ServiceEntry[], { cluster, snapshot: 
     return state?.kind === "announced" && state.proof === "untested";
   };
   const services = new Set(entries.filter(isTestable).map(({ facts }) => facts.key));
-  const tested = l2Statuses.filter((object) => services.has(leaderFact(object).service));
+  const tested = l2Statuses.filter((object) => services.has(leaderStatus(object).service));
   for (const { metadata: { name } } of tested) await client.patch(serviceL2Statuses, { namespace, name }, { status: { test: null } }, { subresource: "status" });
   const patienceMs = PATIENCE_MS + cluster.parts.speakers.ready.size * PER_SPEAKER_MS;
   let end = clock.now() + patienceMs;
   for (let left = tested.length, fewest = left; left > 0 && clock.now() < end; ) {
     await sleep(clock, POLL_MS);
     const { items } = await client.list(serviceL2Statuses, { namespace });
-    left = items.map(leaderFact).filter(({ service, test }) => test === undefined && services.has(service)).length;
+    left = items.map(leaderStatus).filter(({ service, test }) => test === undefined && services.has(service)).length;
     if (left >= fewest) continue;
     fewest = left;
     end = clock.now() + patienceMs;

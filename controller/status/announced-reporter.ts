@@ -7,11 +7,11 @@ import { isNextHop } from "../../lib/placement/next-hops.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
-import { ClusterFacts } from "../../lib/diagnosis/cluster-info.ts";
+import { ClusterInfo } from "../../lib/diagnosis/cluster-info.ts";
 import { nextHopsIn } from "../../lib/diagnosis/next-hops.ts";
 import { backendsOf, type Reachability, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
 import { speakersOf } from "../../lib/diagnosis/speaker-settings.ts";
-import { leaderFact, type LeaderFact, routeFact, sessionFact } from "../../lib/diagnosis/speaker-statuses.ts";
+import { leaderStatus, type LeaderStatus, routeStatus, sessionStatus } from "../../lib/diagnosis/speaker-statuses.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer, keyOf } from "../../lib/kube/informer.ts";
@@ -62,8 +62,8 @@ export class AnnouncedReporter {
   readonly #options: AnnouncedReporterOptions;
   readonly #queue: WorkQueue;
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
-  readonly #leaders = new ObjectsByService<CustomResource>((object) => leaderFact(object).service);
-  readonly #routes = new ObjectsByService<CustomResource>((object) => routeFact(object).service);
+  readonly #leaders = new ObjectsByService<CustomResource>((object) => leaderStatus(object).service);
+  readonly #routes = new ObjectsByService<CustomResource>((object) => routeStatus(object).service);
   readonly #nodes: Informer<Node>;
   readonly #pods: Informer<Pod>;
   readonly #l2Advertisements: Informer<CustomResource>;
@@ -76,7 +76,7 @@ export class AnnouncedReporter {
   readonly #written = new Map<string, { readonly text: string; readonly version: string }>();
   #config: Config | undefined;
   #bgp: BgpConfig | undefined;
-  #cluster: ClusterFacts | undefined;
+  #cluster: ClusterInfo | undefined;
   #isStopped = false;
 
   constructor(options: AnnouncedReporterOptions) {
@@ -94,7 +94,7 @@ export class AnnouncedReporter {
     this.#pods = new Informer({ ...own, type: pods, labelSelector: "app.kubernetes.io/component in (controller,speaker)", onChange: onChangeOf((pod) => pod) });
     this.#l2Advertisements = new Informer({ ...own, type: l2Advertisements, onChange: onChangeOf(({ spec }) => spec) });
     this.#bgpAdvertisements = new Informer({ ...own, type: bgpAdvertisements, onChange: onChangeOf(({ spec }) => spec) });
-    this.#sessions = new Informer({ ...own, type: bgpSessionStates, onChange: onChangeOf((session) => sessionFact(session).state) });
+    this.#sessions = new Informer({ ...own, type: bgpSessionStates, onChange: onChangeOf((session) => sessionStatus(session).state) });
     this.#announcers = new Informer({ ...own, type: serviceBgpStatuses, onChange: (change) => touch(this.#routes.apply(change)) });
     this.#informers = [
       this.#nodes, this.#pods, this.#l2Advertisements, this.#bgpAdvertisements, this.#sessions, this.#announcers,
@@ -178,12 +178,12 @@ export class AnnouncedReporter {
   #judge(key: string, service: Service): Reachability | undefined {
     if (service.spec.type !== "LoadBalancer" || this.#cluster === undefined) return undefined;
     const leader = this.#leaderOf(key);
-    const routes = this.#routes.of(key).map(routeFact).filter(({ peers }) => peers.length > 0);
+    const routes = this.#routes.of(key).map(routeStatus).filter(({ peers }) => peers.length > 0);
     return reachabilityOf({ ...backendsOf(service, this.#slices.of(key)), leader, routes }, this.#cluster);
   }
 
-  #leaderOf(key: string): LeaderFact | undefined {
-    return this.#leaders.of(key).map(leaderFact).sort((a, b) => compareText(b.since, a.since))[0];
+  #leaderOf(key: string): LeaderStatus | undefined {
+    return this.#leaders.of(key).map(leaderStatus).sort((a, b) => compareText(b.since, a.since))[0];
   }
 
   #readCluster(): void {
@@ -192,13 +192,13 @@ export class AnnouncedReporter {
     this.#config = parseConfig({ pools, l2Advertisements: this.#l2Advertisements.list() }, this.#config).config;
     const facts = all.map(nodeFacts);
     this.#bgp = parseBgp({ advertisements: this.#bgpAdvertisements.list(), pools }, facts.map(({ labels }) => labels), this.#bgp).config;
-    this.#cluster = new ClusterFacts({
+    this.#cluster = new ClusterInfo({
       namespace: this.#options.namespace,
       nodes: facts,
       notReady: new Set(all.filter(isNotReady).map(({ metadata }) => metadata.name)),
       config: this.#config,
       bgp: this.#bgp,
-      sessions: this.#sessions.list().map(sessionFact),
+      sessions: this.#sessions.list().map(sessionStatus),
       speakers: speakersOf(this.#pods.list()),
       nextHops: nextHopsIn(this.#config, (key) => this.#leaderOf(key)),
     });

@@ -5,7 +5,7 @@
 import { formatIpAddress, parseIpAddress } from "../net/ip-address.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import { isReady, podsOf } from "./speaker-settings.ts";
-import { leaderFact } from "./speaker-statuses.ts";
+import { leaderStatus } from "./speaker-statuses.ts";
 import { countOf, listOf } from "./wording.ts";
 
 export interface Inquiry {
@@ -60,7 +60,7 @@ export function planInquiry({ snapshot, services, table, cluster }: ClusterView,
 export function readAnswers({ address, leader, asker, nodes }: Inquiry, found: readonly HostAnswer[], { snapshot }: ClusterView): AddressReport {
   const names = new Map([
     ...found.flatMap(({ address: own, mac }) => (nodes.has(own) ? [[mac, nodes.get(own)] as const] : [])),
-    ...snapshot.l2Statuses.map(leaderFact).map(({ mac, node }) => [mac, node] as const),
+    ...snapshot.l2Statuses.map(leaderStatus).map(({ mac, node }) => [mac, node] as const),
   ]);
   const answers = found.filter((answer) => answer.address === address).map(({ mac }) => {
     const node = names.get(mac);

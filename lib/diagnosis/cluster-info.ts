@@ -3,7 +3,7 @@ import { Coverage, type NodeFacts } from "../placement/eligibility.ts";
 import type { Config } from "../config/config.ts";
 import type { BgpConfig } from "../config/parse-bgp.ts";
 import type { NextHop } from "./next-hops.ts";
-import type { SessionFact } from "./speaker-statuses.ts";
+import type { SessionStatus } from "./speaker-statuses.ts";
 import type { Speakers } from "./speaker-settings.ts";
 
 export interface ClusterParts {
@@ -15,13 +15,13 @@ export interface ClusterParts {
   /** Without the resources that have errors. */
   readonly config: Config;
   readonly bgp: BgpConfig;
-  readonly sessions: readonly SessionFact[];
+  readonly sessions: readonly SessionStatus[];
   readonly speakers: Speakers;
   readonly nextHops: readonly NextHop[];
 }
 
 /** Build it once, and again after a change of one of its parts. */
-export class ClusterFacts {
+export class ClusterInfo {
   readonly parts: ClusterParts;
   /** The speakers decide with the same class. */
   readonly coverage: Coverage;

@@ -18,7 +18,7 @@ import { poolReport, type PoolReport } from "./pool-report.ts";
 import type { Problem } from "./problem.ts";
 import { serviceReport, type ServiceReport } from "./service-report.ts";
 import type { Snapshot } from "./snapshot.ts";
-import type { SessionFact } from "./speaker-statuses.ts";
+import type { SessionStatus } from "./speaker-statuses.ts";
 
 export interface ClusterReport {
   /** When the objects were read (RFC 3339). */
@@ -32,7 +32,7 @@ export interface ClusterReport {
   readonly services: readonly ServiceReport[];
   readonly pools: readonly PoolReport[];
   readonly nodes: readonly NodeReport[];
-  readonly sessions: readonly SessionFact[];
+  readonly sessions: readonly SessionStatus[];
 }
 
 /** Explains a snapshot. */

@@ -8,23 +8,23 @@ import { parseBgp } from "../config/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
 import type { CoreEvent, KubeObject, Service } from "../kube/objects.ts";
 import { compareText } from "../compare-text.ts";
-import { ClusterFacts } from "./cluster-info.ts";
+import { ClusterInfo } from "./cluster-info.ts";
 import { backendsOf, type ServiceState } from "./reachability.ts";
 import { nextHopsIn } from "./next-hops.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { speakersOf } from "./speaker-settings.ts";
-import { leaderFact, type LeaderFact, routeFact, type RouteFact, sessionFact } from "./speaker-statuses.ts";
+import { leaderStatus, type LeaderStatus, routeStatus, type RouteStatus, sessionStatus } from "./speaker-statuses.ts";
 
 /** A Service of type LoadBalancer that Herald handles. */
 export interface ServiceEntry extends ServiceState {
   readonly object: Service;
-  readonly leader: LeaderFact | undefined;
-  readonly routes: readonly RouteFact[];
+  readonly leader: LeaderStatus | undefined;
+  readonly routes: readonly RouteStatus[];
 }
 
 export interface ClusterView {
   readonly snapshot: Snapshot;
-  readonly cluster: ClusterFacts;
+  readonly cluster: ClusterInfo;
   /** Errors in the configuration. Speakers can still use the version of an object before its error, which the model doesn't know. */
   readonly errors: readonly FieldError[];
   /** By "namespace/name", sorted. */
@@ -45,15 +45,15 @@ export function viewOf(snapshot: Snapshot): ClusterView {
   const { bgpPeers: peers, bgpAdvertisements: advertisements, communities, bfdProfiles, pools } = snapshot;
   const bgp = parseBgp({ peers, advertisements, communities, bfdProfiles, pools }, nodes.map(({ labels }) => labels));
   // While an address moves, the old and the new leader can both have an object.
-  const leaders = new Map(snapshot.l2Statuses.map(leaderFact).sort((a, b) => compareText(a.since, b.since)).map((fact) => [fact.service, fact]));
-  const cluster = new ClusterFacts({
+  const leaders = new Map(snapshot.l2Statuses.map(leaderStatus).sort((a, b) => compareText(a.since, b.since)).map((fact) => [fact.service, fact]));
+  const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
     nodes,
     notReady,
     config: config.config,
     bgp: bgp.config,
     // A node without power can't report that its sessions have ended.
-    sessions: snapshot.bgpSessions.map(sessionFact).map((session) => (notReady.has(session.node) && !speakers.ready.has(session.node) ? { ...session, state: "Unknown", bfd: "Unknown", lastError: "" } : session)),
+    sessions: snapshot.bgpSessions.map(sessionStatus).map((session) => (notReady.has(session.node) && !speakers.ready.has(session.node) ? { ...session, state: "Unknown", bfd: "Unknown", lastError: "" } : session)),
     speakers,
     nextHops: nextHopsIn(config.config, (key) => leaders.get(key)),
   });
@@ -67,9 +67,9 @@ export function subjectKey({ kind, namespace, name }: { readonly kind: string; r
   return `${kind} ${namespace ?? ""}/${name}`;
 }
 
-function entriesOf(snapshot: Snapshot, cluster: ClusterFacts, leaders: ReadonlyMap<string, LeaderFact>): ReadonlyMap<string, ServiceEntry> {
+function entriesOf(snapshot: Snapshot, cluster: ClusterInfo, leaders: ReadonlyMap<string, LeaderStatus>): ReadonlyMap<string, ServiceEntry> {
   const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
-  const routes = Map.groupBy(snapshot.bgpStatuses.map(routeFact).filter(({ peers }) => peers.length > 0), ({ service }) => service);
+  const routes = Map.groupBy(snapshot.bgpStatuses.map(routeStatus).filter(({ peers }) => peers.length > 0), ({ service }) => service);
   const { loadBalancerClass } = cluster.parts.speakers.settings;
   const entries = snapshot.services.filter(({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass === loadBalancerClass).map((object): [string, ServiceEntry] => {
     const key = `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
@@ -78,7 +78,7 @@ function entriesOf(snapshot: Snapshot, cluster: ClusterFacts, leaders: ReadonlyM
   return new Map(entries.sort(([a], [b]) => compareText(a, b)));
 }
 
-function tableOf(services: ReadonlyMap<string, ServiceEntry>, { coverage }: ClusterFacts): AddressTable {
+function tableOf(services: ReadonlyMap<string, ServiceEntry>, { coverage }: ClusterInfo): AddressTable {
   const table = new AddressTable();
   table.apply([...nextHopsOf(coverage.config, coverage), ...[...services].map(([key, { facts, serving }]): TableChange => {
     const eligibility = eligibilityOf(facts, serving, coverage);
@@ -87,7 +87,7 @@ function tableOf(services: ReadonlyMap<string, ServiceEntry>, { coverage }: Clus
   return table;
 }
 
-function leadersOf(facts: ReadonlyMap<string, LeaderFact>, table: AddressTable): ReadonlyMap<string, string> {
+function leadersOf(facts: ReadonlyMap<string, LeaderStatus>, table: AddressTable): ReadonlyMap<string, string> {
   const leaders = new Map<string, string>();
   for (const [key, { node }] of facts) {
     const group = table.row(table.addressesOf(key)[0] ?? "")?.group;

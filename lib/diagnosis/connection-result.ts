@@ -2,9 +2,9 @@
  * What a speaker found out when it connected to a Service as a client would. Only a connection proves that clients reach the
  * Service. Silence proves nothing, because a NetworkPolicy can allow clients but not nodes.
  */
-import type { ServiceFacts } from "../placement/eligibility.ts";
+import type { ServiceInfo } from "../placement/eligibility.ts";
 import type { Explanation } from "./reachability.ts";
-import type { LeaderFact, TestFact } from "./speaker-statuses.ts";
+import type { LeaderStatus, ConnectionTestStatus } from "./speaker-statuses.ts";
 import { listOf } from "./wording.ts";
 
 /** Clients fail, and the test shows why. */
@@ -21,7 +21,7 @@ export type Verdict =
   | ({ readonly kind: "failed"; readonly reason: TestFailure } & Explanation);
 
 /** Why no speaker can test the Service. Undefined if one can. */
-export function whyUntestable({ sample }: Pick<ServiceFacts, "sample">, otherSpeakers: number): string | undefined {
+export function whyUntestable({ sample }: Pick<ServiceInfo, "sample">, otherSpeakers: number): string | undefined {
   if (sample?.protocol !== "TCP") return "the Service has no TCP port";
   if (sample.clients.length > 0) return "loadBalancerSourceRanges may exclude the nodes";
   return otherSpeakers === 0 ? "no speaker is ready on another node" : undefined;
@@ -35,7 +35,7 @@ interface Surroundings {
 }
 
 /** @param leader the node that answers for the Service, and the latest test from another node */
-export function verdictOf(facts: ServiceFacts, { node, test }: Pick<LeaderFact, "node" | "test">, { otherSpeakers, editPool }: Surroundings): Verdict {
+export function verdictOf(facts: ServiceInfo, { node, test }: Pick<LeaderStatus, "node" | "test">, { otherSpeakers, editPool }: Surroundings): Verdict {
   const why = whyUntestable(facts, otherSpeakers);
   if (why !== undefined) return { kind: "untestable", message: `Herald can't test the connection, because ${why}.` };
   if (test === undefined) return { kind: "untested", message: "Herald hasn't tested the connection yet." };
@@ -47,10 +47,10 @@ export function verdictOf(facts: ServiceFacts, { node, test }: Pick<LeaderFact, 
 }
 
 interface Tested {
-  readonly facts: ServiceFacts;
+  readonly facts: ServiceInfo;
   /** The leader. */
   readonly node: string;
-  readonly test: TestFact;
+  readonly test: ConnectionTestStatus;
   readonly port: number;
   readonly editPool: string;
 }

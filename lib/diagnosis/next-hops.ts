@@ -1,9 +1,9 @@
 /** How a router reaches a Service whose pool has next hops. */
-import { type ServiceFacts, advertisementsFor, parseIngress, type Serving } from "../placement/eligibility.ts";
+import { type ServiceInfo, advertisementsFor, parseIngress, type Serving } from "../placement/eligibility.ts";
 import { nextHopKey } from "../placement/next-hops.ts";
 import type { Config, Pool } from "../config/config.ts";
 import type { Explanation, UnreachableReason } from "./reachability.ts";
-import type { LeaderFact } from "./speaker-statuses.ts";
+import type { LeaderStatus } from "./speaker-statuses.ts";
 import { cidrsOf, formatIpAddress, parseIpAddress } from "../net/ip-address.ts";
 import { countOf, listOf } from "./wording.ts";
 
@@ -18,7 +18,7 @@ export interface NextHop {
 }
 
 /** All next hops, in the order of the advertisements. @param leaderOf finds the leader by the key in its ServiceL2Status */
-export function nextHopsIn({ l2Advertisements }: Config, leaderOf: (key: string) => LeaderFact | undefined): NextHop[] {
+export function nextHopsIn({ l2Advertisements }: Config, leaderOf: (key: string) => LeaderStatus | undefined): NextHop[] {
   const found = new Map<string, readonly string[]>();
   // Two advertisements can have the same next hops.
   for (const { nextHops = [], pools } of l2Advertisements) for (const address of nextHops) found.set(address, [...new Set([...(found.get(address) ?? []), ...pools])]);
@@ -70,7 +70,7 @@ function loopRules(routes: readonly { readonly pool: string; readonly ways: read
 }
 
 interface Routed {
-  readonly facts: ServiceFacts;
+  readonly facts: ServiceInfo;
   readonly serving: Serving;
   /** For a sentence. */
   readonly address: string;

@@ -1,5 +1,5 @@
 /** Why a node may not announce a Service. The rules are those of `lib/placement/eligibility.ts`. */
-import { EXCLUDE_LABEL, isUsable, type NodeFacts, type ServiceFacts, type Serving } from "../placement/eligibility.ts";
+import { EXCLUDE_LABEL, isUsable, type NodeFacts, type ServiceInfo, type Serving } from "../placement/eligibility.ts";
 import type { LabelSelector } from "../config/config.ts";
 import { matchesAny } from "../config/label-selector.ts";
 import type { Speakers } from "./speaker-settings.ts";
@@ -8,7 +8,7 @@ import { listOf } from "./wording.ts";
 export type Obstacle = "networkUnavailable" | "excluded" | "notSelected" | "noLocalEndpoint";
 
 export interface ObstacleQuestion {
-  readonly service: Pick<ServiceFacts, "localTraffic">;
+  readonly service: Pick<ServiceInfo, "localTraffic">;
   readonly serving: Serving;
   /** The advertisements that include the Service. */
   readonly advertisements: readonly { readonly nodeSelectors: readonly LabelSelector[] }[];

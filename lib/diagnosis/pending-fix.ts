@@ -1,14 +1,14 @@
 /** Commands that get an address for a Service that waits for one. */
 import { ADDRESS_POOL, ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../config/annotations.ts";
 import type { Service } from "../kube/objects.ts";
-import type { ClusterFacts } from "./cluster-info.ts";
+import type { ClusterInfo } from "./cluster-info.ts";
 import type { Explanation } from "./reachability.ts";
 
 const ABOUT_ADDRESS = ["AddressNotInPool", "AddressNotInRequestedPool", "AddressesInDifferentPools", "AddressInUse", "SharingConflict", "FamilyMismatch", "InvalidRequest"];
 const ABOUT_POOL = ["UnknownPool", "PoolNotAllowed", "PoolHasNoSuchFamily"];
 
 /** `nextStep` explains the command, after the advice in the condition. */
-export function pendingFix(reason: string, { metadata, spec }: Service, { parts: { namespace: own, config } }: ClusterFacts): Pick<Explanation, "nextStep"> & { readonly command: string } {
+export function pendingFix(reason: string, { metadata, spec }: Service, { parts: { namespace: own, config } }: ClusterInfo): Pick<Explanation, "nextStep"> & { readonly command: string } {
   const { namespace = "", name, annotations = {} } = metadata;
   const service = `service ${name} --namespace ${namespace}`;
   const requested = [...(ABOUT_ADDRESS.includes(reason) ? [LOAD_BALANCER_IPS] : []), ...(ABOUT_POOL.includes(reason) ? [ADDRESS_POOL] : [])];

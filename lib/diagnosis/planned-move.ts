@@ -3,7 +3,7 @@ import { advertisementsFor, type NodeFacts } from "../placement/eligibility.ts";
 import type { ClusterView, ServiceEntry } from "./cluster-view.ts";
 import { describeObstacles } from "./node-obstacles.ts";
 import { poolOfService, reachabilityOf } from "./reachability.ts";
-import { explainStranger } from "./unmanaged-service.ts";
+import { explainUnmanagedService } from "./unmanaged-service.ts";
 import { listOf } from "./wording.ts";
 
 /**
@@ -19,7 +19,7 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   const { services, table, cluster } = view;
   const node = cluster.parts.nodes.find(({ name }) => name === to);
   const entry = services.get(key);
-  if (entry === undefined) return refused(explainStranger(key, view));
+  if (entry === undefined) return refused(explainUnmanagedService(key, view));
   if (node === undefined) return refused(`There is no node ${to}. 'kubectl get nodes' lists all nodes.`);
   const row = table.row(table.addressesOf(key)[0] ?? "");
   if (entry.leader === undefined || row === undefined) return refused(explainStillness(entry, view));

@@ -3,15 +3,15 @@
  * the problems of the report have these words. The decision comes from the code of the speakers.
  */
 import { announcementsOf } from "../placement/bgp-routes.ts";
-import { advertisementsFor, EXCLUDE_LABEL, eligibilityOf, parseIngress, poolOf, type ServiceFacts, type Serving, servingOf, type WithdrawReason } from "../placement/eligibility.ts";
-import { endpointFacts, serviceFacts } from "../placement/object-info.ts";
+import { advertisementsFor, EXCLUDE_LABEL, eligibilityOf, parseIngress, poolOf, type ServiceInfo, type Serving, servingOf, type WithdrawReason } from "../placement/eligibility.ts";
+import { endpointInfo, serviceInfo } from "../placement/object-info.ts";
 import type { Pool } from "../config/config.ts";
 import type { EndpointSlice, Service } from "../kube/objects.ts";
-import type { ClusterFacts } from "./cluster-info.ts";
+import type { ClusterInfo } from "./cluster-info.ts";
 import { type Proof, type TestFailure, verdictOf } from "./connection-result.ts";
 import { describeObstacles, obstacleOf, type ObstacleQuestion } from "./node-obstacles.ts";
 import { explainNextHops } from "./next-hops.ts";
-import type { LeaderFact, RouteFact } from "./speaker-statuses.ts";
+import type { LeaderStatus, RouteStatus } from "./speaker-statuses.ts";
 import { countOf, listOf } from "./wording.ts";
 
 export type UnreachableReason =
@@ -46,7 +46,7 @@ export type Reachability = { readonly kind: "reachable" | "announced"; readonly 
 
 /** A Service, and what the speakers report about it. */
 export interface ServiceState {
-  readonly facts: ServiceFacts;
+  readonly facts: ServiceInfo;
   readonly serving: Serving;
   /** The Service has pods, ready or not. */
   readonly hasPods: boolean;
@@ -54,9 +54,9 @@ export interface ServiceState {
   readonly lacksPort: boolean;
   /** As `--selector` of kubectl. "" if the Service has none. */
   readonly selector: string;
-  readonly leader: Pick<LeaderFact, "node" | "test"> | undefined;
+  readonly leader: Pick<LeaderStatus, "node" | "test"> | undefined;
   /** The nodes that announce the Service over BGP. */
-  readonly routes: readonly Pick<RouteFact, "node">[];
+  readonly routes: readonly Pick<RouteStatus, "node">[];
 }
 
 /** A Service without pods is usually scaled to zero. So this isn't an error. */
@@ -66,18 +66,18 @@ export function isOnPurpose({ reason }: Pick<Explanation, "reason">): boolean {
 
 /** Reads a Service and its EndpointSlices. */
 export function backendsOf(service: Service, slices: readonly EndpointSlice[]): Pick<ServiceState, "facts" | "serving" | "hasPods" | "lacksPort" | "selector"> {
-  const endpoints = slices.flatMap(endpointFacts);
+  const endpoints = slices.flatMap(endpointInfo);
   const used = slices.filter((slice) => (slice.endpoints ?? []).length > 0);
   // Informers keep only empty lists.
   const lacksPort = used.length > 0 && used.every(({ ports }) => ports === null || ports?.length === 0);
   const selector = Object.entries(service.spec.selector ?? {}).map(([key, value]) => `${key}=${value}`).join(",");
-  return { facts: serviceFacts(service), serving: servingOf(endpoints), hasPods: endpoints.length > 0, lacksPort, selector };
+  return { facts: serviceInfo(service), serving: servingOf(endpoints), hasPods: endpoints.length > 0, lacksPort, selector };
 }
 
 type Unreachable = Extract<Reachability, { kind: "unreachable" }>;
 
 /** Undefined if the Service isn't Herald's, or has no address. */
-export function reachabilityOf(state: ServiceState, cluster: ClusterFacts): Reachability | undefined {
+export function reachabilityOf(state: ServiceState, cluster: ClusterInfo): Reachability | undefined {
   const { facts } = state;
   const { notReady, speakers: { settings, ready } } = cluster.parts;
   if (facts.type !== "LoadBalancer" || facts.ingress.length === 0) return undefined;
@@ -106,12 +106,12 @@ export function reachabilityOf(state: ServiceState, cluster: ClusterFacts): Reac
 }
 
 /** Herald assigned the addresses, but its loadBalancerClass has changed since then. Other load balancers can have pools of the same name. */
-export function wasServed(facts: ServiceFacts, cluster: ClusterFacts): boolean {
+export function wasServed(facts: ServiceInfo, cluster: ClusterInfo): boolean {
   return facts.pool !== undefined && poolOfService(facts, cluster)?.name === facts.pool;
 }
 
 /** Why Herald ignores a Service of type LoadBalancer. */
-export function explainClass(facts: ServiceFacts, cluster: ClusterFacts): Explanation & { readonly reason: "OtherLoadBalancerClass" } {
+export function explainClass(facts: ServiceInfo, cluster: ClusterInfo): Explanation & { readonly reason: "OtherLoadBalancerClass" } {
   const own = cluster.parts.speakers.settings.loadBalancerClass;
   const describe = (name: string | undefined): string => (name === undefined ? "no loadBalancerClass" : `the loadBalancerClass "${name}"`);
   const isForeign = facts.ingress.length > 0 && !wasServed(facts, cluster);
@@ -124,13 +124,13 @@ export function explainClass(facts: ServiceFacts, cluster: ClusterFacts): Explan
 }
 
 /** Clusters with MetalLB's custom resource definitions have no session states. */
-function hasSession({ node }: Pick<RouteFact, "node">, { parts: { sessions } }: ClusterFacts): boolean {
+function hasSession({ node }: Pick<RouteStatus, "node">, { parts: { sessions } }: ClusterInfo): boolean {
   const own = sessions.filter((session) => session.node === node);
   return own.length === 0 || own.some(({ state }) => state === "Established");
 }
 
 /** Why no speaker reports that it announces the Service. Next hops are the only good reason. */
-function explainSilence(state: ServiceState, cluster: ClusterFacts): Reachability {
+function explainSilence(state: ServiceState, cluster: ClusterInfo): Reachability {
   const { facts, serving } = state;
   const { coverage, parts: { namespace, nodes, bgp, speakers } } = cluster;
   const address = addressesOf(facts);
@@ -149,7 +149,7 @@ function explainSilence(state: ServiceState, cluster: ClusterFacts): Reachabilit
   return unreachable("NotAnnouncedYet", `${listOf(running)} can answer for ${address}, but no speaker reports that it does.`, "Wait a few seconds. If nothing changes, check the events of the Service.", `kubectl describe service ${service}`);
 }
 
-function explainRouter({ facts, serving }: ServiceState, cluster: ClusterFacts): Reachability {
+function explainRouter({ facts, serving }: ServiceState, cluster: ClusterInfo): Reachability {
   const { config, nextHops, notReady, speakers } = cluster.parts;
   const pool = poolOfService(facts, cluster);
   if (pool === undefined) return unreachable("AddressNotInPool", `No pool contains ${addressesOf(facts)}.`, "");
@@ -157,7 +157,7 @@ function explainRouter({ facts, serving }: ServiceState, cluster: ClusterFacts):
   return typeof answer === "string" ? { kind: "announced", protocol: "layer2", message: answer, proof: "untestable" } : { kind: "unreachable", ...answer };
 }
 
-function explainWithdrawal(reason: WithdrawReason, state: ServiceState, cluster: ClusterFacts): Unreachable {
+function explainWithdrawal(reason: WithdrawReason, state: ServiceState, cluster: ClusterInfo): Unreachable {
   const { facts } = state;
   const address = addressesOf(facts);
   const { service } = named(facts);
@@ -183,7 +183,7 @@ function explainPods({ facts, hasPods, selector }: ServiceState): Unreachable {
   return unreachable("NoReadyEndpoint", `None of the Service's pods is ready, so no node announces ${address}.`, "Find out why the pods aren't ready.", selector === "" ? pods : `${pods} --selector ${selector}`);
 }
 
-function explainAdvertisements(pool: Pool, facts: ServiceFacts, cluster: ClusterFacts): Unreachable {
+function explainAdvertisements(pool: Pool, facts: ServiceInfo, cluster: ClusterInfo): Unreachable {
   const { namespace, config, bgp } = cluster.parts;
   const ofPool = [...config.l2Advertisements, ...bgp.advertisements].filter(({ pools }) => pools.includes(pool.name));
   if (ofPool.length > 0) {
@@ -194,7 +194,7 @@ function explainAdvertisements(pool: Pool, facts: ServiceFacts, cluster: Cluster
 }
 
 /** How to announce a pool that no advertisement includes. */
-export function createAdvertisement(pool: string, { parts: { namespace, config } }: ClusterFacts): Pick<Explanation, "nextStep"> & { readonly command: string } {
+export function createAdvertisement(pool: string, { parts: { namespace, config } }: ClusterInfo): Pick<Explanation, "nextStep"> & { readonly command: string } {
   const idle = config.l2Advertisements.find(({ pools }) => pools.length === 0);
   if (idle !== undefined) return { nextStep: `Correct the pools in L2Advertisement "${idle.name}", which includes none.`, command: `kubectl edit l2advertisement ${idle.name} --namespace ${namespace}` };
   const taken = new Set(config.l2Advertisements.map(({ name }) => name));
@@ -203,7 +203,7 @@ export function createAdvertisement(pool: string, { parts: { namespace, config }
   return { nextStep: "Create an advertisement. This command creates one for the local network.", command: `echo '${JSON.stringify(resource)}' | kubectl create --filename -` };
 }
 
-function explainNodes(question: ObstacleQuestion, facts: ServiceFacts, { parts: { nodes } }: ClusterFacts): Unreachable {
+function explainNodes(question: ObstacleQuestion, facts: ServiceInfo, { parts: { nodes } }: ClusterInfo): Unreachable {
   const message = `No node can announce ${addressesOf(facts)}: ${nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, question)}.`;
   const excluded = nodes.filter((node) => obstacleOf(node, question) === "excluded").map(({ name }) => name);
   if (excluded.length === nodes.length && excluded.length > 0) {
@@ -212,7 +212,7 @@ function explainNodes(question: ObstacleQuestion, facts: ServiceFacts, { parts: 
   return unreachable("NoEligibleNode", message, "Change the nodeSelectors of the advertisement, the labels of a node, or where the pods run.", "kubectl get nodes --show-labels");
 }
 
-function explainSessions(running: readonly string[], { facts }: ServiceState, { parts: { namespace, sessions } }: ClusterFacts): Unreachable {
+function explainSessions(running: readonly string[], { facts }: ServiceState, { parts: { namespace, sessions } }: ClusterInfo): Unreachable {
   const address = addressesOf(facts);
   const command = `kubectl get bgpsessionstates --namespace ${namespace}`;
   const own = sessions.filter(({ node }) => running.includes(node));
@@ -226,23 +226,23 @@ function explainSessions(running: readonly string[], { facts }: ServiceState, { 
 }
 
 /** What decides which nodes may announce the Service. */
-function questionOf({ facts, serving }: Pick<ServiceState, "facts" | "serving">, pool: Pool, { parts: { config, bgp, speakers } }: ClusterFacts): ObstacleQuestion {
+function questionOf({ facts, serving }: Pick<ServiceState, "facts" | "serving">, pool: Pool, { parts: { config, bgp, speakers } }: ClusterInfo): ObstacleQuestion {
   const advertisements = [...advertisementsFor(facts, pool, config.l2Advertisements), ...advertisementsFor(facts, pool, bgp.advertisements)];
   return { service: facts, serving, advertisements, settings: speakers.settings };
 }
 
 /** The pool with the addresses of the Service. */
-export function poolOfService(facts: ServiceFacts, { parts: { config } }: ClusterFacts): Pool | undefined {
+export function poolOfService(facts: ServiceInfo, { parts: { config } }: ClusterInfo): Pool | undefined {
   const addresses = parseIngress(facts.ingress) ?? [];
   return addresses.length === 0 ? undefined : poolOf(config, facts, addresses);
 }
 
-function addressesOf({ ingress }: ServiceFacts): string {
+function addressesOf({ ingress }: ServiceInfo): string {
   return listOf(ingress.map((address) => address ?? "a host name"));
 }
 
 /** `service`: how kubectl names the Service. */
-function named({ key }: ServiceFacts): { readonly namespace: string; readonly name: string; readonly service: string } {
+function named({ key }: ServiceInfo): { readonly namespace: string; readonly name: string; readonly service: string } {
   const [namespace = "", name = ""] = key.split("/");
   return { namespace, name, service: `${name} --namespace ${namespace}` };
 }

@@ -8,7 +8,7 @@ import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "./clust
 import type { Proof } from "./connection-result.ts";
 import { pendingFix } from "./pending-fix.ts";
 import { type Explanation, poolOfService, reachabilityOf } from "./reachability.ts";
-import type { LeaderFact } from "./speaker-statuses.ts";
+import type { LeaderStatus } from "./speaker-statuses.ts";
 
 export interface ServiceReport {
   /** "namespace/name". */
@@ -101,6 +101,6 @@ export function splitAdvice(message: string): Pick<Explanation, "message" | "nex
   return { message: what, nextStep: advice };
 }
 
-function layer2Report({ node, since, reason, mac, interfaces }: LeaderFact): Layer2Report {
+function layer2Report({ node, since, reason, mac, interfaces }: LeaderStatus): Layer2Report {
   return { node, since, why: LEADER_REASONS[reason] ?? "", mac, interfaces };
 }

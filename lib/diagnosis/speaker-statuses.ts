@@ -2,7 +2,7 @@
 import type { CustomResource } from "../kube/objects.ts";
 
 /** A ServiceL2Status: the node that answers for a Service on the local network. */
-export interface LeaderFact {
+export interface LeaderStatus {
   /** "namespace/name". */
   readonly service: string;
   readonly node: string;
@@ -14,11 +14,11 @@ export interface LeaderFact {
   /** Empty means all interfaces. */
   readonly interfaces: readonly string[];
   /** The latest connection from another node. Undefined if there was none since this node leads. */
-  readonly test: TestFact | undefined;
+  readonly test: ConnectionTestStatus | undefined;
 }
 
 /** What a speaker found out when it connected to the Service. */
-export interface TestFact {
+export interface ConnectionTestStatus {
   /** Name of its node. */
   readonly from: string;
   /** One word, such as "Connected". */
@@ -28,7 +28,7 @@ export interface TestFact {
 }
 
 /** A ServiceBGPStatus: a node that announces a Service to BGP peers. */
-export interface RouteFact {
+export interface RouteStatus {
   /** "namespace/name". */
   readonly service: string;
   readonly node: string;
@@ -37,7 +37,7 @@ export interface RouteFact {
 }
 
 /** A BGPSessionState. */
-export interface SessionFact {
+export interface SessionStatus {
   readonly node: string;
   /** Address or interface of the router. */
   readonly peer: string;
@@ -52,23 +52,23 @@ export interface SessionFact {
   readonly lastError: string;
 }
 
-export function leaderFact(resource: CustomResource): LeaderFact {
+export function leaderStatus(resource: CustomResource): LeaderStatus {
   const status = fieldsOf(resource.status);
   const interfaces = Array.isArray(status["interfaces"]) ? status["interfaces"].map((each) => textOf(fieldsOf(each)["name"])) : [];
-  return { service: serviceOf(status), node: textOf(status["node"]), since: textOf(status["since"]), reason: textOf(status["reason"]), mac: textOf(status["mac"]), interfaces, test: testFact(fieldsOf(status["test"])) };
+  return { service: serviceOf(status), node: textOf(status["node"]), since: textOf(status["since"]), reason: textOf(status["reason"]), mac: textOf(status["mac"]), interfaces, test: connectionTestStatus(fieldsOf(status["test"])) };
 }
 
-function testFact(test: Readonly<Record<string, unknown>>): TestFact | undefined {
+function connectionTestStatus(test: Readonly<Record<string, unknown>>): ConnectionTestStatus | undefined {
   const { from, result, mac } = test;
   return result === undefined ? undefined : { from: textOf(from), result: textOf(result), mac: textOf(mac) };
 }
 
-export function routeFact(resource: CustomResource): RouteFact {
+export function routeStatus(resource: CustomResource): RouteStatus {
   const status = fieldsOf(resource.status);
   return { service: serviceOf(status), node: textOf(status["node"]), peers: Array.isArray(status["peers"]) ? status["peers"].map(textOf) : [] };
 }
 
-export function sessionFact(resource: CustomResource): SessionFact {
+export function sessionStatus(resource: CustomResource): SessionStatus {
   const status = fieldsOf(resource.status);
   return {
     node: textOf(status["node"]),

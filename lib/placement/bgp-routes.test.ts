@@ -5,14 +5,14 @@ import { parseBgp } from "../config/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
 import type { CustomResource } from "../kube/objects.ts";
 import { announcementsOf, routesTo } from "./bgp-routes.ts";
-import type { ServiceFacts } from "./eligibility.ts";
+import type { ServiceInfo } from "./eligibility.ts";
 
 const object = (name: string, spec: object): CustomResource => ({ metadata: { name, labels: { pool: name } }, spec });
 const pools = [object("v4", { addresses: ["10.0.0.0/24"] }), object("v6", { addresses: ["fd00::/64"] })];
 const communities = [object("names", { communities: [{ name: "blue", value: "64512:7" }] })];
 const web = { matchLabels: { app: "web" } };
 
-function service(name: string, ingress: readonly string[]): ServiceFacts {
+function service(name: string, ingress: readonly string[]): ServiceInfo {
   return { key: `default/${name}`, type: "LoadBalancer", loadBalancerClass: undefined, labels: { app: name }, localTraffic: false, sharesAddress: false, preferredNode: undefined, ingress };
 }
 
@@ -21,7 +21,7 @@ function routes(...specs: readonly object[]): string[] {
   return routesOf([service("web", ["10.0.0.1"]), service("mail", ["10.0.0.2"]), service("six", ["fd00::1"])], specs);
 }
 
-function routesOf(services: readonly ServiceFacts[], specs: readonly object[]): string[] {
+function routesOf(services: readonly ServiceInfo[], specs: readonly object[]): string[] {
   const config = parseConfig({ pools, l2Advertisements: [] });
   const bgp = parseBgp({ pools, communities, advertisements: specs.map((spec, index) => object(`ad${index}`, spec)) }, [{ rack: "a" }]);
   assert.deepEqual([...config.errors, ...bgp.errors], []);

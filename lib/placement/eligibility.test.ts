@@ -4,7 +4,7 @@ import type { Config, L2Advertisement, LabelSelector, Pool } from "../config/con
 import { parseConfig } from "../config/parse-config.ts";
 import { parseIpRange } from "../net/ip-address.ts";
 import { Coverage, EXCLUDE_LABEL, eligibilityOf, servingOf } from "./eligibility.ts";
-import type { EligibilityOptions, EndpointFacts, NodeFacts, ServiceFacts, Eligibility } from "./eligibility.ts";
+import type { EligibilityOptions, EndpointInfo, NodeFacts, ServiceInfo, Eligibility } from "./eligibility.ts";
 
 const here: EligibilityOptions = { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined };
 
@@ -22,7 +22,7 @@ function config(...l2Advertisements: L2Advertisement[]): Config {
   return { pools: new Map(pools.map((each) => [each.name, each])), l2Advertisements };
 }
 
-function service(overrides: Partial<ServiceFacts> = {}): ServiceFacts {
+function service(overrides: Partial<ServiceInfo> = {}): ServiceInfo {
   return {
     key: "default/svc1",
     type: "LoadBalancer",
@@ -41,11 +41,11 @@ function node(name: string, overrides: Partial<NodeFacts> = {}): NodeFacts {
 }
 
 const threeNodes = [node("node1"), node("node2"), node("node3")];
-const ready: EndpointFacts[] = [{ nodeName: "node2", ready: true }];
+const ready: EndpointInfo[] = [{ nodeName: "node2", ready: true }];
 
 function judge(parts: {
-  service?: ServiceFacts;
-  endpoints?: EndpointFacts[];
+  service?: ServiceInfo;
+  endpoints?: EndpointInfo[];
   config?: Config;
   nodes?: NodeFacts[];
   options?: Partial<EligibilityOptions>;

@@ -1,10 +1,10 @@
 /** Reads the few facts of Kubernetes objects that decide which node announces a Service. */
 import { formerPool, PREFERRED_NODE, readServiceAnnotations } from "../config/annotations.ts";
 import { type EndpointSlice, type Node, type Pod, type Service, SERVICE_NAME_LABEL } from "../kube/objects.ts";
-import type { ClientSample, EndpointFacts, NodeFacts, ServiceFacts } from "./eligibility.ts";
+import type { ClientSample, EndpointInfo, NodeFacts, ServiceInfo } from "./eligibility.ts";
 
 /** The used data of a Service. */
-export function serviceFacts(service: Service): ServiceFacts {
+export function serviceInfo(service: Service): ServiceInfo {
   return {
     key: `${service.metadata.namespace ?? ""}/${service.metadata.name}`,
     type: service.spec.type ?? "ClusterIP",
@@ -42,7 +42,7 @@ export function isNotReady({ status }: Node | Pod): boolean {
 }
 
 /** The endpoints of a slice, without their addresses. */
-export function endpointFacts(slice: EndpointSlice): EndpointFacts[] {
+export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
   return (slice.endpoints ?? []).map(({ nodeName, conditions }) => ({ nodeName, ready: conditions?.ready, serving: conditions?.serving }));
 }
 

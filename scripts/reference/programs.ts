@@ -5,7 +5,7 @@ import { Allocator } from "../../controller/allocator/allocator.ts";
 import { registerAllocatorMetrics, registerAssignmentTimes } from "../../controller/metrics.ts";
 import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
 import { registerBgpMetrics } from "../../speaker/io/bgp/session-metrics.ts";
-import { FactLog } from "../../speaker/status/event-log.ts";
+import { EventLog } from "../../speaker/status/event-log.ts";
 import { registerSpeakerMetrics, registerTestDurations } from "../../speaker/status/metrics.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 
@@ -46,7 +46,7 @@ export function speakerMetrics(): Registry {
   registerSpeakerMetrics({ registry, node: "", announced: () => [], layer2Addresses: () => 0, counters: () => Promise.resolve(undefined), lastTurnAgoMs: () => 0 });
   registerBgpMetrics(registry, () => []);
   registerTestDurations(registry);
-  void new FactLog(createLogger("none"), registry);
+  void new EventLog(createLogger("none"), registry);
   registerFreshness(registry, () => true);
   return registry;
 }

@@ -1,5 +1,5 @@
 /**
- * Inputs and outputs of the agreement, which joins the roster, detection, and claims into one machine. The packet thread
+ * Inputs and outputs of the agreement, which joins the membership, detection, and claims into one machine. The packet thread
  * connects it to real sockets, and the simulation to a simulated network.
  */
 
@@ -9,7 +9,7 @@ import type { Machine } from "../machine.ts";
 import type { EnvelopeDropReason } from "./membership/envelope.ts";
 import type { ListedPeer } from "./membership/membership.ts";
 
-export interface AgreementOptions {
+export interface ElectionOptions {
   /** The node's name in Kubernetes. */
   readonly node: string;
   /** When the process started, in Unix ms. This is the boot id. */
@@ -21,7 +21,7 @@ export interface AgreementOptions {
   readonly failback: "sticky" | "rank";
 }
 
-export type AgreementInput =
+export type ElectionInput =
   /** A datagram from the speaker at this address. */
   | { readonly kind: "datagram"; readonly from: string; readonly bytes: Uint8Array }
   /** The other speakers' pods that the API server lists. */
@@ -40,7 +40,7 @@ export type AgreementInput =
   | { readonly kind: "stop"; readonly handsOver: boolean }
   | { readonly kind: "timeout" };
 
-export type AgreementOutput =
+export type ElectionOutput =
   /** Send to the speaker at this address. All speakers use the same port. */
   | { readonly kind: "datagram"; readonly to: string; readonly bytes: Uint8Array }
   /**
@@ -55,16 +55,16 @@ export type AgreementOutput =
   | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
   /** The speakers agree that this node is dead, because its kernel doesn't answer. */
   | { readonly kind: "nodeDead"; readonly node: string; readonly silentForMs: number }
-  | { readonly kind: "dropped"; readonly reason: AgreementDropReason }
+  | { readonly kind: "dropped"; readonly reason: ElectionDropReason }
   | { readonly kind: "stopped" };
 
-export type AgreementDropReason = ClaimsDropReason | EnvelopeDropReason | "oldMessage" | "tooManySpeakers";
+export type ElectionDropReason = ClaimsDropReason | EnvelopeDropReason | "oldMessage" | "tooManySpeakers";
 
 /** Decides which addresses this node announces: the agreement, or without membership `FirstInRank`. */
-export interface Elector extends Machine<AgreementInput, AgreementOutput> {
+export interface Elector extends Machine<ElectionInput, ElectionOutput> {
   /**
    * The MAC address that this node answers with for a node without a speaker. Undefined if it doesn't answer. See
-   * `Claims.standIn`.
+   * `Claims.proxyMac`.
    */
-  standIn?(address: string, interfaceIndex: number): string | undefined;
+  proxyMac?(address: string, interfaceIndex: number): string | undefined;
 }

@@ -1,42 +1,42 @@
 /**
- * Joins the roster (which speakers run), detection (which nodes are dead), and claims (which node leads which address) into one
+ * Joins the membership (which speakers run), detection (which nodes are dead), and claims (which node leads which address) into one
  * machine. The outputs of each become inputs of the others, until only outputs for the outside are left.
  *
  * | From | | To |
  * |---|---|---|
- * | a message | its sender runs | roster and detection |
+ * | a message | its sender runs | membership and detection |
  * | a message | its content | detection (reports) or claims (lists) |
- * | roster | a speaker started or stopped | detection (nodes to watch) and claims (possible leaders) |
- * | detection | a node is dead | roster, and from there claims |
+ * | membership | a speaker started or stopped | detection (nodes to watch) and claims (possible leaders) |
+ * | detection | a node is dead | membership, and from there claims |
  * | detection, claims | heartbeats, reports, lists | messages |
  */
 
 import { strict as assert } from "node:assert";
 
-import { Detection } from "./failure-detector/failure-detector.ts";
-import type { DetectionInput, DetectionOutput } from "./failure-detector/failure-detector-protocol.ts";
+import { FailureDetector } from "./failure-detector/failure-detector.ts";
+import type { FailureDetectorInput, FailureDetectorOutput } from "./failure-detector/failure-detector-protocol.ts";
 import { Claims } from "./claims/claims.ts";
 import type { ClaimsInput, ClaimsOutput } from "./claims/claims-protocol.ts";
 import { isDue } from "../machine.ts";
 import type { Instant, Machine, Random } from "../machine.ts";
 import { Envelopes } from "./membership/envelope.ts";
 import type { Body, Message } from "./membership/message.ts";
-import { Roster } from "./membership/membership.ts";
-import type { AgreementInput, AgreementOptions, AgreementOutput } from "./election-protocol.ts";
+import { Membership } from "./membership/membership.ts";
+import type { ElectionInput, ElectionOptions, ElectionOutput } from "./election-protocol.ts";
 
 /** Most steps between the machines after one input. More mean that they trigger each other in a loop. */
 const MAX_STEPS = 100_000;
 
 type Step =
-  | { readonly to: "detection"; readonly input: DetectionInput }
+  | { readonly to: "detection"; readonly input: FailureDetectorInput }
   | { readonly to: "claims"; readonly input: ClaimsInput };
 
-export class Agreement implements Machine<AgreementInput, AgreementOutput> {
+export class Election implements Machine<ElectionInput, ElectionOutput> {
   readonly #node: string;
   readonly #beatIntervalMs: number;
   readonly #envelopes: Envelopes;
-  readonly #roster: Roster;
-  readonly #detection: Detection;
+  readonly #membership: Membership;
+  readonly #detection: FailureDetector;
   readonly #claims: Claims;
   /** The boot id in every message. Higher than the start time if the clock was set back. */
   #boot: number;
@@ -44,20 +44,20 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
   #nextQuestion: Instant = -Infinity;
   #now: Instant = -Infinity;
   #steps: Step[] = [];
-  #outputs: AgreementOutput[] = [];
+  #outputs: ElectionOutput[] = [];
 
   /** @param wallMs converts an instant to Unix ms, for terms. */
-  constructor({ node, bootUnixMs: boot, keys, profile, failback }: AgreementOptions, random: Random, wallMs: (now: Instant) => number) {
+  constructor({ node, bootUnixMs: boot, keys, profile, failback }: ElectionOptions, random: Random, wallMs: (now: Instant) => number) {
     this.#node = node;
     this.#boot = boot;
     this.#beatIntervalMs = profile.beatIntervalMs;
     this.#envelopes = new Envelopes(keys, random);
-    this.#roster = new Roster(node);
-    this.#detection = new Detection({ node, profile });
+    this.#membership = new Membership(node);
+    this.#detection = new FailureDetector({ node, profile });
     this.#claims = new Claims({ node, boot, random, wallMs, failback, patienceMs: profile.kernelSilentForMs, heartbeatMs: profile.askAfterMs });
   }
 
-  handle(input: AgreementInput, now: Instant): AgreementOutput[] {
+  handle(input: ElectionInput, now: Instant): ElectionOutput[] {
     assert.ok(now >= this.#now, "time goes back");
     this.#now = now;
     this.#steps = [];
@@ -73,7 +73,7 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
   }
 
   nextTimeout(): Instant | undefined {
-    const question = this.#roster.hasAbsent ? this.#nextQuestion : undefined;
+    const question = this.#membership.hasAbsent ? this.#nextQuestion : undefined;
     const deadlines = [question, this.#detection.nextTimeout(), this.#claims.nextTimeout()];
     return deadlines.reduce<Instant | undefined>((first, next) => (next === undefined || (first !== undefined && first <= next) ? first : next), undefined);
   }
@@ -83,18 +83,18 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
     return this.#claims.leaderOf(address);
   }
 
-  /** See `Claims.standIn`. */
-  standIn(address: string, interfaceIndex: number): string | undefined {
-    return this.#claims.standIn(address, interfaceIndex);
+  /** See `Claims.proxyMac`. */
+  proxyMac(address: string, interfaceIndex: number): string | undefined {
+    return this.#claims.proxyMac(address, interfaceIndex);
   }
 
-  #begin(input: AgreementInput): void {
+  #begin(input: ElectionInput): void {
     switch (input.kind) {
       case "datagram":
         return this.#receive(input.from, input.bytes);
       case "peers":
-        this.#roster.setListed(input.peers, this.#now);
-        return this.#rosterChanged();
+        this.#membership.setListed(input.peers, this.#now);
+        return this.#membershipChanged();
       case "frame":
       case "answer":
         this.#steps.push({ to: "detection", input }, { to: "claims", input: { kind: "frame" } });
@@ -117,7 +117,7 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
     }
   }
 
-  #fromDetection(output: DetectionOutput): void {
+  #fromDetection(output: FailureDetectorOutput): void {
     switch (output.kind) {
       case "heartbeat":
         return this.#greet(output.to);
@@ -127,8 +127,8 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
       case "unreachable":
         this.#outputs.push(output);
         if (!output.isUnreachable) return;
-        this.#tellAll({ kind: "report", about: output.node, boot: this.#roster.latestBoot(output.node), class: "away" });
-        return this.#change(output.node, () => this.#roster.wentAway(output.node, this.#now));
+        this.#tellAll({ kind: "report", about: output.node, boot: this.#membership.latestBoot(output.node), class: "away" });
+        return this.#change(output.node, () => this.#membership.wentAway(output.node, this.#now));
       case "report":
         return this.#tellAll({ kind: "report", about: output.about, boot: output.boot, class: output.class });
       case "suspected":
@@ -137,7 +137,7 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
         return;
       case "nodeDead":
         this.#outputs.push(output);
-        return this.#change(output.node, () => this.#roster.died(output.node, this.#now));
+        return this.#change(output.node, () => this.#membership.died(output.node, this.#now));
     }
   }
 
@@ -173,12 +173,12 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
       this.#adoptLaterStart(Math.max(0, ...body.digests.flatMap((digest) => (digest.publisher === this.#node ? [digest.boot] : []))));
       if (body.asks !== undefined) this.#greet(sender, { answers: body.asks }, from);
     }
-    const before = this.#roster.stateOf(sender);
-    const sign = this.#roster.heard(message, from, this.#now);
-    if (sign === "unproven") return this.#greet(sender, { asks: this.#roster.askAgain() });
+    const before = this.#membership.stateOf(sender);
+    const sign = this.#membership.heard(message, from, this.#now);
+    if (sign === "unproven") return this.#greet(sender, { asks: this.#membership.askAgain() });
     if (sign !== "alive") {
       // If the sender's clock was set back, it must continue with a higher boot id.
-      if (sign === "old") this.#send(sender, { kind: "heartbeat", isReady: false, digests: [{ publisher: sender, boot: this.#roster.latestBoot(sender), version: 0 }] });
+      if (sign === "old") this.#send(sender, { kind: "heartbeat", isReady: false, digests: [{ publisher: sender, boot: this.#membership.latestBoot(sender), version: 0 }] });
       this.#outputs.push({ kind: "dropped", reason: sign === "old" ? "oldMessage" : "tooManySpeakers" });
       return;
     }
@@ -193,9 +193,9 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
         this.#steps.push({ to: "claims", input: { kind: "heartbeat", from: sender, boot, isReady: body.isReady, digests: body.digests } });
         return;
       case "report":
-        if (body.class === "away" && !this.#detection.hears(body.about)) this.#change(body.about, () => this.#roster.wentAway(body.about, this.#now));
+        if (body.class === "away" && !this.#detection.hears(body.about)) this.#change(body.about, () => this.#membership.wentAway(body.about, this.#now));
         // This node doesn't watch dead nodes any more, so it sends no more reports. The sender may have missed the last one.
-        if (body.class === "silent" && this.#roster.stateOf(body.about) === "dead") this.#send(sender, { ...body, class: "dead" });
+        if (body.class === "silent" && this.#membership.stateOf(body.about) === "dead") this.#send(sender, { ...body, class: "dead" });
         this.#steps.push({ to: "detection", input: { kind: "report", from: sender, about: body.about, boot: body.boot, class: body.class } });
         return;
       case "update":
@@ -205,7 +205,7 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
         this.#steps.push({ to: "claims", input: { kind: "pull", from: sender, publisher: body.publisher } });
         return;
       case "bye":
-        return this.#change(sender, () => this.#roster.left(sender, boot, this.#now));
+        return this.#change(sender, () => this.#membership.left(sender, boot, this.#now));
     }
   }
 
@@ -220,8 +220,8 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
   #askAbsent(): void {
     if (this.#now < this.#nextQuestion) return;
     this.#nextQuestion = this.#now + this.#beatIntervalMs;
-    if (this.#roster.forgetGone(this.#now)) this.#rosterChanged();
-    for (const node of this.#roster.nextAbsent()) this.#greet(node, { asks: this.#roster.askAgain() });
+    if (this.#membership.forgetGone(this.#now)) this.#membershipChanged();
+    for (const node of this.#membership.nextAbsent()) this.#greet(node, { asks: this.#membership.askAgain() });
   }
 
   #leave(): void {
@@ -230,42 +230,42 @@ export class Agreement implements Machine<AgreementInput, AgreementOutput> {
   }
 
   #change(node: string, change: () => void): void {
-    const before = this.#roster.stateOf(node);
+    const before = this.#membership.stateOf(node);
     change();
     this.#noteState(node, before);
   }
 
-  #noteState(node: string, before: ReturnType<Roster["stateOf"]>): void {
-    const state = this.#roster.stateOf(node);
+  #noteState(node: string, before: ReturnType<Membership["stateOf"]>): void {
+    const state = this.#membership.stateOf(node);
     if (state === undefined || state === before) return;
     this.#outputs.push({ kind: "member", node, state, before });
-    this.#rosterChanged();
+    this.#membershipChanged();
   }
 
-  #rosterChanged(): void {
+  #membershipChanged(): void {
     this.#steps.push(
-      { to: "detection", input: { kind: "peers", peers: this.#roster.watched() } },
-      { to: "claims", input: { kind: "known", nodes: this.#roster.majorityNodes() } },
-      { to: "claims", input: { kind: "members", members: this.#roster.members() } },
+      { to: "detection", input: { kind: "peers", peers: this.#membership.watched() } },
+      { to: "claims", input: { kind: "known", nodes: this.#membership.majorityNodes() } },
+      { to: "claims", input: { kind: "members", members: this.#membership.members() } },
     );
   }
 
   /** Sends a heartbeat. */
-  #greet(node: string, question: { readonly asks?: number; readonly answers?: number } = {}, address = this.#roster.addressOf(node)): void {
+  #greet(node: string, question: { readonly asks?: number; readonly answers?: number } = {}, address = this.#membership.addressOf(node)): void {
     this.#send(node, { kind: "heartbeat", ...this.#claims.heartbeatFor(node), ...question }, address);
   }
 
-  #send(node: string, body: Body, address = this.#roster.addressOf(node)): void {
+  #send(node: string, body: Body, address = this.#membership.addressOf(node)): void {
     if (address !== undefined) this.#sendTo([address], body);
   }
 
   #tellAll(body: Body): void {
-    this.#sendTo(this.#roster.alive().flatMap((node) => this.#roster.addressOf(node) ?? []), body);
+    this.#sendTo(this.#membership.alive().flatMap((node) => this.#membership.addressOf(node) ?? []), body);
   }
 
   /** Of all other nodes, whether their speakers run or not. */
   #addresses(): string[] {
-    return this.#roster.members().flatMap(({ node }) => this.#roster.addressOf(node) ?? []);
+    return this.#membership.members().flatMap(({ node }) => this.#membership.addressOf(node) ?? []);
   }
 
   #sendTo(addresses: readonly string[], body: Body): void {

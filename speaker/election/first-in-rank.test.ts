@@ -3,13 +3,13 @@ import { beforeEach, describe, expect, test } from "vitest";
 
 import { rank } from "../../lib/placement/rank.ts";
 import type { AddressRow } from "./claims/claims-protocol.ts";
-import type { InterfaceFact } from "../layer2/network-interface.ts";
-import type { AgreementInput } from "./election-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import type { ElectionInput } from "./election-protocol.ts";
 import { FirstInRank } from "./first-in-rank.ts";
 
-const eth0: InterfaceFact = { name: "eth0", index: 2, mac: "02:00:00:00:00:0a", usable: true };
-const eth1: InterfaceFact = { name: "eth1", index: 3, mac: "02:00:00:00:00:0b", usable: true };
-const down: InterfaceFact = { ...eth0, usable: false, reason: "down" };
+const eth0: NetworkInterface = { name: "eth0", index: 2, mac: "02:00:00:00:00:0a", usable: true };
+const eth1: NetworkInterface = { name: "eth1", index: 3, mac: "02:00:00:00:00:0b", usable: true };
+const down: NetworkInterface = { ...eth0, usable: false, reason: "down" };
 const mine = [{ node: "me", score: 0 }];
 const theirs = [{ node: "you", score: 0 }];
 
@@ -71,7 +71,7 @@ describe("leaders", () => {
 
   test("has no use for what concerns other nodes, and no deadline", () => {
     leaders.handle({ kind: "row", row: row() });
-    const inputs: AgreementInput[] = [{ kind: "ready" }, { kind: "fresh", fresh: false }, { kind: "peers", peers: [] }, { kind: "woke", lagMs: 5_000 }, { kind: "frame" }, { kind: "timeout" }];
+    const inputs: ElectionInput[] = [{ kind: "ready" }, { kind: "fresh", fresh: false }, { kind: "peers", peers: [] }, { kind: "woke", lagMs: 5_000 }, { kind: "frame" }, { kind: "timeout" }];
     for (const input of inputs) expect(leaders.handle(input)).toEqual([]);
     expect(leaders.nextTimeout()).toBeUndefined();
   });

@@ -6,20 +6,20 @@
 import { rank } from "../../lib/placement/rank.ts";
 import type { AddressRow, LostReason, LeadershipOutput, LeadReason } from "./claims/claims-protocol.ts";
 import { sameInterfaces } from "./claims/group-table.ts";
-import type { InterfaceFact } from "../layer2/network-interface.ts";
-import type { AgreementInput, AgreementOutput, Elector } from "./election-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import type { ElectionInput, ElectionOutput, Elector } from "./election-protocol.ts";
 
 interface Known {
   readonly row: AddressRow;
   readonly isFirst: boolean;
   /** Where this node announces the address. "blocked": it is first, but has no usable interface. Undefined: another node is first. */
-  announced: readonly InterfaceFact[] | "blocked" | undefined;
+  announced: readonly NetworkInterface[] | "blocked" | undefined;
 }
 
 export class FirstInRank implements Elector {
   readonly #node: string;
   readonly #known = new Map<string, Known>();
-  #usable: readonly InterfaceFact[] = [];
+  #usable: readonly NetworkInterface[] = [];
 
   /** @param node name of this node, as in the candidates */
   constructor(node: string) {
@@ -27,7 +27,7 @@ export class FirstInRank implements Elector {
   }
 
   /** An address that this node leads, and whose interfaces went away, is first `lost` and then `blocked`. */
-  handle(input: AgreementInput): AgreementOutput[] {
+  handle(input: ElectionInput): ElectionOutput[] {
     switch (input.kind) {
       case "row": {
         const { row } = input;

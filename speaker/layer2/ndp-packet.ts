@@ -178,7 +178,7 @@ function flagsOf(message: NeighborMessage): number {
 }
 
 function ipv6Bytes(address: IpAddress): Uint8Array {
-  if (address.family !== "IPv6") throw new RangeError("neighbour discovery carries IPv6 addresses only");
+  if (address.family !== "IPv6") throw new RangeError("neighbor discovery carries IPv6 addresses only");
   return ipAddressToBytes(address);
 }
 

@@ -15,7 +15,7 @@ const ASKER = parseMacAddress("02:00:00:00:00:01");
 const NAMED = parseMacAddress("02:00:00:00:00:02");
 const VIP = "fd00::80";
 /** It shares the VIP's solicited-node group. */
-const NEIGHBOUR = "fd00:1::80";
+const NEIGHBOR = "fd00:1::80";
 
 const plain: NeighborSolicitation = {
   kind: "solicitation",
@@ -62,7 +62,7 @@ describe("NDP responder", () => {
     expect(answerTo(probe)).toMatchObject({ ...expected, linkLayerAddress: OWN });
   });
 
-  test("answers a question sent to it alone, as a neighbour's kernel asks whether it is still there", () => {
+  test("answers a question sent to it alone, as a neighbor's kernel asks whether it is still there", () => {
     expect(answerTo({ ethernetDestination: OWN, destination: parseIpAddress(VIP), linkLayerAddress: undefined })).toMatchObject({ ethernetDestination: ASKER });
   });
 
@@ -78,7 +78,7 @@ describe("NDP responder", () => {
     ["for another station", { ...plain, ethernetDestination: OTHER_OWN }, {}, { reason: "notForUs" }],
     ["by broadcast", { ...plain, ethernetDestination: BROADCAST_MAC }, {}, { reason: "notForUs" }],
     ["that is an advertisement", { ...plain, kind: "advertisement", destination: parseIpAddress(VIP), fromRouter: false, solicited: true, override: true }, {}, { reason: "notRequest" }],
-    ["for an address of the same group that is not ours", { ...plain, target: parseIpAddress(NEIGHBOUR) }, {}, { reason: "notOwner" }],
+    ["for an address of the same group that is not ours", { ...plain, target: parseIpAddress(NEIGHBOR) }, {}, { reason: "notOwner" }],
     ["on an interface where it is not announced", plain, { macFor: () => "elsewhere" }, { reason: "notOnInterface", address: VIP }],
     ["from another that has the address", { ...plain, source: parseIpAddress(VIP) }, {}, { reason: "announcement", address: VIP }],
     ["that is our own come back", { ...plain, ethernetSource: OWN }, {}, { reason: "ownFrame" }],
@@ -98,7 +98,7 @@ describe("NDP responder", () => {
   });
 
   test("any bytes are read without an error, and an answer only ever names an address of this node and our MAC", () => {
-    const address = fc.constantFrom(VIP, NEIGHBOUR, "::", "fd00::1").map(parseIpAddress);
+    const address = fc.constantFrom(VIP, NEIGHBOR, "::", "fd00::1").map(parseIpAddress);
     const mac = fc.constantFrom(OWN, OTHER_OWN, ASKER, BROADCAST_MAC, ZERO_MAC, plain.ethernetDestination);
     const frame = fc
       .record({ ethernetDestination: mac, ethernetSource: mac, source: address, target: address, linkLayerAddress: fc.option(mac, { nil: undefined }) })

@@ -25,7 +25,7 @@ export interface Question {
 }
 
 /** The content of an answer: `target` is at `mac`. */
-export interface NeighbourAnswer {
+export interface NeighborAnswer {
   readonly ethernetDestination: MacAddress;
   readonly target: IpAddress;
   readonly mac: MacAddress;
@@ -87,7 +87,7 @@ export function encodeQuestion(question: Question): Uint8Array | undefined {
 }
 
 /** The answer in a frame, if it's a valid one. The frame can contain anything. */
-export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighbourAnswer | undefined {
+export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighborAnswer | undefined {
   // Most frames are questions, which don't need to be decoded here.
   if (isIpv6 ? bytes[ICMP_TYPE_OFFSET] !== NEIGHBOR_ADVERTISEMENT : bytes[ARP_OPERATION_LOW_BYTE] !== ArpOperation.reply) return undefined;
   try {
@@ -98,14 +98,14 @@ export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighbourAnswe
   }
 }
 
-function replyIn(bytes: Uint8Array): NeighbourAnswer | undefined {
+function replyIn(bytes: Uint8Array): NeighborAnswer | undefined {
   const { operation, ethernetDestination, senderProtocolAddress: target, senderHardwareAddress: mac } = decodeArpPacket(bytes);
   const isSomebody = mac !== BROADCAST_MAC && mac !== ZERO_MAC;
   return operation === ArpOperation.reply && isSomebody ? { ethernetDestination, target, mac } : undefined;
 }
 
 /** Only solicited answers count. Without a MAC of its own, the answer comes from the announced address (RFC 4861 §4.4). */
-function advertisementIn(bytes: Uint8Array): NeighbourAnswer | undefined {
+function advertisementIn(bytes: Uint8Array): NeighborAnswer | undefined {
   const message = decodeNeighborMessage(bytes);
   if (message.kind !== "advertisement" || !message.solicited) return undefined;
   const mac = message.linkLayerAddress ?? message.ethernetSource;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 
 import { parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import { interfaceFacts, MAX_ANNOUNCING_INTERFACES } from "./network-interface.ts";
+import { networkInterfaces, MAX_ANNOUNCING_INTERFACES } from "./network-interface.ts";
 import type { LinkState } from "./network-interface.ts";
 
 const good: LinkState = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: parseMacAddress("02:00:00:00:00:0a") };
@@ -18,14 +18,14 @@ test.each<[string | undefined, LinkState]>([
   ["noMac", { ...good, mac: ZERO_MAC }],
   ["excluded", { ...good, name: "veth7", up: false }],
 ])("reason %s", (reason, link) => {
-  const [fact] = interfaceFacts([link], [/^lo$/, /veth/]);
+  const [fact] = networkInterfaces([link], [/^lo$/, /veth/]);
   expect(fact?.reason).toBe(reason);
   expect(fact?.usable).toBe(reason === undefined);
 });
 
 test("no more interfaces announce than there may be sockets", () => {
   const links = Array.from({ length: MAX_ANNOUNCING_INTERFACES + 1 }, (_, index) => ({ ...good, index: index + 1, name: `eth${index}` }));
-  const facts = interfaceFacts(links, []);
+  const facts = networkInterfaces(links, []);
   expect(facts.filter(({ usable }) => usable)).toHaveLength(MAX_ANNOUNCING_INTERFACES);
   expect(facts.at(-1)?.reason).toBe("tooMany");
 });

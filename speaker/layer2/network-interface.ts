@@ -12,7 +12,7 @@ export interface OwnAddress {
 }
 
 /** An interface as the packet thread sees it. */
-export interface InterfaceFact {
+export interface NetworkInterface {
   readonly name: string;
   readonly index: number;
   /** Lower case with colons. */
@@ -50,7 +50,7 @@ export const MAX_ANNOUNCING_INTERFACES = 1_000;
  * The properties of each link, in order, with the first reason that prevents announcements. An exclusion by the operator
  * comes first, so that the reason doesn't change with the state of the link.
  */
-export function interfaceFacts(links: readonly LinkState[], exclude: readonly Pick<RegExp, "test">[]): InterfaceFact[] {
+export function networkInterfaces(links: readonly LinkState[], exclude: readonly Pick<RegExp, "test">[]): NetworkInterface[] {
   let usable = 0;
   return links.map((link) => {
     const reason = unusableReason(link, exclude) ?? (usable >= MAX_ANNOUNCING_INTERFACES ? "tooMany" : undefined);
@@ -62,7 +62,7 @@ export function interfaceFacts(links: readonly LinkState[], exclude: readonly Pi
   });
 }
 
-function unusableReason(link: LinkState, exclude: readonly Pick<RegExp, "test">[]): InterfaceFact["reason"] {
+function unusableReason(link: LinkState, exclude: readonly Pick<RegExp, "test">[]): NetworkInterface["reason"] {
   if (exclude.some((pattern) => pattern.test(link.name))) return "excluded";
   if (link.master !== undefined) return "enslaved";
   if (link.noArp) return "noArp";
@@ -74,6 +74,6 @@ function unusableReason(link: LinkState, exclude: readonly Pick<RegExp, "test">[
 }
 
 /** Whether two lists say the same. */
-export function sameInterfaceFacts(a: readonly InterfaceFact[], b: readonly InterfaceFact[]): boolean {
+export function sameNetworkInterfaces(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }

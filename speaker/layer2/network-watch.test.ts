@@ -5,7 +5,7 @@ import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { BROADCAST_MAC, parseMacAddress } from "../wire/mac-address.ts";
 import type { MacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { InterfaceFact } from "./network-interface.ts";
+import type { NetworkInterface } from "./network-interface.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import { BROADCAST_AFTER, GATEWAY_INTERVAL_MS, MIN_GATEWAY_INTERVAL_MS, NetworkWatch, REPORT_INTERVAL_MS } from "./network-watch.ts";
 
@@ -15,8 +15,8 @@ const GATEWAY_MAC = parseMacAddress("02:00:00:00:00:fe");
 const GATEWAY = "10.9.0.254";
 const ETH0 = 2;
 const ETH1 = 3;
-const eth0: InterfaceFact = { name: "eth0", index: ETH0, mac: MAC, usable: true, isNodeInterface: true, addresses: [{ address: "10.9.0.1", prefixLength: 24 }, { address: "fe80::a", prefixLength: 64 }] };
-const eth1: InterfaceFact = { name: "eth1", index: ETH1, mac: SECOND_MAC, usable: true };
+const eth0: NetworkInterface = { name: "eth0", index: ETH0, mac: MAC, usable: true, isNodeInterface: true, addresses: [{ address: "10.9.0.1", prefixLength: 24 }, { address: "fe80::a", prefixLength: 64 }] };
+const eth1: NetworkInterface = { name: "eth1", index: ETH1, mac: SECOND_MAC, usable: true };
 
 let watch: NetworkWatch;
 beforeEach(() => {

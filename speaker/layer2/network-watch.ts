@@ -8,7 +8,7 @@ import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { IpAddress } from "../../lib/net/ip-address.ts";
 import { macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
 import type { MacAddress } from "../wire/mac-address.ts";
-import type { InterfaceFact } from "./network-interface.ts";
+import type { NetworkInterface } from "./network-interface.ts";
 import { decodeAnswer, encodeQuestion, subnetOf } from "./neighbor-frames.ts";
 
 /** The next hop of the default route. `address`: canonical text. */
@@ -36,7 +36,7 @@ export const BROADCAST_AFTER = 5;
 const SOURCE = { start: 6, end: 12 } as const;
 
 export class NetworkWatch {
-  #interfaces: readonly InterfaceFact[] = [];
+  #interfaces: readonly NetworkInterface[] = [];
   /** The interface with the node's own address. Others may lead only to pods of this node. */
   #nodeInterface: number | undefined;
   #ownMacs: ReadonlySet<MacAddress> = new Set();
@@ -48,7 +48,7 @@ export class NetworkWatch {
   #askedAt: Instant = -Infinity;
 
   /** The usable interfaces of this node. */
-  setInterfaces(interfaces: readonly InterfaceFact[]): void {
+  setInterfaces(interfaces: readonly NetworkInterface[]): void {
     this.#interfaces = interfaces;
     this.#nodeInterface = interfaces.find(({ isNodeInterface }) => isNodeInterface === true)?.index;
     this.#ownMacs = new Set(interfaces.map(({ mac }) => parseMacAddress(mac)));

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 
-import type { InterfaceFact } from "./network-interface.ts";
+import type { NetworkInterface } from "./network-interface.ts";
 import { withSegments } from "./own-segments.ts";
 
 const NODE = "10.9.0.1";
 
 /** An interface with these addresses, such as "10.9.0.1/24". */
-function fact(index: number, texts: readonly string[], usable = true): InterfaceFact {
+function fact(index: number, texts: readonly string[], usable = true): NetworkInterface {
   const addresses = texts.map((text) => ({ address: text.split("/")[0] ?? "", prefixLength: Number(text.split("/")[1]) }));
   return { name: `eth${index}`, index, mac: `02:00:00:00:00:0${index}`, usable, addresses };
 }

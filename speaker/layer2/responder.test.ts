@@ -45,7 +45,7 @@ describe("responder", () => {
     });
   });
 
-  test("answers a request sent to it alone, as a neighbour's kernel does to see whether it is still there", () => {
+  test("answers a request sent to it alone, as a neighbor's kernel does to see whether it is still there", () => {
     expect(ask({ ethernetDestination: OWN })).toMatchObject({ kind: "frame" });
   });
 

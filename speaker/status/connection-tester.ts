@@ -20,7 +20,7 @@ import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { TestOutcome, TestResult } from "../probes/connection-test/connection-test.ts";
 import { runTest, type TestSystem } from "../probes/connection-test/run-test.ts";
 import { Deadlines } from "../deadlines.ts";
-import type { InterfaceFact } from "../layer2/network-interface.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import { serviceOf } from "./leader-statuses.ts";
 import { registerTestDurations } from "./metrics.ts";
@@ -83,7 +83,7 @@ export class ConnectionTester {
   readonly #running = new Set<string>();
   /** The other nodes whose speakers are running. */
   readonly #others = new Set<string>();
-  #interfaces: readonly InterfaceFact[] = [];
+  #interfaces: readonly NetworkInterface[] = [];
   #nextAt = 0;
   #timer: Timer | undefined;
   #isStopped = false;

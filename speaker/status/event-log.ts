@@ -14,7 +14,7 @@ const LEAD_REASONS: readonly LeadReason[] = ["FirstInRank", "LeaderDead", "Hande
 /** Most former members that are remembered for the counters. A cluster gets and loses nodes for months. */
 const MAX_MEMBERS = 5_000;
 
-export class FactLog {
+export class EventLog {
   readonly #log: Logger;
   readonly #states = new Map<string, MemberState>();
   /** Nodes whose speaker can't be reached. */

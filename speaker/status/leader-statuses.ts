@@ -8,7 +8,7 @@ import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { compareText } from "../../lib/compare-text.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
-import type { InterfaceFact } from "../layer2/network-interface.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { GATHER_MS, isObjectName, objectName, SERVICE_NAME_LABEL, SERVICE_NAMESPACE_LABEL, serviceStatus, type StatusObjects } from "./status-objects.ts";
 
 /** An address that this node answers for. */
@@ -16,7 +16,7 @@ export interface LedAddress {
   readonly sinceUnixMs: number;
   /** Why this node got the address. */
   readonly reason: LeadReason;
-  readonly interfaces: readonly InterfaceFact[];
+  readonly interfaces: readonly NetworkInterface[];
 }
 
 /** How this node announces a Service. */

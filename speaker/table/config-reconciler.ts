@@ -15,7 +15,7 @@ const settleMs = 20;
 /** How often to check whether Services without a pool have moved (milliseconds). */
 const waitMs = 500;
 
-export interface ConfigKeeperOptions {
+export interface ConfigReconcilerOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: Pick<SharedMetrics, "configLoaded">;
@@ -27,13 +27,13 @@ export interface ConfigKeeperOptions {
   readonly onProblems: (problems: readonly string[]) => void;
 }
 
-export class ConfigKeeper {
-  readonly #options: ConfigKeeperOptions;
+export class ConfigReconciler {
+  readonly #options: ConfigReconcilerOptions;
   #running: Config | undefined;
   #problems: string | undefined;
   #planned: { readonly at: number; readonly timer: Timer } | undefined;
 
-  constructor(options: ConfigKeeperOptions) {
+  constructor(options: ConfigReconcilerOptions) {
     this.#options = options;
   }
 

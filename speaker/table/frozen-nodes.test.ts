@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
-import { programHangs } from "../linux/probes/tls-probe.ts";
+import { probeKubelet } from "../linux/probes/tls-probe.ts";
 import { FrozenNodes } from "./frozen-nodes.ts";
 
 test("a kubelet is asked less and less often, and its port can be nonsense", async () => {
@@ -11,7 +11,7 @@ test("a kubelet is asked less and less often, and its port can be nonsense", asy
     clock,
     log: silentLogger,
     nodeOf: (name) => ({ metadata: { name }, status: { addresses: [{ type: "InternalIP", address: "127.0.0.1" }], daemonEndpoints: { kubeletEndpoint: { Port: 99_999 } } } }),
-    programHangs: (host, port) => ((asked += 1), programHangs(host, port)),
+    probeKubelet: (host, port) => ((asked += 1), probeKubelet(host, port)),
     onChange: () => expect.unreachable(),
   });
   nodes.take({ kind: "member", node: "node2", state: "away", before: "alive" });
@@ -28,7 +28,7 @@ test("a frozen node that dies doesn't run again, until its speaker does", async 
     clock,
     log: silentLogger,
     nodeOf: (name) => ({ metadata: { name }, status: { addresses: [{ type: "InternalIP", address: "127.0.0.1" }], daemonEndpoints: { kubeletEndpoint: { Port: 10_250 } } } }),
-    programHangs: async () => true,
+    probeKubelet: async () => true,
     onChange: (names) => frozen.push([...names]),
   });
   for (const state of ["away", "dead", "alive"] as const) {

@@ -15,7 +15,7 @@ export interface FrozenNodesOptions {
   readonly log: Logger;
   readonly nodeOf: (name: string) => Node | undefined;
   /** See `speaker/linux/probes/tls-probe.ts`. */
-  readonly programHangs: (host: string, port: number) => Promise<boolean>;
+  readonly probeKubelet: (host: string, port: number) => Promise<boolean>;
   /** Receives all frozen nodes after each change. */
   readonly onChange: (nodes: ReadonlySet<string>) => void;
 }
@@ -53,12 +53,12 @@ export class FrozenNodes {
   }
 
   async #ask(node: string, silence: Silence): Promise<void> {
-    const { clock, nodeOf, programHangs } = this.#options;
+    const { clock, nodeOf, probeKubelet } = this.#options;
     const { addresses = [], daemonEndpoints } = nodeOf(node)?.status ?? {};
     const host = addresses.find(({ type }) => type === "InternalIP")?.address;
     const port = daemonEndpoints?.kubeletEndpoint?.Port;
     // The node itself says which port it has, and can say nonsense.
-    const hangs = host !== undefined && port !== undefined && (await programHangs(host, port).catch(() => false));
+    const hangs = host !== undefined && port !== undefined && (await probeKubelet(host, port).catch(() => false));
     if (this.#silences.get(node) !== silence) return;
     this.#note(node, hangs);
     silence.timer = clock.after(silence.waitMs, () => void this.#ask(node, silence));

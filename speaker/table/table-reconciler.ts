@@ -16,7 +16,7 @@ import type { EligibilityOptions, NodeFacts, Serving, Eligibility, WithdrawReaso
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
 import type { AddressTable, TableChange } from "../../lib/placement/address-table.ts";
 import { isNextHop, nextHopsOf } from "../../lib/placement/next-hops.ts";
-import { endpointFacts, isNotReady, nodeFacts, serviceFacts, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { endpointInfo, isNotReady, nodeFacts, serviceInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 
 /**
  * The first change of the table is sent at once, and those within this time after it are sent together (milliseconds). Each one
@@ -24,7 +24,7 @@ import { endpointFacts, isNotReady, nodeFacts, serviceFacts, serviceKeyOfSlice }
  */
 export const GATHER_MS = 50;
 
-export interface TableKeeperOptions {
+export interface TableReconcilerOptions {
   readonly eligibility: EligibilityOptions;
   readonly clock: Clock;
   readonly log: Logger;
@@ -38,8 +38,8 @@ export interface TableKeeperOptions {
 }
 
 /** Turns changes of the cluster into changes of the table. Sends nothing before `start`. */
-export class TableKeeper {
-  readonly #options: TableKeeperOptions;
+export class TableReconciler {
+  readonly #options: TableReconcilerOptions;
   readonly #nodes = new Map<string, NodeFacts>();
   readonly #notReady = new Set<string>();
   #frozen: ReadonlySet<string> = new Set();
@@ -55,7 +55,7 @@ export class TableKeeper {
   #flushedAt = Number.NEGATIVE_INFINITY;
   #isFirst = true;
 
-  constructor(options: TableKeeperOptions) {
+  constructor(options: TableReconcilerOptions) {
     this.#options = options;
   }
 
@@ -130,7 +130,7 @@ export class TableKeeper {
     const config = this.#config;
     if (config === undefined || node === undefined) return undefined;
     const balancers = this.#options.services.list().filter(({ spec }) => spec.type === "LoadBalancer");
-    return { config, node, options, services: balancers.map((service) => ({ facts: serviceFacts(service), serving: this.#serving(keyOf(service)) })) };
+    return { config, node, options, services: balancers.map((service) => ({ facts: serviceInfo(service), serving: this.#serving(keyOf(service)) })) };
   }
 
   /**
@@ -142,7 +142,7 @@ export class TableKeeper {
     const outside = [...new Set([...this.#options.table.serviceKeys(), ...overBgp])].filter((key) => {
       const service = this.#options.services.get(key);
       if (service === undefined || service.spec.type !== "LoadBalancer") return false;
-      const facts = serviceFacts(service);
+      const facts = serviceInfo(service);
       const addresses = parseIngress(facts.ingress);
       return addresses !== undefined && addresses.length > 0 && poolOf(config, facts, addresses) === undefined;
     });
@@ -192,7 +192,7 @@ export class TableKeeper {
   #judge(key: string): Eligibility | undefined {
     const service = this.#options.services.get(key);
     if (service === undefined || this.#config === undefined) return undefined;
-    const eligibility = eligibilityOf(serviceFacts(service), this.#serving(key), this.#coverageOf(this.#config));
+    const eligibility = eligibilityOf(serviceInfo(service), this.#serving(key), this.#coverageOf(this.#config));
     if (eligibility.kind !== "announce") return eligibility;
     // During a migration, the address stays on its node, even if MetalLB is too slow to answer a question about it.
     const chosen = this.#options.nodeOfMetalLb(key);
@@ -206,7 +206,7 @@ export class TableKeeper {
 
   /** Pods on frozen nodes count only if there are no others. */
   #serving(key: string): Serving {
-    const endpoints = this.#slices.of(key).flatMap(endpointFacts);
+    const endpoints = this.#slices.of(key).flatMap(endpointInfo);
     const others = servingOf(endpoints.filter(({ nodeName = "" }) => !this.#frozen.has(nodeName)));
     return others.any ? others : servingOf(endpoints);
   }

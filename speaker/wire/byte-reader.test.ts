@@ -36,7 +36,7 @@ describe("byte reader", () => {
     expect(copy).toEqual(Uint8Array.of(1, 2));
   });
 
-  test("a sub-reader can't reach its neighbour, and its errors point into the whole message", () => {
+  test("a sub-reader can't reach its neighbor, and its errors point into the whole message", () => {
     const reader = new ByteReader(Uint8Array.of(0, 1, 2, 3, 4), { clause });
     reader.u8();
     const inner = reader.within(2);

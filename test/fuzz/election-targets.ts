@@ -73,4 +73,4 @@ const canary: FuzzTarget = {
   },
 };
 
-export const agreementTargets: readonly FuzzTarget[] = [message, canary];
+export const electionTargets: readonly FuzzTarget[] = [message, canary];

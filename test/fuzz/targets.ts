@@ -15,7 +15,7 @@ import { seededRandom } from "../../lib/runtime/random.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { loadVectors } from "../vectors/load.ts";
-import { agreementTargets } from "./election-targets.ts";
+import { electionTargets } from "./election-targets.ts";
 import { bgpTargets } from "./bgp-targets.ts";
 import { systemTargets } from "./system-targets.ts";
 
@@ -122,4 +122,4 @@ const canary: FuzzTarget = {
   },
 };
 
-export const targets: readonly FuzzTarget[] = [arp, responder, ndp, ndpResponder, bfd, ...systemTargets, ...bgpTargets, ...agreementTargets, canary];
+export const targets: readonly FuzzTarget[] = [arp, responder, ndp, ndpResponder, bfd, ...systemTargets, ...bgpTargets, ...electionTargets, canary];

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
-import { expectNeighbour } from "../lab/neighbors.ts";
+import { expectNeighbor } from "../lab/neighbors.ts";
 import { expectLeader, serviceOf, settledLeader } from "../lab/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import { app, deployment, service } from "../lab/walkthrough/manifests.ts";
@@ -60,5 +60,5 @@ function expectAddresses(lab: KindLab, name: string, expected: readonly string[]
 
 /** Waits until this node leads the Service, and only it answers for the addresses. */
 async function expectHeldBy(lab: KindLab, { name, addresses, node }: { readonly name: string; readonly addresses: readonly string[]; readonly node: string }): Promise<void> {
-  for (const address of addresses) await (address.includes(":") ? expectNeighbour(lab, address, node) : expectLeader(lab, name, address, node));
+  for (const address of addresses) await (address.includes(":") ? expectNeighbor(lab, address, node) : expectLeader(lab, name, address, node));
 }

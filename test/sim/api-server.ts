@@ -3,7 +3,7 @@
  * node that starts lists everything. After an outage, it receives the missed changes when its watch is back.
  */
 
-import type { AgreementInput } from "../../speaker/election/election-protocol.ts";
+import type { ElectionInput } from "../../speaker/election/election-protocol.ts";
 import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
 import type { Instant } from "../../speaker/machine.ts";
 import type { ListedPeer } from "../../speaker/election/membership/membership.ts";
@@ -32,7 +32,7 @@ interface View {
 
 export interface ApiOptions {
   at(at: Instant, task: (now: Instant) => void): void;
-  feed(node: NodeId, input: AgreementInput, now: Instant): void;
+  feed(node: NodeId, input: ElectionInput, now: Instant): void;
   /** There is a process that receives changes. */
   hasProcess(node: NodeId): boolean;
 }
@@ -134,7 +134,7 @@ export class ApiServer {
   #sync(node: NodeId, upTo: number, now: Instant): void {
     const view = this.#view(node);
     if (view.isAway || view.isHung || !this.#options.hasProcess(node)) return;
-    const feed = (input: AgreementInput): void => this.#options.feed(node, input, now);
+    const feed = (input: ElectionInput): void => this.#options.feed(node, input, now);
     if (!view.hasListed) feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
     for (const [address, { row, version }] of this.#rows) {
       if (version <= view.version || (version > upTo && view.hasListed)) continue;

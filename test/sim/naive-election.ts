@@ -3,29 +3,29 @@
  * address. The checkers must find its errors.
  */
 
-import type { AgreementInput, AgreementOptions, AgreementOutput } from "../../speaker/election/election-protocol.ts";
+import type { ElectionInput, ElectionOptions, ElectionOutput } from "../../speaker/election/election-protocol.ts";
 import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
-import type { InterfaceFact } from "../../speaker/layer2/network-interface.ts";
+import type { NetworkInterface } from "../../speaker/layer2/network-interface.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
-import type { AgreementMachine } from "./node.ts";
+import type { ElectionMachine } from "./node.ts";
 
 /** A node without a message for this time counts as away. */
 const SILENCE_MS = 800;
 
-export class NaiveAgreement implements AgreementMachine {
-  readonly #options: AgreementOptions;
+export class NaiveElection implements ElectionMachine {
+  readonly #options: ElectionOptions;
   readonly #heard = new Map<string, Instant>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #led = new Set<string>();
   #peers: readonly { readonly node: string; readonly address: string }[] = [];
-  #interfaces: readonly InterfaceFact[] = [];
+  #interfaces: readonly NetworkInterface[] = [];
   #next: Instant | undefined;
   #readyAt: Instant | undefined;
   readonly #returnersFirst: boolean;
   readonly #returnedAt = new Map<string, Instant>();
 
   /** @param returnersFirst returning nodes come before the others */
-  constructor(options: AgreementOptions, random: Random, returnersFirst = false) {
+  constructor(options: ElectionOptions, random: Random, returnersFirst = false) {
     this.#options = options;
     this.#returnersFirst = returnersFirst;
     random.next();
@@ -35,8 +35,8 @@ export class NaiveAgreement implements AgreementMachine {
     return this.#next;
   }
 
-  handle(input: AgreementInput, now: Instant): AgreementOutput[] {
-    const outputs: AgreementOutput[] = [];
+  handle(input: ElectionInput, now: Instant): ElectionOutput[] {
+    const outputs: ElectionOutput[] = [];
     this.#next ??= now;
     if (input.kind === "datagram") this.#hear(new TextDecoder().decode(input.bytes.subarray(2)), now);
     if (input.kind === "peers") this.#peers = input.peers;
@@ -61,7 +61,7 @@ export class NaiveAgreement implements AgreementMachine {
     this.#heard.set(node, now);
   }
 
-  #elect(now: Instant, outputs: AgreementOutput[]): void {
+  #elect(now: Instant, outputs: ElectionOutput[]): void {
     const isAlive = (node: string): boolean => node === this.#options.node || now - (this.#heard.get(node) ?? -1e9) < SILENCE_MS;
     const returnedAt = ({ node }: { readonly node: string }): Instant => (this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0);
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {

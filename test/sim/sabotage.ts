@@ -3,11 +3,11 @@
  * Otherwise, the simulation doesn't check this rule.
  */
 
-import type { AgreementInput, AgreementOutput } from "../../speaker/election/election-protocol.ts";
+import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
 import { Envelopes } from "../../speaker/election/membership/envelope.ts";
 import type { MachineFactory } from "./cluster.ts";
 import { machines } from "./machines.ts";
-import type { AgreementMachine } from "./node.ts";
+import type { ElectionMachine } from "./node.ts";
 import { cutOff } from "./scenarios/terms.ts";
 
 export interface Canary {
@@ -21,24 +21,24 @@ export interface Canary {
   readonly machine: MachineFactory;
 }
 
-type Wrap = (handle: (input: AgreementInput) => AgreementOutput[], input: AgreementInput) => AgreementOutput[];
+type Wrap = (handle: (input: ElectionInput) => ElectionOutput[], input: ElectionInput) => ElectionOutput[];
 
 /** A machine whose inputs and outputs pass through `wrap`. */
-function wrapped(machine: AgreementMachine, wrap: Wrap): AgreementMachine {
+function wrapped(machine: ElectionMachine, wrap: Wrap): ElectionMachine {
   return {
     handle: (input, now) => wrap((inner) => machine.handle(inner, now), input),
     nextTimeout: () => machine.nextTimeout(),
   };
 }
 
-function agreement(...[options, random, wallMs]: Parameters<MachineFactory>): AgreementMachine {
+function agreement(...[options, random, wallMs]: Parameters<MachineFactory>): ElectionMachine {
   const factory = machines["agreement"];
   if (factory === undefined) throw new Error("no agreement");
   return factory(options, random, wallMs);
 }
 
 /** Whether an output contains claims. */
-function hasClaims(output: AgreementOutput): boolean {
+function hasClaims(output: ElectionOutput): boolean {
   if (output.kind !== "datagram") return false;
   const message = new Envelopes([], { next: () => 0 }).open("", output.bytes);
   return message === "part" || (typeof message !== "string" && message.body.kind === "update");

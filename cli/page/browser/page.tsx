@@ -7,7 +7,7 @@ import type { NodeReport } from "../../../lib/diagnosis/node-report.ts";
 import type { PoolReport } from "../../../lib/diagnosis/pool-report.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/service-report.ts";
-import type { SessionFact } from "../../../lib/diagnosis/speaker-statuses.ts";
+import type { SessionStatus } from "../../../lib/diagnosis/speaker-statuses.ts";
 import { timelineOf, type TimelineEntry } from "../../../lib/diagnosis/timeline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 
@@ -184,7 +184,7 @@ function Nodes({ nodes }: { readonly nodes: readonly NodeReport[] }): JSX.Elemen
   </tr>)}</Table>;
 }
 
-function Sessions({ sessions }: { readonly sessions: readonly SessionFact[] }): JSX.Element {
+function Sessions({ sessions }: { readonly sessions: readonly SessionStatus[] }): JSX.Element {
   return <Table head={["Node", "Router", "State", "Since", "Prefixes", "BFD", "Last error"]}>{sessions.toSorted((a, b) => a.node.localeCompare(b.node)).map(({ node, peer, vrf, state, since, prefixesSent, bfd, lastError }) => <tr key={`${node} ${peer} ${vrf}`}>
     <th scope="row">{node}</th>
     <td>{peer}</td>

@@ -1,5 +1,5 @@
 /** Services that Herald ignores because of their loadBalancerClass, and that have no address or still one of Herald. */
-import { serviceFacts } from "../../placement/object-info.ts";
+import { serviceInfo } from "../../placement/object-info.ts";
 import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
 import type { ClusterView } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";
@@ -9,7 +9,7 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
   const own = cluster.parts.speakers.settings.loadBalancerClass;
   return services.filter(({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass !== own).flatMap((service): Problem[] => {
     const { metadata: { namespace = "", name }, spec: { loadBalancerIP = "" } } = service;
-    const facts = serviceFacts(service);
+    const facts = serviceInfo(service);
     const isSilent = wasServed(facts, cluster);
     if (!isSilent && facts.ingress.length > 0) return [];
     // Kubernetes allows a change of the class only together with the type. The type NodePort keeps the ports.

@@ -2,14 +2,14 @@
  * What this node announces. Compares the addresses and interfaces of a group with what it announced before, and reports only
  * the difference. So an address that moves from one group of this node to another continues without a gap.
  */
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { AddressRow, ClaimsOutput, LostReason, LeadReason } from "./claims-protocol.ts";
 import { sameInterfaces } from "./group-table.ts";
 import type { Group, GroupTable } from "./group-table.ts";
 
 /** `blocked`: this node would announce the address, but has no suitable interface. */
 type Announcement =
-  | { readonly state: "leads" | "handingOver"; readonly interfaces: readonly InterfaceFact[] }
+  | { readonly state: "leads" | "handingOver"; readonly interfaces: readonly NetworkInterface[] }
   | { readonly state: "blocked"; readonly wanted: AddressRow["interfaces"] };
 
 export class Announcements {

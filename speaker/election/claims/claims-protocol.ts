@@ -3,7 +3,7 @@
  * says when an address moves.
  */
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 
 export type { AddressRow };
 
@@ -22,7 +22,7 @@ export interface ClaimEntry {
 }
 
 /** An interface that can announce addresses. */
-export interface Station {
+export interface PeerInterface {
   readonly name: string;
   /** Lower case with colons. */
   readonly mac: string;
@@ -61,7 +61,7 @@ export interface NodeFacts {
    */
   readonly inMajority: boolean;
   /** Its interfaces that can announce. The others answer with their MAC addresses while the node has no speaker. */
-  readonly stations: readonly Station[];
+  readonly stations: readonly PeerInterface[];
 }
 
 /** Identifies the state of a list, so that other nodes notice if their copy is outdated. */
@@ -98,7 +98,7 @@ export type ClaimsInput =
   | { readonly kind: "fresh"; readonly fresh: boolean }
   /** Nodes whose condition Ready isn't true. If such a node has no speaker either, it loses its addresses. */
   | { readonly kind: "notReady"; readonly nodes: readonly string[] }
-  | { readonly kind: "interfaces"; readonly interfaces: readonly InterfaceFact[] }
+  | { readonly kind: "interfaces"; readonly interfaces: readonly NetworkInterface[] }
   /** All other Herald nodes, in every state. */
   | { readonly kind: "members"; readonly members: readonly ElectionMember[] }
   /** The nodes that count for a majority, including this one: those with a listed pod, and members that didn't leave. */
@@ -134,7 +134,7 @@ export type ClaimsOutput =
   /** Continue to answer requests, but send no announcements, because another node takes the address over. */
   | { readonly kind: "handingOver"; readonly address: string; readonly to: string }
   /** Ask the network who has the address. The answers come as `holder`. */
-  | { readonly kind: "whoHas"; readonly address: string; readonly interfaces: readonly InterfaceFact[] }
+  | { readonly kind: "whoHas"; readonly address: string; readonly interfaces: readonly NetworkInterface[] }
   /** Read the frames that wait, and pass the answers on, before the next timeout. */
   | { readonly kind: "readFrames" }
   /**
@@ -155,7 +155,7 @@ export type ClaimsOutput =
 
 /** Outputs that the machine without membership has too. */
 export type LeadershipOutput =
-  | { readonly kind: "leads"; readonly address: string; readonly reason: LeadReason; readonly interfaces: readonly InterfaceFact[]; readonly taken: boolean }
+  | { readonly kind: "leads"; readonly address: string; readonly reason: LeadReason; readonly interfaces: readonly NetworkInterface[]; readonly taken: boolean }
   | { readonly kind: "blocked"; readonly address: string; readonly wanted: readonly string[] | "all" }
   | { readonly kind: "lost"; readonly address: string; readonly reason: LostReason };
 

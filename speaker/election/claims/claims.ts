@@ -26,7 +26,7 @@
  * | `local-status.ts` | whether this node may take addresses, and belongs to the majority |
  */
 import { Deadlines } from "../../deadlines.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { CONTROL_ADDRESS } from "../../layer2/neighbor-frames.ts";
 import type { Instant, Machine, Random } from "../../machine.ts";
 import { Announcements } from "./announcements.ts";
@@ -38,8 +38,8 @@ import { GroupTable } from "./group-table.ts";
 import type { Group } from "./group-table.ts";
 import { LocalStatus, START_AFTER_MS } from "./local-status.ts";
 import { PeerLists } from "./peer-lists.ts";
-import { StandIn } from "./proxy-responder.ts";
-import { WireQuestions } from "./conflict-detector.ts";
+import { ProxyResponder } from "./proxy-responder.ts";
+import { ConflictDetector } from "./conflict-detector.ts";
 
 /** Delay before groups are checked after other nodes changed. Several nodes often change at the same time. */
 const RELOOK_AFTER_MS = 5;
@@ -76,15 +76,15 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   readonly #table = new GroupTable();
   readonly #announcements: Announcements;
   readonly #keeper: GroupKeeper;
-  readonly #standIn: StandIn;
-  readonly #questions: WireQuestions;
+  readonly #proxyMac: ProxyResponder;
+  readonly #questions: ConflictDetector;
   /** Groups to check. */
   readonly #touched = new Set<Group>();
   /** Groups of this node that another node has just claimed. */
   readonly #contested = new Set<Group>();
   /** The set of suitable nodes may be different now. */
   #membersChanged = false;
-  #pendingInterfaces: readonly InterfaceFact[] = [];
+  #pendingInterfaces: readonly NetworkInterface[] = [];
   /**
    * Number of groups that this node must still check since it may claim. It takes back what it led before its restart. Undefined before
    * and after that.
@@ -118,9 +118,9 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     this.#peers = peers;
     this.#status = status;
     this.#announcements = announcements;
-    const questions = (this.#questions = new WireQuestions({ table, emit, random: options.random }));
+    const questions = (this.#questions = new ConflictDetector({ table, emit, random: options.random }));
     this.#keeper = new GroupKeeper({ node, wallMs, failback, own, peers, status, table, candidates, announcements, deadlines, questions, emit });
-    this.#standIn = new StandIn({ node, peers, table, status });
+    this.#proxyMac = new ProxyResponder({ node, peers, table, status });
   }
 
   handle(input: ClaimsInput, now: Instant): ClaimsOutput[] {
@@ -146,9 +146,9 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     return { isReady: this.#own.facts.ready, digests: this.#isPublished ? [this.#own.digest(), ...others] : others };
   }
 
-  /** See `StandIn`. */
-  standIn(address: string, interfaceIndex: number): string | undefined {
-    return this.#standIn.answerFor(address, interfaceIndex);
+  /** See `ProxyResponder`. */
+  proxyMac(address: string, interfaceIndex: number): string | undefined {
+    return this.#proxyMac.answerFor(address, interfaceIndex);
   }
 
   /** The node that leads the address, as far as this node knows. For the simulation. */

@@ -42,7 +42,7 @@ interface Question {
   isRead: boolean;
 }
 
-export class WireQuestions {
+export class ConflictDetector {
   readonly #table: GroupTable;
   readonly #emit: (output: ClaimsOutput) => void;
   readonly #random: Random;

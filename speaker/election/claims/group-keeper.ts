@@ -24,7 +24,7 @@ import type { Group, GroupTable, Vacancy } from "./group-table.ts";
 import type { LocalStatus } from "./local-status.ts";
 import type { PeerLists } from "./peer-lists.ts";
 import type { Peer } from "./peer.ts";
-import type { AddressUse, WireQuestions } from "./conflict-detector.ts";
+import type { AddressUse, ConflictDetector } from "./conflict-detector.ts";
 
 /** Time for which the other nodes leave a group to the node that probably takes it. */
 const RELEASE_HOLDS_MS = 300;
@@ -62,7 +62,7 @@ export interface KeeperOptions {
   readonly candidates: Candidates;
   readonly announcements: Announcements;
   readonly deadlines: Deadlines<ClaimsTimer>;
-  readonly questions: WireQuestions;
+  readonly questions: ConflictDetector;
   readonly emit: (output: ClaimsOutput) => void;
 }
 

@@ -5,9 +5,9 @@
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
 import { hasOtherScores } from "../../../lib/placement/placement.ts";
 import { rank } from "../../../lib/placement/rank.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { Instant } from "../../machine.ts";
-import type { AddressRow, LeadReason, Station } from "./claims-protocol.ts";
+import type { AddressRow, LeadReason, PeerInterface } from "./claims-protocol.ts";
 import { stationsFor, stationsOf } from "./networks.ts";
 
 /** A group that this node can take if no other node does. */
@@ -88,15 +88,15 @@ export class GroupTable {
   readonly #groups = new Map<string, Group>();
   readonly #groupOf = new Map<string, Group>();
   /** Undefined until the interfaces are known. */
-  #usable: readonly InterfaceFact[] | undefined;
-  #stations: readonly Station[] = [];
+  #usable: readonly NetworkInterface[] | undefined;
+  #stations: readonly PeerInterface[] = [];
 
-  get usable(): readonly InterfaceFact[] {
+  get usable(): readonly NetworkInterface[] {
     return this.#usable ?? [];
   }
 
   /** The usable interfaces, as other nodes know them. */
-  get stations(): readonly Station[] {
+  get stations(): readonly PeerInterface[] {
     return this.#stations;
   }
 
@@ -105,7 +105,7 @@ export class GroupTable {
   }
 
   /** A usable interface isn't usable any more. */
-  wouldLose(interfaces: readonly InterfaceFact[]): boolean {
+  wouldLose(interfaces: readonly NetworkInterface[]): boolean {
     return this.usable.some(({ index, mac }) => !interfaces.some((fact) => fact.index === index && fact.mac === mac && fact.usable));
   }
 
@@ -147,7 +147,7 @@ export class GroupTable {
   }
 
   /** Updates the interfaces. Returns true if a usable one was added, removed, or changed. */
-  setInterfaces(interfaces: readonly InterfaceFact[]): boolean {
+  setInterfaces(interfaces: readonly NetworkInterface[]): boolean {
     const usable = interfaces.filter((candidate) => candidate.usable);
     this.#ownMacs = new Set(interfaces.filter((each) => each.usable || each.reason === "enslaved").map(({ mac }) => mac));
     if (this.#usable !== undefined && JSON.stringify(usable) === JSON.stringify(this.#usable)) return false;
@@ -157,7 +157,7 @@ export class GroupTable {
   }
 
   /** The interfaces on which this node can announce the address. */
-  usableFor(row: AddressRow): readonly InterfaceFact[] {
+  usableFor(row: AddressRow): readonly NetworkInterface[] {
     const names = new Set(stationsFor(this.#stations, row).stations.map(({ name }) => name));
     return this.usable.filter(({ name }) => names.has(name));
   }
@@ -192,7 +192,7 @@ function prefersOthers(before: readonly Candidate[], after: readonly Candidate[]
   return compared.result;
 }
 
-export function sameInterfaces(a: readonly InterfaceFact[], b: readonly InterfaceFact[]): boolean {
+export function sameInterfaces(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
   if (a === b) return true;
   return a.length === b.length && a.every((fact, index) => fact.index === b[index]?.index && fact.mac === b[index]?.mac && fact.name === b[index]?.name);
 }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Station } from "./claims-protocol.ts";
-import { fitOf, FOREIGN_FIT, neighbourOf, stationsFor } from "./networks.ts";
+import type { PeerInterface } from "./claims-protocol.ts";
+import { fitOf, FOREIGN_FIT, neighborOf, stationsFor } from "./networks.ts";
 
-const station = (name: string, addresses: readonly string[], change: Partial<Station> = {}): Station => ({ name, mac: `mac of ${name}`, addresses, hasIpv6: true, isSecondary: false, ...change });
+const station = (name: string, addresses: readonly string[], change: Partial<PeerInterface> = {}): PeerInterface => ({ name, mac: `mac of ${name}`, addresses, hasIpv6: true, isSecondary: false, ...change });
 const row = (address: string, interfaces: readonly string[] | "all" = "all"): Parameters<typeof stationsFor>[1] => ({ address, group: address, interfaces, candidates: [] });
 const names = (...args: Parameters<typeof stationsFor>): string[] => stationsFor(...args).stations.map(({ name }) => name);
 
@@ -43,7 +43,7 @@ test("a node in the network of an address comes before others, and one without i
   expect([[publicVlan], [management], []].map((stations) => fitOf(stations, row("203.0.113.80")))).toEqual([1, FOREIGN_FIT, 0]);
 });
 
-test("an interface knows its neighbour on the other node", () => {
-  expect(neighbourOf(management, [publicVlan, station("ens3", ["10.0.0.9/24"])])?.name).toBe("ens3");
-  expect(neighbourOf(management, [publicVlan])).toBeUndefined();
+test("an interface knows its neighbor on the other node", () => {
+  expect(neighborOf(management, [publicVlan, station("ens3", ["10.0.0.9/24"])])?.name).toBe("ens3");
+  expect(neighborOf(management, [publicVlan])).toBeUndefined();
 });

@@ -5,10 +5,10 @@
  */
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
 import type { Subnet } from "../../layer2/neighbor-frames.ts";
-import type { AddressRow, Station } from "./claims-protocol.ts";
+import type { AddressRow, PeerInterface } from "./claims-protocol.ts";
 
 /**
  * Value of a node that has a usable interface, but isn't in the network of the address. It's small, so that the node that can announce
@@ -17,7 +17,7 @@ import type { AddressRow, Station } from "./claims-protocol.ts";
 export const FOREIGN_FIT = 0.0001;
 
 /** What the other nodes must know about the interfaces of this one. */
-export function stationsOf(interfaces: readonly InterfaceFact[]): Station[] {
+export function stationsOf(interfaces: readonly NetworkInterface[]): PeerInterface[] {
   return interfaces.filter(({ usable }) => usable).map(({ name, mac, addresses = [], linkLocal, isSecondary = false }) => ({
     name,
     mac,
@@ -28,7 +28,7 @@ export function stationsOf(interfaces: readonly InterfaceFact[]): Station[] {
 }
 
 /** The interfaces on which the address can be announced, and whether they are in its network. */
-export function stationsFor(stations: readonly Station[], { address, interfaces }: AddressRow): { readonly stations: readonly Station[]; readonly isHome: boolean } {
+export function stationsFor(stations: readonly PeerInterface[], { address, interfaces }: AddressRow): { readonly stations: readonly PeerInterface[]; readonly isHome: boolean } {
   const isIpv6 = address.includes(":");
   const able = stations.filter((station) => {
     if (isIpv6 && !station.hasIpv6) return false;
@@ -42,7 +42,7 @@ export function stationsFor(stations: readonly Station[], { address, interfaces 
 }
 
 /** How well a node with these interfaces can announce the address: 1, FOREIGN_FIT, or 0 if it can't. */
-export function fitOf(stations: readonly Station[], row: AddressRow): number {
+export function fitOf(stations: readonly PeerInterface[], row: AddressRow): number {
   const fits = fitsOf(stations);
   const known = fits.get(row);
   if (known !== undefined) return known;
@@ -56,12 +56,12 @@ type Fits = WeakMap<AddressRow, number>;
 
 /** Most nodes are in the same networks. They share what is known, because a speaker asks for each pair of a node and an address. */
 const fitsByNetworks = new Map<string, Fits>();
-const fitsByStations = new WeakMap<readonly Station[], Fits>();
+const fitsByStations = new WeakMap<readonly PeerInterface[], Fits>();
 /** Most combinations of networks that are remembered. */
 const MAX_COMBINATIONS = 1000;
 
 /** Call it when the interfaces of a node arrive. Later, those of a thousand nodes together would take too long. */
-export function fitsOf(stations: readonly Station[]): Fits {
+export function fitsOf(stations: readonly PeerInterface[]): Fits {
   const known = fitsByStations.get(stations);
   if (known !== undefined) return known;
   const networks = JSON.stringify(stations.map((station) => [station.name, station.hasIpv6, station.isSecondary, subnetsOf(station).map(({ own, mask }) => `${own.family} ${own.value & mask} ${mask}`)]));
@@ -73,17 +73,17 @@ export function fitsOf(stations: readonly Station[]): Fits {
 }
 
 /** The interface in the network of this one. Undefined if there is none. */
-export function neighbourOf(station: Station, others: readonly Station[]): Station | undefined {
+export function neighborOf(station: PeerInterface, others: readonly PeerInterface[]): PeerInterface | undefined {
   return others.find((other) => other.addresses.some((own) => isInNetwork(station, own.slice(0, own.indexOf("/")))));
 }
 
-function isInNetwork(station: Station, address: string): boolean {
+function isInNetwork(station: PeerInterface, address: string): boolean {
   return ownAddressFor(subnetsOf(station), parseIpAddress(address)) !== undefined;
 }
 
-const knownSubnets = new WeakMap<Station, readonly Subnet[]>();
+const knownSubnets = new WeakMap<PeerInterface, readonly Subnet[]>();
 
-function subnetsOf(station: Station): readonly Subnet[] {
+function subnetsOf(station: PeerInterface): readonly Subnet[] {
   const known = knownSubnets.get(station) ?? station.addresses.map((own) => {
     const [address = "", length = ""] = own.split("/");
     return subnetOf(parseIpAddress(address), Number(length));

@@ -199,7 +199,7 @@ export class PeerLists {
     const [wasPresent, wasDead] = [peer.isPresent, peer.state === "dead"];
     peer.state = state;
     if (!wasPresent && peer.isPresent) {
-      // Detection forgets dead nodes. All others stay suspected until it receives something from them.
+      // FailureDetector forgets dead nodes. All others stay suspected until it receives something from them.
       if (wasDead) peer.isSuspected = false;
       // A node ignores messages of nodes that it doesn't know yet, so both may have missed the list of the other.
       this.#events.emit({ kind: "greet", to: node });

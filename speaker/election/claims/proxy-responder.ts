@@ -4,23 +4,23 @@
  * node: so it is the one that notices soonest. Two speakers that both think they are the first give the same answer.
  */
 import { observersOf } from "../failure-detector/observers.ts";
-import type { Station } from "./claims-protocol.ts";
+import type { PeerInterface } from "./claims-protocol.ts";
 import type { GroupTable } from "./group-table.ts";
 import type { PeerLists } from "./peer-lists.ts";
 import type { LocalStatus } from "./local-status.ts";
-import { neighbourOf, stationsFor } from "./networks.ts";
+import { neighborOf, stationsFor } from "./networks.ts";
 
-export interface StandInOptions {
+export interface ProxyResponderOptions {
   readonly node: string;
   readonly peers: PeerLists;
   readonly table: GroupTable;
   readonly status: LocalStatus;
 }
 
-export class StandIn {
-  readonly #options: StandInOptions;
+export class ProxyResponder {
+  readonly #options: ProxyResponderOptions;
 
-  constructor(options: StandInOptions) {
+  constructor(options: ProxyResponderOptions) {
     this.#options = options;
   }
 
@@ -33,17 +33,17 @@ export class StandIn {
     if (row === undefined || leader?.list === undefined || leader.state === "dead" || leader.isServing || !status.settled) return undefined;
     const name = table.usable.find(({ index }) => index === interfaceIndex)?.name;
     const own = table.stations.find((station) => station.name === name);
-    const absent = own === undefined ? undefined : neighbourOf(own, stationsFor(leader.list.facts.stations, row).stations);
+    const absent = own === undefined ? undefined : neighborOf(own, stationsFor(leader.list.facts.stations, row).stations);
     return absent !== undefined && this.#isFirst(leader.node, absent) ? absent.mac : undefined;
   }
 
   /** This node is the first one after the absent node whose speaker runs, and that is in its network. */
-  #isFirst(node: string, absent: Station): boolean {
+  #isFirst(node: string, absent: PeerInterface): boolean {
     const { node: self, peers, table } = this.#options;
     const isLive = (name: string): boolean => {
       const peer = peers.get(name);
       const stations = name === self ? table.stations : peer?.isServing === true ? (peer.list?.facts.stations ?? []) : [];
-      return neighbourOf(absent, stations) !== undefined;
+      return neighborOf(absent, stations) !== undefined;
     };
     return observersOf(node, peers.ring, isLive)[0] === self;
   }

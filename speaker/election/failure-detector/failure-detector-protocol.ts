@@ -32,7 +32,7 @@ export interface WatchedPeer {
  */
 export type ReportClass = "silent" | "heard" | "dead" | "away";
 
-export type DetectionInput =
+export type FailureDetectorInput =
   /** All other Herald nodes that aren't known to be dead. Replaces the previous list. A new peer counts as received now. */
   | { readonly kind: "peers"; readonly peers: readonly WatchedPeer[] }
   /**
@@ -49,7 +49,7 @@ export type DetectionInput =
   | { readonly kind: "woke"; readonly lagMs: number }
   | { readonly kind: "timeout" };
 
-export type DetectionOutput =
+export type FailureDetectorOutput =
   | { readonly kind: "heartbeat"; readonly to: string }
   /** Ask the kernel at this address whether it is alive. */
   | { readonly kind: "ask"; readonly address: string }

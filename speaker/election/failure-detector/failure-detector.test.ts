@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-import { Detection, REPORT_TTL_MS, UNREACHABLE_AFTER_MS } from "./failure-detector.ts";
-import type { DetectionInput, DetectionOutput, WatchedPeer } from "./failure-detector-protocol.ts";
+import { FailureDetector, REPORT_TTL_MS, UNREACHABLE_AFTER_MS } from "./failure-detector.ts";
+import type { FailureDetectorInput, FailureDetectorOutput, WatchedPeer } from "./failure-detector-protocol.ts";
 import { FakeSegment } from "./network-fake.ts";
 import { observedBy, observerRing, observersOf } from "./observers.ts";
 import { deadAfterMs, PROFILES } from "./profiles.ts";
@@ -24,7 +24,7 @@ function segment(nodes: readonly string[] = THREE, profile = PROFILE): FakeSegme
 }
 
 /** The nodes whose messages the node watches, and receives. */
-const heard = (detection: Detection, nodes: readonly string[]): string[] => nodes.filter((node) => detection.hears(node));
+const heard = (detection: FailureDetector, nodes: readonly string[]): string[] => nodes.filter((node) => detection.hears(node));
 
 /** Peers whose speakers are members. */
 function live(...nodes: readonly string[]): WatchedPeer[] {
@@ -156,15 +156,15 @@ describe("how many must agree", () => {
   });
 
   test("a report about an earlier boot, from a stranger, from the peer itself or long ago counts for nothing", () => {
-    const detection = new Detection({ node: "b", profile: PROFILE });
-    const deaths = (inputs: readonly DetectionInput[], at: number): DetectionOutput[] => inputs.flatMap((input) => detection.handle(input, at)).filter(({ kind }) => kind === "nodeDead");
+    const detection = new FailureDetector({ node: "b", profile: PROFILE });
+    const deaths = (inputs: readonly FailureDetectorInput[], at: number): FailureDetectorOutput[] => inputs.flatMap((input) => detection.handle(input, at)).filter(({ kind }) => kind === "nodeDead");
     detection.handle({ kind: "peers", peers: live("a", "c", "d") }, 0);
     detection.handle({ kind: "heard", node: "a", boot: 7 }, 0);
     const report = { kind: "report", from: "c", about: "a", boot: 7, class: "silent" } as const;
     for (let at = 100; at <= 5_000; at += 10) {
       // The others live, a is silent.
-      const living: DetectionInput[] = ["c", "d"].map((node) => ({ kind: "heard", node, boot: 1 }));
-      const reports: DetectionInput[] = at < 130 ? [report] : at < REPORT_TTL_MS + 200 ? [] : [{ ...report, boot: 6 }, { ...report, from: "stranger" }, { ...report, from: "a" }];
+      const living: FailureDetectorInput[] = ["c", "d"].map((node) => ({ kind: "heard", node, boot: 1 }));
+      const reports: FailureDetectorInput[] = at < 130 ? [report] : at < REPORT_TTL_MS + 200 ? [] : [{ ...report, boot: 6 }, { ...report, from: "stranger" }, { ...report, from: "a" }];
       // The only report in time is forgotten, because a sends something again.
       if (at === 130) living.push({ kind: "heard", node: "a", boot: 7 });
       expect(deaths([...living, ...reports, { kind: "timeout" }], at)).toEqual([]);
@@ -173,7 +173,7 @@ describe("how many must agree", () => {
   });
 
   test("messages with an older boot ID are ignored, and a new one starts again", () => {
-    const detection = new Detection({ node: "b", profile: PROFILE });
+    const detection = new FailureDetector({ node: "b", profile: PROFILE });
     detection.handle({ kind: "peers", peers: live("a") }, 0);
     detection.handle({ kind: "heard", node: "a", boot: 7 }, 10);
     detection.handle({ kind: "heard", node: "a", boot: 6 }, 100);
@@ -241,7 +241,7 @@ describe("waking up", () => {
   });
 
   test("a pause delays a running suspicion by its length and one probe interval", () => {
-    const detection = new Detection({ node: "b", profile: PROFILE });
+    const detection = new FailureDetector({ node: "b", profile: PROFILE });
     const isDeadAt = (now: number): boolean => {
       detection.handle({ kind: "frame" }, now);
       return detection.handle({ kind: "timeout" }, now).some(({ kind }) => kind === "nodeDead");
@@ -255,7 +255,7 @@ describe("waking up", () => {
   });
 
   test("a short lag changes nothing", () => {
-    const detection = new Detection({ node: "b", profile: PROFILE });
+    const detection = new FailureDetector({ node: "b", profile: PROFILE });
     detection.handle({ kind: "peers", peers: live("a") }, 0);
     detection.handle({ kind: "woke", lagMs: 100 }, 340);
     expect(detection.handle({ kind: "timeout" }, 340)).toContainEqual({ kind: "suspected", node: "a" });
@@ -367,7 +367,7 @@ describe("properties", () => {
     );
     fc.assert(
       fc.property(fc.array(fc.tuple(input, fc.nat(200))), (inputs) => {
-        const detection = new Detection({ node: "a", profile: PROFILE });
+        const detection = new FailureDetector({ node: "a", profile: PROFILE });
         let now = 0;
         for (const [input, wait] of inputs) {
           now += wait;
@@ -386,8 +386,8 @@ function suspicions(net: FakeSegment): { by: string; node: string; at: number }[
 
 test("after a death, a node observes the same nodes as one whose speaker starts then", () => {
   const [node = "", ...others] = names(17);
-  const create = (nodes: readonly string[]): Detection => {
-    const detection = new Detection({ node, profile: PROFILE });
+  const create = (nodes: readonly string[]): FailureDetector => {
+    const detection = new FailureDetector({ node, profile: PROFILE });
     detection.handle({ kind: "peers", peers: live(...nodes) }, 0);
     return detection;
   };

@@ -20,13 +20,13 @@
 import { strict as assert } from "node:assert";
 
 import type { Instant, Machine } from "../../machine.ts";
-import type { DetectionInput, DetectionOutput, DetectionProfile, WatchedPeer } from "./failure-detector-protocol.ts";
+import type { FailureDetectorInput, FailureDetectorOutput, DetectionProfile, WatchedPeer } from "./failure-detector-protocol.ts";
 import { observedBy, observerRing, observersOf, receiversOf } from "./observers.ts";
 import type { ObserverRing } from "./observers.ts";
 import { PeerWatch } from "./peer-watch.ts";
 import { Reception } from "./reception.ts";
 
-export interface DetectionOptions {
+export interface FailureDetectorOptions {
   /** This node's name, as peers list it. */
   readonly node: string;
   readonly profile: DetectionProfile;
@@ -63,7 +63,7 @@ interface Peer {
   readonly reports: Map<string, Instant>;
 }
 
-export class Detection implements Machine<DetectionInput, DetectionOutput> {
+export class FailureDetector implements Machine<FailureDetectorInput, FailureDetectorOutput> {
   readonly #node: string;
   readonly #profile: DetectionProfile;
   readonly #reception: Reception;
@@ -76,16 +76,16 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
   #lastLook: Instant = -Infinity;
   #lastNow: Instant = -Infinity;
 
-  constructor({ node, profile }: DetectionOptions) {
+  constructor({ node, profile }: FailureDetectorOptions) {
     this.#node = node;
     this.#profile = profile;
     this.#reception = new Reception(profile);
   }
 
-  handle(input: DetectionInput, now: Instant): DetectionOutput[] {
+  handle(input: FailureDetectorInput, now: Instant): FailureDetectorOutput[] {
     assert.ok(now >= this.#lastNow, "time went back");
     this.#lastNow = now;
-    const outputs: DetectionOutput[] = [];
+    const outputs: FailureDetectorOutput[] = [];
     switch (input.kind) {
       case "peers":
         this.#setPeers(input.peers, now, outputs);
@@ -127,7 +127,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     return peer?.watch !== undefined && !peer.isSuspect;
   }
 
-  #setPeers(peers: readonly WatchedPeer[], now: Instant, outputs: DetectionOutput[]): void {
+  #setPeers(peers: readonly WatchedPeer[], now: Instant, outputs: FailureDetectorOutput[]): void {
     const listed = new Map(peers.map((peer) => [peer.node, peer]));
     listed.delete(this.#node);
     const before = this.#peers.size;
@@ -155,12 +155,12 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     }
     // A node that was found dead has left the peers before, and is still on the ring.
     if (!areSame || this.#ring.length !== this.#peers.size + 1) this.#ring = observerRing([this.#node, ...this.#peers.keys()]);
-    this.#observeNeighbours(now, outputs);
+    this.#observeNeighbors(now, outputs);
     this.#receivers = receiversOf(this.#node, this.#ring, this.#isLive);
     this.#nextBeat = this.#receivers.length === 0 ? undefined : (this.#nextBeat ?? now);
   }
 
-  #forget(peer: Peer, outputs: DetectionOutput[]): void {
+  #forget(peer: Peer, outputs: FailureDetectorOutput[]): void {
     setUnreachable(peer, false, outputs);
     this.#peers.delete(peer.node);
     for (const { reports } of this.#peers.values()) reports.delete(peer.node);
@@ -168,7 +168,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
 
   readonly #isLive = (node: string): boolean => node === this.#node || this.#peers.get(node)?.isLive === true;
 
-  #observeNeighbours(now: Instant, outputs: DetectionOutput[]): void {
+  #observeNeighbors(now: Instant, outputs: FailureDetectorOutput[]): void {
     const observed = new Set(observedBy(this.#node, this.#ring, this.#isLive));
     for (const peer of this.#peers.values()) {
       if (observed.has(peer.node)) {
@@ -181,7 +181,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     }
   }
 
-  #heard(node: string, boot: number, now: Instant, outputs: DetectionOutput[]): void {
+  #heard(node: string, boot: number, now: Instant, outputs: FailureDetectorOutput[]): void {
     const peer = this.#peers.get(node);
     if (peer === undefined || boot < peer.boot) return;
     this.#reception.received(now);
@@ -194,7 +194,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     clear(peer, outputs);
   }
 
-  #answered(address: string, now: Instant, outputs: DetectionOutput[]): void {
+  #answered(address: string, now: Instant, outputs: FailureDetectorOutput[]): void {
     this.#reception.received(now);
     for (const peer of this.#peers.values()) {
       if (peer.address !== address) continue;
@@ -203,7 +203,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     }
   }
 
-  #takeReport({ from, about, boot, class: reported }: Extract<DetectionInput, { kind: "report" }>, now: Instant, outputs: DetectionOutput[]): void {
+  #takeReport({ from, about, boot, class: reported }: Extract<FailureDetectorInput, { kind: "report" }>, now: Instant, outputs: FailureDetectorOutput[]): void {
     const peer = this.#peers.get(about);
     // A report about an earlier start says nothing about this one.
     if (peer === undefined || from === about || !this.#peers.has(from) || boot < peer.boot) return;
@@ -222,13 +222,13 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     this.#nextBeat = this.#nextBeat === undefined ? undefined : now;
   }
 
-  #timeout(now: Instant, outputs: DetectionOutput[]): void {
+  #timeout(now: Instant, outputs: FailureDetectorOutput[]): void {
     this.#lastLook = now;
     this.#beat(now, outputs);
     for (const peer of this.#peers.values()) this.#look(peer, now, outputs);
   }
 
-  #beat(now: Instant, outputs: DetectionOutput[]): void {
+  #beat(now: Instant, outputs: FailureDetectorOutput[]): void {
     if (this.#nextBeat === undefined || now < this.#nextBeat) return;
     for (const node of this.#receivers) outputs.push({ kind: "heartbeat", to: node });
     // Keeps the rhythm when it is a little late, and begins a new one when it is very late.
@@ -236,13 +236,13 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     this.#nextBeat = next > now ? next : now + this.#profile.beatIntervalMs;
   }
 
-  #look(peer: Peer, now: Instant, outputs: DetectionOutput[]): void {
+  #look(peer: Peer, now: Instant, outputs: FailureDetectorOutput[]): void {
     dropExpired(peer.reports, now);
     if (peer.watch === undefined) this.#lookAtReports(peer, now, outputs);
     else this.#observe(peer, peer.watch, now, outputs);
   }
 
-  #observe(peer: Peer, watch: PeerWatch, now: Instant, outputs: DetectionOutput[]): void {
+  #observe(peer: Peer, watch: PeerWatch, now: Instant, outputs: FailureDetectorOutput[]): void {
     if (watch.suspect(now)) suspect(peer, outputs);
     if (!watch.isSuspected) return;
     if (watch.takeAsk(now)) outputs.push({ kind: "ask", address: peer.address });
@@ -257,7 +257,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     if (peer.reports.size > 0 || !this.#hearsAnotherObserver(peer)) this.#declareDead(peer, now - watch.silentSince, outputs);
   }
 
-  #lookAtReports(peer: Peer, now: Instant, outputs: DetectionOutput[]): void {
+  #lookAtReports(peer: Peer, now: Instant, outputs: FailureDetectorOutput[]): void {
     if (peer.reports.size === 0) {
       clear(peer, outputs);
       return;
@@ -266,7 +266,7 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     if (peer.reports.size >= 2) this.#declareDead(peer, now - peer.heardAt, outputs);
   }
 
-  #declareDead(peer: Peer, silentForMs: number, outputs: DetectionOutput[]): void {
+  #declareDead(peer: Peer, silentForMs: number, outputs: FailureDetectorOutput[]): void {
     this.#forget(peer, outputs);
     outputs.push({ kind: "nodeDead", node: peer.node, silentForMs });
   }
@@ -276,25 +276,25 @@ export class Detection implements Machine<DetectionInput, DetectionOutput> {
     return observersOf(peer.node, this.#ring, this.#isLive).some((node) => node !== this.#node && this.#peers.get(node)?.isSuspect === false);
   }
 
-  #report(peer: Peer, isSilent: boolean, now: Instant, outputs: DetectionOutput[]): void {
+  #report(peer: Peer, isSilent: boolean, now: Instant, outputs: FailureDetectorOutput[]): void {
     peer.reportedAt = isSilent ? now : undefined;
     outputs.push({ kind: "report", about: peer.node, boot: peer.boot, class: isSilent ? "silent" : "heard" });
   }
 }
 
-function setUnreachable(peer: Peer, isUnreachable: boolean, outputs: DetectionOutput[]): void {
+function setUnreachable(peer: Peer, isUnreachable: boolean, outputs: FailureDetectorOutput[]): void {
   if (peer.isUnreachable === isUnreachable) return;
   peer.isUnreachable = isUnreachable;
   outputs.push({ kind: "unreachable", node: peer.node, isUnreachable });
 }
 
-function suspect(peer: Peer, outputs: DetectionOutput[]): void {
+function suspect(peer: Peer, outputs: FailureDetectorOutput[]): void {
   if (peer.isSuspect) return;
   peer.isSuspect = true;
   outputs.push({ kind: "suspected", node: peer.node });
 }
 
-function clear(peer: Peer, outputs: DetectionOutput[]): void {
+function clear(peer: Peer, outputs: FailureDetectorOutput[]): void {
   if (!peer.isSuspect) return;
   peer.isSuspect = false;
   outputs.push({ kind: "cleared", node: peer.node });

@@ -1,27 +1,27 @@
 /**
- * A network for tests: nodes that run Detection, whose kernels and processes can be off, and links that lose messages.
+ * A network for tests: nodes that run FailureDetector, whose kernels and processes can be off, and links that lose messages.
  * Latency is 1 ms.
  */
 
 import type { Instant } from "../../machine.ts";
-import { Detection } from "./failure-detector.ts";
-import type { DetectionInput, DetectionOutput, DetectionProfile } from "./failure-detector-protocol.ts";
+import { FailureDetector } from "./failure-detector.ts";
+import type { FailureDetectorInput, FailureDetectorOutput, DetectionProfile } from "./failure-detector-protocol.ts";
 
 interface Host {
   readonly name: string;
-  readonly detection: Detection;
+  readonly detection: FailureDetector;
   boot: number;
   /** off: neither kernel nor process; gone: no process; paused: the process is paused; frozen: the whole machine is paused. */
   state: "on" | "off" | "gone" | "paused" | "frozen";
   /** Messages that wait for a paused process or machine. */
-  readonly waiting: DetectionInput[];
+  readonly waiting: FailureDetectorInput[];
   sleepsSince: Instant;
 }
 
 interface Delivery {
   readonly at: Instant;
   readonly to: string;
-  readonly input: DetectionInput;
+  readonly input: FailureDetectorInput;
 }
 
 export interface SeenDeath {
@@ -36,7 +36,7 @@ export class FakeSegment {
   now: Instant = 0;
   readonly deaths: SeenDeath[] = [];
   /** Everything except heartbeats and questions, by node: [time, output]. */
-  readonly log: { readonly at: Instant; readonly by: string; readonly output: DetectionOutput }[] = [];
+  readonly log: { readonly at: Instant; readonly by: string; readonly output: FailureDetectorOutput }[] = [];
   beats = 0;
   asked = 0;
   /** Whether a message gets lost. */
@@ -48,7 +48,7 @@ export class FakeSegment {
   /** @param offsets start time of each node in ms, so that heartbeats aren't sent at the same time. */
   constructor(names: readonly string[], profile: DetectionProfile, offsets: readonly number[] = []) {
     for (const [index, name] of names.entries()) {
-      const detection = new Detection({ node: name, profile });
+      const detection = new FailureDetector({ node: name, profile });
       this.#hosts.set(name, { name, detection, boot: 1, state: "on", waiting: [], sleepsSince: 0 });
       const peers = names.filter((other) => other !== name).map((node) => ({ node, address: node, isLive: true }));
       this.at(offsets[index] ?? 0, () => this.#handle(this.#host(name), { kind: "peers", peers }));
@@ -60,7 +60,7 @@ export class FakeSegment {
     this.#events.sort((a, b) => a.at - b.at);
   }
 
-  detection(name: string): Detection {
+  detection(name: string): FailureDetector {
     return this.#host(name).detection;
   }
 
@@ -77,7 +77,7 @@ export class FakeSegment {
   }
 
   /** An input to one node, out of the ordinary. */
-  input(name: string, input: DetectionInput): void {
+  input(name: string, input: FailureDetectorInput): void {
     this.#handle(this.#host(name), input);
   }
 
@@ -104,16 +104,16 @@ export class FakeSegment {
     return next;
   }
 
-  #take(host: Host, input: DetectionInput): void {
+  #take(host: Host, input: FailureDetectorInput): void {
     if (host.state === "on") this.#handle(host, input);
     else if (host.state !== "off" && host.state !== "gone") host.waiting.push(input);
   }
 
-  #handle(host: Host, input: DetectionInput): void {
+  #handle(host: Host, input: FailureDetectorInput): void {
     for (const output of host.detection.handle(input, this.now)) this.#perform(host, output);
   }
 
-  #perform(host: Host, output: DetectionOutput): void {
+  #perform(host: Host, output: FailureDetectorOutput): void {
     switch (output.kind) {
       case "heartbeat":
         this.beats += 1;
@@ -134,9 +134,9 @@ export class FakeSegment {
     this.log.push({ at: this.now, by: host.name, output });
   }
 
-  #send(from: Host, to: string, inputs: readonly DetectionInput[]): void {
+  #send(from: Host, to: string, inputs: readonly FailureDetectorInput[]): void {
     if (!this.#hosts.has(to) || this.loses(from.name, to)) return;
-    const heard: DetectionInput = { kind: "heard", node: from.name, boot: from.boot };
+    const heard: FailureDetectorInput = { kind: "heard", node: from.name, boot: from.boot };
     for (const input of [heard, ...inputs]) this.#deliveries.push({ at: this.now + LATENCY_MS, to, input });
   }
 

@@ -38,8 +38,8 @@ describe("observers", () => {
 
   test("names that differ in the last digits only do not stay side by side", () => {
     const ring = observerRing(names(100));
-    const neighbours = ring.filter((node, at) => Number(ring[at + 1]?.slice(7)) - Number(node.slice(7)) === 1);
-    expect(neighbours.length).toBeLessThan(10);
+    const neighbors = ring.filter((node, at) => Number(ring[at + 1]?.slice(7)) - Number(node.slice(7)) === 1);
+    expect(neighbors.length).toBeLessThan(10);
   });
 
   test("a member that goes changes the observers of its predecessors only, one each", () => {

@@ -43,7 +43,7 @@ interface Known {
 /** What a message says about its sender. `old`: a newer process runs there. `unproven`: it may be from before the node's death. */
 export type Sign = "alive" | "old" | "unproven" | "stranger";
 
-export class Roster {
+export class Membership {
   readonly #node: string;
   readonly #known = new Map<string, Known>();
   #hasList = false;

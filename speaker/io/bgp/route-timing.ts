@@ -3,7 +3,7 @@
  * forwards the Service's traffic. A route to a pod that ends stays until another node has had time to take over.
  */
 import { announcementsOf, type BgpAnnouncement, type BgpContext } from "../../../lib/placement/bgp-routes.ts";
-import type { ServiceFacts, Serving } from "../../../lib/placement/eligibility.ts";
+import type { ServiceInfo, Serving } from "../../../lib/placement/eligibility.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
@@ -14,7 +14,7 @@ const TAKEOVER_MS = 1_000;
 
 /** A Service, and where its pods are. */
 export interface ServedService {
-  readonly facts: ServiceFacts;
+  readonly facts: ServiceInfo;
   readonly serving: Serving;
 }
 

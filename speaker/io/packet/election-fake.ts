@@ -1,22 +1,22 @@
 /** Fakes for tests of the driver: an elector that follows a script, and membership sockets that the test fills. */
 
-import type { AgreementInput, AgreementOutput, Elector } from "../../election/election-protocol.ts";
-import type { AgreementIo } from "./packet-loop-system.ts";
+import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
+import type { ElectionIo } from "./packet-loop-system.ts";
 
 /** An elector that answers what the test sets. */
 export class ScriptedElector implements Elector {
   /** The outputs for the next input of a kind. Used once. */
-  readonly script = new Map<AgreementInput["kind"], readonly AgreementOutput[]>();
-  readonly inputs: AgreementInput[] = [];
+  readonly script = new Map<ElectionInput["kind"], readonly ElectionOutput[]>();
+  readonly inputs: ElectionInput[] = [];
   deadline: number | undefined;
-  readonly #heard: (kind: AgreementInput["kind"]) => void;
+  readonly #heard: (kind: ElectionInput["kind"]) => void;
 
   /** @param heard receives each input, in order */
-  constructor(heard: (kind: AgreementInput["kind"]) => void) {
+  constructor(heard: (kind: ElectionInput["kind"]) => void) {
     this.#heard = heard;
   }
 
-  handle(input: AgreementInput): AgreementOutput[] {
+  handle(input: ElectionInput): ElectionOutput[] {
     this.inputs.push(input);
     this.#heard(input.kind);
     if (input.kind === "timeout") this.deadline = undefined;
@@ -31,15 +31,15 @@ export class ScriptedElector implements Elector {
 }
 
 /** The membership's sockets: what waits in them, and what they were asked to do. */
-export class FakeAgreementDoor implements AgreementIo {
-  readonly waiting: AgreementInput[] = [];
+export class FakeElectionIo implements ElectionIo {
+  readonly waiting: ElectionInput[] = [];
   readonly performed: string[] = [];
   /** What an output returns at once. */
-  readonly replies = new Map<string, readonly AgreementInput[]>();
+  readonly replies = new Map<string, readonly ElectionInput[]>();
   /** How long reading each part of the datagrams takes. */
   costMs = 0;
   /** A datagram that arrives again and again. */
-  flood: AgreementInput | undefined;
+  flood: ElectionInput | undefined;
   isOpen = true;
   readonly #fd: number;
   readonly #spend: (ms: number) => void;
@@ -53,17 +53,17 @@ export class FakeAgreementDoor implements AgreementIo {
     return fd === this.#fd;
   }
 
-  ready(): AgreementInput[] {
+  ready(): ElectionInput[] {
     if (!this.isOpen) throw new Error("closed");
     return this.waiting.splice(0);
   }
 
-  drain(): AgreementInput[] {
+  drain(): ElectionInput[] {
     this.#spend(this.costMs);
     return this.flood === undefined ? this.ready() : [this.flood];
   }
 
-  perform(output: { readonly kind: string }): AgreementInput[] {
+  perform(output: { readonly kind: string }): ElectionInput[] {
     if (!this.isOpen) throw new Error("closed");
     this.performed.push(output.kind);
     return [...(this.replies.get(output.kind) ?? [])];

@@ -6,15 +6,15 @@ import { createPoller, type Poller } from "../../linux/poll.ts";
 import { connectTcp } from "../../linux/probes/tcp-probe.ts";
 import { openUdpSocket } from "../../linux/sockets/udp-socket.ts";
 import { whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
-import type { AgreementInput } from "../../election/election-protocol.ts";
-import { AgreementSockets } from "./election-sockets.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
+import { ElectionSockets } from "./election-sockets.ts";
 
 const ONE = "127.0.0.1";
 const TWO = "127.0.0.2";
 
 let poller: Poller;
 let port: number;
-let open: AgreementSockets[];
+let open: ElectionSockets[];
 
 beforeEach(async () => {
   poller = createPoller();
@@ -29,14 +29,14 @@ afterEach(() => {
   for (const sockets of open) sockets.close();
 });
 
-function socketsOn(address: string): AgreementSockets {
-  const sockets = new AgreementSockets({ endpoint: { address, port }, icmpIdentifier: 7 }, { poller, openUdpSocket, connectTcp, openIcmpSocket, dropped: () => {}, warn: () => {} });
+function socketsOn(address: string): ElectionSockets {
+  const sockets = new ElectionSockets({ endpoint: { address, port }, icmpIdentifier: 7 }, { poller, openUdpSocket, connectTcp, openIcmpSocket, dropped: () => {}, warn: () => {} });
   open.push(sockets);
   return sockets;
 }
 
 /** What arrives within a second, until there is something. */
-function arrives(sockets: AgreementSockets): AgreementInput[] {
+function arrives(sockets: ElectionSockets): ElectionInput[] {
   for (const end = performance.now() + 1_000; performance.now() < end;) {
     const inputs = poller.wait(50).flatMap((fd) => (sockets.uses(fd) ? sockets.ready(fd) : []));
     if (inputs.length > 0) return inputs;

@@ -7,27 +7,27 @@ import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-soc
 import type { Poller } from "../../linux/poll.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
-import type { TcpQuestion } from "../../linux/probes/tcp-probe.ts";
+import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
 import { MAX_DATAGRAM_BYTES } from "../../linux/sockets/udp-socket.ts";
 import type { UdpSocket } from "../../linux/sockets/udp-socket.ts";
-import type { AgreementInput, AgreementOutput } from "../../election/election-protocol.ts";
-import { KernelQuestions } from "./liveness-prober.ts";
+import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
+import { LivenessProber } from "./liveness-prober.ts";
 import type { Instant } from "../../machine.ts";
 import { NetworkFailures } from "./network-failures.ts";
-import type { AgreementIo } from "./packet-loop-system.ts";
+import type { ElectionIo } from "./packet-loop-system.ts";
 
 /** The system calls that the sockets need. Tests pass fakes. Every function that opens something throws SysError. */
-export interface AgreementSocketsSystem {
+export interface ElectionSocketsSystem {
   readonly poller: Pick<Poller, "add" | "remove">;
   openUdpSocket(at: IpEndpoint): UdpSocket;
-  connectTcp(to: IpEndpoint): TcpQuestion;
+  connectTcp(to: IpEndpoint): TcpProbe;
   openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
   /** Counts something that was dropped. */
   dropped(reason: string): void;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
-export interface AgreementSocketsOptions {
+export interface ElectionSocketsOptions {
   /** Address and port of the UDP socket. All speakers have the same port. */
   readonly endpoint: IpEndpoint;
   /** Tells our echo replies from those of other programs on this host. 16 bits, preferably random. */
@@ -35,28 +35,28 @@ export interface AgreementSocketsOptions {
 }
 
 /** The outputs that this class performs. The driver performs the others. */
-export type AgreementIoOutput = Extract<AgreementOutput, { kind: "datagram" | "ask" }>;
+export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;
 
 /** Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping takes up to 0.2 ms. */
 const MAX_DATAGRAMS_PER_TURN = 16;
 
-export class AgreementSockets implements AgreementIo {
-  readonly #system: AgreementSocketsSystem;
+export class ElectionSockets implements ElectionIo {
+  readonly #system: ElectionSocketsSystem;
   readonly #failures: NetworkFailures;
   readonly #port: number;
   readonly #udp: UdpSocket;
-  readonly #questions: KernelQuestions;
+  readonly #questions: LivenessProber;
   readonly #buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
 
   /** Opens the sockets. @throws SysError with a full sentence if the port is in use or this host doesn't have the address */
-  constructor(options: AgreementSocketsOptions, system: AgreementSocketsSystem) {
+  constructor(options: ElectionSocketsOptions, system: ElectionSocketsSystem) {
     const { endpoint } = options;
     this.#system = system;
     this.#failures = new NetworkFailures(system);
     this.#port = endpoint.port;
     this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
-      this.#questions = opening("ICMP", endpoint, () => new KernelQuestions({ endpoint, identifier: options.icmpIdentifier }, { ...system, failures: this.#failures }));
+      this.#questions = opening("ICMP", endpoint, () => new LivenessProber({ endpoint, identifier: options.icmpIdentifier }, { ...system, failures: this.#failures }));
     } catch (error) {
       this.#udp.close();
       throw error;
@@ -73,7 +73,7 @@ export class AgreementSockets implements AgreementIo {
    * Reads a limited amount from one of its descriptors. The descriptor stays ready if there is more. Does nothing if the
    * descriptor is closed.
    */
-  ready(fd: number): AgreementInput[] {
+  ready(fd: number): ElectionInput[] {
     return fd === this.#udp.fd ? this.drain() : this.#questions.ready(fd);
   }
 
@@ -81,8 +81,8 @@ export class AgreementSockets implements AgreementIo {
    * The next waiting datagrams, or none when all are read. After this process was paused, read them all before you conclude
    * anything from silence.
    */
-  drain(): AgreementInput[] {
-    const inputs: AgreementInput[] = [];
+  drain(): ElectionInput[] {
+    const inputs: ElectionInput[] = [];
     while (inputs.length < MAX_DATAGRAMS_PER_TURN) {
       try {
         const received = this.#udp.receive(this.#buffer);
@@ -98,7 +98,7 @@ export class AgreementSockets implements AgreementIo {
   }
 
   /** Performs an output and returns what is known at once, such as a failure. */
-  perform(output: AgreementIoOutput, now: Instant): AgreementInput[] {
+  perform(output: ElectionIoOutput, now: Instant): ElectionInput[] {
     switch (output.kind) {
       case "datagram":
         this.#send(output.to, output.bytes);

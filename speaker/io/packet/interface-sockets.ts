@@ -1,7 +1,7 @@
 /**
  * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6 link-local address also
  * has a socket for NDP. Sockets are opened when an interface becomes usable and closed when it no longer is. The frames go to
- * `Layer2Answers`, which answers requests, and to `NetworkWatch`. Failures of the network are counted and never thrown.
+ * `Layer2Driver`, which answers requests, and to `NetworkWatch`. Failures of the network are counted and never thrown.
  */
 
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
@@ -12,17 +12,17 @@ import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
 import { encodeQuestion, subnetOf } from "../../layer2/neighbor-frames.ts";
-import type { AgreementInput } from "../../election/election-protocol.ts";
-import { type InterfaceFact, interfaceFacts, sameInterfaceFacts } from "../../layer2/network-interface.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
+import { type NetworkInterface, networkInterfaces, sameNetworkInterfaces } from "../../layer2/network-interface.ts";
 import { NetworkWatch, type QuestionFrame } from "../../layer2/network-watch.ts";
 import { withSegments } from "../../layer2/own-segments.ts";
 import { type Instant, isDue } from "../../machine.ts";
-import { type FamilyInterface, isIpv6Frame, Layer2Answers, type Layer2AnswersSystem } from "./layer2-driver.ts";
+import { type FamilyInterface, isIpv6Frame, Layer2Driver, type Layer2AnswersSystem } from "./layer2-driver.ts";
 import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
 
-export interface SegmentSocketsSystem extends Omit<Layer2AnswersSystem, "send"> {
+export interface InterfaceSocketsSystem extends Omit<Layer2AnswersSystem, "send"> {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
   /** A socket for ARP, or for NDP. @throws SysError */
@@ -30,7 +30,7 @@ export interface SegmentSocketsSystem extends Omit<Layer2AnswersSystem, "send"> 
   post(fact: FromPacketThread): void;
 }
 
-export interface SegmentSocketsOptions {
+export interface InterfaceSocketsOptions {
   /** Interfaces that never announce. */
   readonly exclude: readonly Pick<RegExp, "test">[];
   /** With membership: the address at which the other speakers reach this node, as canonical text. */
@@ -39,13 +39,13 @@ export interface SegmentSocketsOptions {
 
 /** Frames read from one socket per turn, so that a flood on one interface doesn't delay the others. */
 export const MAX_FRAMES_PER_SOCKET = 64;
-/** Bytes kept of a frame. An ARP packet has 42, a neighbour solicitation 86. */
+/** Bytes kept of a frame. An ARP packet has 42, a neighbor solicitation 86. */
 const FRAME_BYTES = 2048;
 
-export class SegmentSockets implements LoopPart {
-  readonly answers: Layer2Answers;
-  readonly #system: SegmentSocketsSystem;
-  readonly #options: SegmentSocketsOptions;
+export class InterfaceSockets implements LoopPart {
+  readonly answers: Layer2Driver;
+  readonly #system: InterfaceSocketsSystem;
+  readonly #options: InterfaceSocketsOptions;
   /** Only with membership. */
   readonly #watch: NetworkWatch | undefined;
   /** By interface, one map for ARP and one for NDP. */
@@ -53,15 +53,15 @@ export class SegmentSockets implements LoopPart {
   readonly #byFd = new Map<number, FamilyInterface>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   readonly #failures: NetworkFailures;
-  #facts: readonly InterfaceFact[] = [];
+  #facts: readonly NetworkInterface[] = [];
   #gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"] = [];
 
-  constructor(system: SegmentSocketsSystem, options: SegmentSocketsOptions) {
+  constructor(system: InterfaceSocketsSystem, options: InterfaceSocketsOptions) {
     this.#system = system;
     this.#options = options;
     this.#watch = options.nodeAddress === undefined ? undefined : new NetworkWatch();
     this.#failures = new NetworkFailures({ dropped: (reason) => system.counters.dropped(reason), warn: (event, fields) => system.warn(event, fields) });
-    this.answers = new Layer2Answers({ ...system, send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }) });
+    this.answers = new Layer2Driver({ ...system, send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }) });
     system.poller.add(system.interfaces.fd);
   }
 
@@ -69,13 +69,13 @@ export class SegmentSockets implements LoopPart {
     return fd === this.#system.interfaces.fd || this.#byFd.has(fd);
   }
 
-  ready(fd: number, now: Instant): AgreementInput[] {
+  ready(fd: number, now: Instant): ElectionInput[] {
     if (fd === this.#system.interfaces.fd) return this.#system.interfaces.update() ? this.apply("interfaces") : [];
     const at = this.#byFd.get(fd);
     const socket = at === undefined ? undefined : this.#sockets[at.family].get(at.interfaceIndex);
     // The socket was closed earlier in this turn.
     if (at === undefined || socket === undefined) return [];
-    const inputs: AgreementInput[] = [];
+    const inputs: ElectionInput[] = [];
     for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
       let length: number | undefined;
       try {
@@ -92,7 +92,7 @@ export class SegmentSockets implements LoopPart {
   }
 
   /** Reads the waiting frames of all interfaces. */
-  readAll(now: Instant): AgreementInput[] {
+  readAll(now: Instant): ElectionInput[] {
     return [...this.#byFd.keys()].flatMap((fd) => this.ready(fd, now));
   }
 
@@ -117,7 +117,7 @@ export class SegmentSockets implements LoopPart {
   }
 
   /** Asks the network who has the address. */
-  whoHas(address: string, interfaces: readonly InterfaceFact[]): void {
+  whoHas(address: string, interfaces: readonly NetworkInterface[]): void {
     this.answers.ask(address);
     for (const { index, mac, addresses = [] } of interfaces) {
       const subnets = addresses.map((own) => subnetOf(parseIpAddress(own.address), own.prefixLength));
@@ -133,14 +133,14 @@ export class SegmentSockets implements LoopPart {
   }
 
   /** Opens and closes sockets to match the current interfaces, and reports them if anything changed. */
-  apply(kind: "started" | "interfaces"): AgreementInput[] {
+  apply(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
-    const raised = interfaceFacts(this.#system.interfaces.links(), exclude).map((fact) => (fact.usable ? this.#raise(fact) : fact));
+    const raised = networkInterfaces(this.#system.interfaces.links(), exclude).map((fact) => (fact.usable ? this.#raise(fact) : fact));
     const facts = nodeAddress === undefined ? raised : withSegments(raised, nodeAddress);
     const usable = facts.filter((fact) => fact.usable);
     this.#lowerAllBut("IPv4", new Set(usable.map(({ index }) => index)));
     this.#lowerAllBut("IPv6", new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))));
-    if (kind === "interfaces" && sameInterfaceFacts(this.#facts, facts)) return [];
+    if (kind === "interfaces" && sameNetworkInterfaces(this.#facts, facts)) return [];
     this.#facts = facts;
     this.#watch?.setInterfaces(usable);
     this.#chooseGateway();
@@ -173,14 +173,14 @@ export class SegmentSockets implements LoopPart {
    * The device of a socket is gone or was down. Netlink normally reports that, but events can be lost, and another device can
    * have the same index now. So this reads the interfaces again, and opens a new socket if the interface is usable.
    */
-  #openAgain(at: FamilyInterface): AgreementInput[] {
+  #openAgain(at: FamilyInterface): ElectionInput[] {
     this.#lower(at);
     this.#system.interfaces.refresh();
     return this.apply("interfaces");
   }
 
   /** Opens the missing sockets of an interface, and reports its MAC address. */
-  #raise(fact: InterfaceFact): InterfaceFact {
+  #raise(fact: NetworkInterface): NetworkInterface {
     const before = this.#facts.find(({ index, usable }) => usable && index === fact.index);
     const isSameMac = before?.mac === fact.mac;
     if (!this.#raiseFamily({ family: "IPv4", interfaceIndex: fact.index }, fact.mac, isSameMac)) {

@@ -11,7 +11,7 @@ import { decodeAnswer } from "../../layer2/neighbor-frames.ts";
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import type { AgreementInput } from "../../election/election-protocol.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
 import type { Instant } from "../../machine.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
@@ -23,7 +23,7 @@ import type { MacAddress } from "../../wire/mac-address.ts";
 const ASKED_MS = 10_000;
 
 /** What a frame says about an address that this node leads or has asked for. */
-type Hint = Extract<AgreementInput, { kind: "holder" | "wanted" }>;
+type Hint = Extract<ElectionInput, { kind: "holder" | "wanted" }>;
 
 export interface Layer2AnswersSystem {
   readonly counters: PacketCounters;
@@ -33,11 +33,11 @@ export interface Layer2AnswersSystem {
   /** Sends a frame. False if it wasn't sent. */
   send(interfaceIndex: number, bytes: Uint8Array): boolean;
   /** The MAC address to answer with for an address of a node without a speaker. Undefined if this node doesn't answer for it. */
-  standIn(address: string, interfaceIndex: number): string | undefined;
+  proxyMac(address: string, interfaceIndex: number): string | undefined;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
-export class Layer2Answers {
+export class Layer2Driver {
   readonly #system: Layer2AnswersSystem;
   readonly #announcers: Readonly<Record<IpFamily, Announcer>> = { IPv4: new Announcer(gratuitousArp), IPv6: new Announcer(unsolicitedAdvertisement) };
   /** Interfaces of the announced addresses, by address. */
@@ -152,7 +152,7 @@ export class Layer2Answers {
   #macFor(address: string, interfaceIndex: number, mac: MacAddress): MacAddress | "elsewhere" | undefined {
     const announcedOn = this.#announcedOn.get(address);
     if (announcedOn !== undefined) return announcedOn.includes(interfaceIndex) && !this.#isWaiting(address) ? mac : "elsewhere";
-    const leader = this.#system.standIn(address, interfaceIndex);
+    const leader = this.#system.proxyMac(address, interfaceIndex);
     return leader === undefined ? undefined : parseMacAddress(leader);
   }
 

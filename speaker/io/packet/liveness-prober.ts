@@ -11,12 +11,12 @@ import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-soc
 import type { Poller } from "../../linux/poll.ts";
 import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
 import { SysError } from "../../linux/sys-error.ts";
-import type { TcpQuestion } from "../../linux/probes/tcp-probe.ts";
-import type { AgreementInput } from "../../election/election-protocol.ts";
+import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
 import type { Instant } from "../../machine.ts";
 import type { NetworkFailures } from "./network-failures.ts";
 
-export interface KernelQuestionsSystem {
+export interface LivenessProberSystem {
   connectTcp(to: IpEndpoint): Connection["stream"];
   openIcmpSocket(options: IcmpSocketOptions): IcmpSocket;
   dropped(reason: string): void;
@@ -24,7 +24,7 @@ export interface KernelQuestionsSystem {
   readonly failures: NetworkFailures;
 }
 
-export interface KernelQuestionsOptions {
+export interface LivenessProberOptions {
   /** Source address of the questions, and the port to ask. */
   readonly endpoint: IpEndpoint;
   /** Tells our echo replies from those of other programs. 16 bits. */
@@ -41,23 +41,23 @@ export const MAX_CONNECTIONS = 64;
 /** Echo replies read per turn. */
 const MAX_REPLIES_PER_TURN = 256;
 
-type Answer = Extract<AgreementInput, { kind: "answer" }>;
+type Answer = Extract<ElectionInput, { kind: "answer" }>;
 
 interface Connection {
   readonly address: string;
-  readonly stream: TcpQuestion;
+  readonly stream: TcpProbe;
   readonly begun: Instant;
 }
 
-export class KernelQuestions {
-  readonly #system: KernelQuestionsSystem;
+export class LivenessProber {
+  readonly #system: LivenessProberSystem;
   readonly #endpoint: IpEndpoint;
   readonly #icmp: IcmpSocket;
   /** Connections by descriptor, in the order in which they started. There is at most one for each address. */
   readonly #connections = new Map<number, Connection>();
 
   /** @throws SysError EPERM without CAP_NET_RAW, EADDRNOTAVAIL */
-  constructor(options: KernelQuestionsOptions, system: KernelQuestionsSystem) {
+  constructor(options: LivenessProberOptions, system: LivenessProberSystem) {
     this.#system = system;
     this.#endpoint = options.endpoint;
     this.#icmp = system.openIcmpSocket({ address: options.endpoint.address, identifier: options.identifier });

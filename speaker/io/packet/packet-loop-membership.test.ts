@@ -7,10 +7,10 @@ import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts
 import { FakePoller } from "../../linux/poll-fake.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
-import type { AgreementInput, AgreementOutput } from "../../election/election-protocol.ts";
+import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
 import { CATCH_UP_BUDGET_MS, PacketLoop, STOP_WITHIN_MS, WOKE_AFTER_MS } from "./packet-loop.ts";
-import { FakeAgreementDoor, ScriptedElector } from "./election-fake.ts";
+import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
 import { MIN_GATEWAY_INTERVAL_MS } from "../../layer2/network-watch.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
@@ -29,8 +29,8 @@ const NODE_ADDRESS = { address: "192.0.2.9", prefixLength: 24 };
 const link: Link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC };
 const eth0 = { name: "eth0", index: 2, mac: MAC, usable: true };
 const row: AddressRow = { address: VIP, group: VIP, interfaces: "all", candidates: [{ node: "node1", score: 0 }] };
-const led: AgreementOutput = { kind: "leads", address: VIP, reason: "FirstInRank", interfaces: [eth0], taken: true };
-const lost: AgreementOutput = { kind: "lost", address: VIP, reason: "HandedOver" };
+const led: ElectionOutput = { kind: "leads", address: VIP, reason: "FirstInRank", interfaces: [eth0], taken: true };
+const lost: ElectionOutput = { kind: "lost", address: VIP, reason: "HandedOver" };
 
 let now: number;
 /** How long the process is paused during the next wait. */
@@ -41,7 +41,7 @@ let client: FakePacketSocket;
 let sockets: FakePacketSocket[];
 let poller: FakePoller;
 let elector: ScriptedElector;
-let door: FakeAgreementDoor;
+let door: FakeElectionIo;
 let messages: PacketThreadMessage[];
 let facts: FromPacketThread[];
 let counters: PacketCounters;
@@ -54,7 +54,7 @@ beforeEach(() => {
   segment = new FakeSegment();
   client = segment.open();
   elector = new ScriptedElector((kind) => story.push(kind));
-  door = new FakeAgreementDoor({ fd: PEERS_FD, spend: (ms) => (now += ms) });
+  door = new FakeElectionIo({ fd: PEERS_FD, spend: (ms) => (now += ms) });
   counters = new PacketCounters();
   interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
   poller = new FakePoller({
@@ -101,12 +101,12 @@ beforeEach(() => {
   elector.inputs.length = 0;
 });
 
-function datagram(): AgreementInput {
+function datagram(): ElectionInput {
   return { kind: "datagram", from: PEER.address, bytes: Uint8Array.of(1) };
 }
 
 /** Makes the elector answer the next datagram with these outputs, and sends it a datagram. */
-function conclude(...outputs: readonly AgreementOutput[]): boolean {
+function conclude(...outputs: readonly ElectionOutput[]): boolean {
   elector.script.set("datagram", outputs);
   door.waiting.push(datagram());
   return loop.turn();

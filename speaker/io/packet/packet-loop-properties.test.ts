@@ -13,9 +13,9 @@ import { FakePoller } from "../../linux/poll-fake.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
-import type { AgreementOutput } from "../../election/election-protocol.ts";
+import type { ElectionOutput } from "../../election/election-protocol.ts";
 import { PacketLoop, MAX_WAIT_MS } from "./packet-loop.ts";
-import { FakeAgreementDoor, ScriptedElector } from "./election-fake.ts";
+import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../layer2/ndp-packet.ts";
 import { PacketCounters } from "./packet-counters.ts";
@@ -46,7 +46,7 @@ class Scene {
   readonly #ipv6Client = this.#segment.open("IPv6");
   readonly #sockets: FakePacketSocket[] = [];
   readonly #elector = new ScriptedElector(() => {});
-  readonly #door = new FakeAgreementDoor({ fd: PEERS_FD, spend: () => {} });
+  readonly #door = new FakeElectionIo({ fd: PEERS_FD, spend: () => {} });
   readonly #poller = new FakePoller({
     isReadable: (fd) => (fd === PEERS_FD ? this.#door.waiting.length > 0 : this.#sockets.some((socket) => socket.fd === fd && socket.waiting > 0)),
     onWait: (timeoutMs) => (this.now += timeoutMs),
@@ -98,7 +98,7 @@ class Scene {
     this.#door.waiting.push({ kind: "datagram", from: "192.0.2.2", bytes: new Uint8Array(0) });
   }
 
-  #conclusion(taken: Conclusion): AgreementOutput | undefined {
+  #conclusion(taken: Conclusion): ElectionOutput | undefined {
     const { address } = taken;
     if (taken.kind === "own") {
       const isNew = !this.led.has(address);

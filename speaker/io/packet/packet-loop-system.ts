@@ -6,10 +6,10 @@ import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import type { Poller } from "../../linux/poll.ts";
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import type { AgreementIoOutput } from "./election-sockets.ts";
+import type { ElectionIoOutput } from "./election-sockets.ts";
 import type { BfdSockets } from "./bfd-sockets.ts";
 import type { PacketCounters } from "./packet-counters.ts";
-import type { AgreementInput, Elector } from "../../election/election-protocol.ts";
+import type { ElectionInput, Elector } from "../../election/election-protocol.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import type { Instant } from "../../machine.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
@@ -19,20 +19,20 @@ import type { PacketThreadMessage } from "./table-queue.ts";
 export interface LoopPart {
   uses(fd: number): boolean;
   /** Reads a limited amount from one of its descriptors, which stays ready if there is more. */
-  ready(fd: number, now: Instant): readonly AgreementInput[];
+  ready(fd: number, now: Instant): readonly ElectionInput[];
   /** Does what is due. */
-  timeout(now: Instant): readonly AgreementInput[];
+  timeout(now: Instant): readonly ElectionInput[];
   /** When to call `timeout` if nothing else happens before. */
   nextTimeout(): Instant | undefined;
   close(): void;
 }
 
 /** The membership's sockets. */
-export interface AgreementIo extends LoopPart {
+export interface ElectionIo extends LoopPart {
   /** The next waiting datagrams, or none when all are read. After a pause of this process, read them all. */
-  drain(): readonly AgreementInput[];
+  drain(): readonly ElectionInput[];
   /** Performs an output and returns what is known at once, such as a failure. */
-  perform(output: AgreementIoOutput, now: Instant): AgreementInput[];
+  perform(output: ElectionIoOutput, now: Instant): ElectionInput[];
 }
 
 /** The BFD sessions. */
@@ -62,5 +62,5 @@ export interface PacketLoopSystem {
   readonly forwarding?: ForwardingWait | undefined;
   readonly bfd?: BfdIo | undefined;
   /** Only with membership. */
-  readonly agreement?: AgreementIo | undefined;
+  readonly agreement?: ElectionIo | undefined;
 }

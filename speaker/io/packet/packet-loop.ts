@@ -6,13 +6,13 @@
  * So a process that was paused learns that it lost its addresses before it answers for them.
  */
 
-import type { AgreementInput, AgreementOutput, Elector } from "../../election/election-protocol.ts";
-import type { Layer2Answers } from "./layer2-driver.ts";
+import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
+import type { Layer2Driver } from "./layer2-driver.ts";
 import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
 import type { PacketCounters } from "./packet-counters.ts";
-import { SegmentSockets, type SegmentSocketsOptions } from "./interface-sockets.ts";
+import { InterfaceSockets, type InterfaceSocketsOptions } from "./interface-sockets.ts";
 import type { PacketThreadMessage, TableSlice } from "./table-queue.ts";
 
 /** Longest wait. A thread that shows no sign of life for much longer is stuck. */
@@ -39,8 +39,8 @@ const MAX_FOLLOW_UPS = 10_000;
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
-  readonly #segments: SegmentSockets;
-  readonly #answers: Layer2Answers;
+  readonly #segments: InterfaceSockets;
+  readonly #answers: Layer2Driver;
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
   readonly #sinceUnixMs = new Map<string, number>();
@@ -56,11 +56,11 @@ export class PacketLoop {
   #stopBy: Instant | undefined;
   #stopped = false;
 
-  constructor(options: SegmentSocketsOptions, system: PacketLoopSystem) {
+  constructor(options: InterfaceSocketsOptions, system: PacketLoopSystem) {
     this.#system = system;
     this.#elector = system.elector;
     this.#counters = system.counters;
-    this.#segments = new SegmentSockets(
+    this.#segments = new InterfaceSockets(
       {
         poller: system.poller,
         interfaces: system.interfaces,
@@ -68,7 +68,7 @@ export class PacketLoop {
         forwarding: system.forwarding,
         now: () => system.clock.now(),
         openSocket: (interfaceIndex, family) => system.openSocket(interfaceIndex, family),
-        standIn: (address, interfaceIndex) => this.#elector.standIn?.(address, interfaceIndex),
+        proxyMac: (address, interfaceIndex) => this.#elector.proxyMac?.(address, interfaceIndex),
         post: (fact) => system.post(fact),
         warn: (event, fields) => system.post({ kind: "warning", event, fields }),
       },
@@ -216,7 +216,7 @@ export class PacketLoop {
   }
 
   /** Passes inputs to the elector, and performs everything that follows. */
-  #elect(...inputs: AgreementInput[]): void {
+  #elect(...inputs: ElectionInput[]): void {
     // The list grows during the loop: a connection that is refused at once is another input.
     for (const input of inputs) {
       if (inputs.length > MAX_FOLLOW_UPS) throw new Error("the sockets and the election go round in circles");
@@ -224,7 +224,7 @@ export class PacketLoop {
     }
   }
 
-  #perform(output: AgreementOutput): AgreementInput[] {
+  #perform(output: ElectionOutput): ElectionInput[] {
     const { clock, agreement, post } = this.#system;
     switch (output.kind) {
       case "leads":
@@ -270,7 +270,7 @@ export class PacketLoop {
     }
   }
 
-  #own({ address, reason, interfaces, taken }: Extract<AgreementOutput, { kind: "leads" }>): void {
+  #own({ address, reason, interfaces, taken }: Extract<ElectionOutput, { kind: "leads" }>): void {
     const { clock, post } = this.#system;
     const sinceUnixMs = (taken ? undefined : this.#sinceUnixMs.get(address)) ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);

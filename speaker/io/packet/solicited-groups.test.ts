@@ -5,11 +5,11 @@ import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { FakeMulticastGroups } from "../../linux/sockets/multicast-groups-fake.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { GROUPS_PER_BATCH, MAX_MEMBERSHIPS, RETRY_AFTER_MS, SolicitedGroups } from "./solicited-groups.ts";
 
-const eth0: InterfaceFact = { index: 2, name: "eth0", mac: "02:00:00:00:00:0a", usable: true, linkLocal: "fe80::a" };
-const eth1: InterfaceFact = { index: 3, name: "eth1", mac: "02:00:00:00:00:0b", usable: true, linkLocal: "fe80::b" };
+const eth0: NetworkInterface = { index: 2, name: "eth0", mac: "02:00:00:00:00:0a", usable: true, linkLocal: "fe80::a" };
+const eth1: NetworkInterface = { index: 3, name: "eth1", mac: "02:00:00:00:00:0b", usable: true, linkLocal: "fe80::b" };
 
 let clock: FakeClock;
 let door: FakeMulticastGroups;
@@ -23,7 +23,7 @@ beforeEach(() => {
   groups.take({ kind: "started", interfaces: [eth0, eth1] });
 });
 
-function want(address: string, interfaces: readonly InterfaceFact[] = [eth0]): void {
+function want(address: string, interfaces: readonly NetworkInterface[] = [eth0]): void {
   groups.take({ kind: "table", upsert: [{ address, group: address, candidates: [], interfaces: interfaces.map(({ name }) => name) }], remove: [] });
 }
 
@@ -132,8 +132,8 @@ test("whatever happens, in the end the groups are those of the table where IPv6 
       clock = new FakeClock();
       door = new FakeMulticastGroups([2, 3]);
       groups = new SolicitedGroups({ clock, log: { warn: () => {} }, groups: door });
-      const led = new Map<string, readonly InterfaceFact[]>();
-      let carrying: readonly InterfaceFact[] = [eth0, eth1];
+      const led = new Map<string, readonly NetworkInterface[]>();
+      let carrying: readonly NetworkInterface[] = [eth0, eth1];
       groups.take({ kind: "started", interfaces: carrying });
       for (const taken of steps) {
         if (taken.kind === "want") {

@@ -1,5 +1,5 @@
 /**
- * Joins the solicited-node multicast groups of all IPv6 addresses in the table, so that interfaces and switches let neighbour
+ * Joins the solicited-node multicast groups of all IPv6 addresses in the table, so that interfaces and switches let neighbor
  * solicitations through (RFC 4291 §2.7.1, RFC 4861 §7.2.1). Every node does this, because any of them can suddenly have to answer:
  * for itself, or for a node without a speaker.
  *
@@ -14,7 +14,7 @@ import { SysError } from "../../linux/sys-error.ts";
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
 
 export interface SolicitedGroupsOptions {
@@ -43,7 +43,7 @@ export class SolicitedGroups {
   /** By address: its group, also as text, and the interfaces that may announce it. */
   readonly #needed = new Map<string, { readonly group: IpAddress; readonly text: string; readonly interfaces: AddressRow["interfaces"] }>();
   /** Interfaces that carry IPv6. The others can't join. */
-  #carrying: readonly InterfaceFact[] = [];
+  #carrying: readonly NetworkInterface[] = [];
   readonly #joined = new Map<string, Membership>();
   readonly #toLeave: Membership[] = [];
   /** Undefined after a change. */

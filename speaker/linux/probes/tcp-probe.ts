@@ -3,7 +3,7 @@ import { close } from "../libc.ts";
 import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 import type { IpEndpoint } from "../sockets/socket-address.ts";
 
-export interface TcpQuestion {
+export interface TcpProbe {
   /** The file descriptor to wait for. It's writable when the host has answered. */
   readonly fd: number;
   /** @throws SysError ECONNREFUSED, which is an answer too; EHOSTUNREACH, ETIMEDOUT */
@@ -16,7 +16,7 @@ export interface TcpQuestion {
  * Starts to connect. @throws SysError with errors that the kernel knows at once (ENETUNREACH, EADDRNOTAVAIL, EMFILE), or
  * ECONNREFUSED from this host
  */
-export function connectTcp(to: IpEndpoint): TcpQuestion {
+export function connectTcp(to: IpEndpoint): TcpProbe {
   const fd = openIpDescriptor(to.address, "tcp");
   try {
     connectIp(fd, to);

@@ -7,7 +7,7 @@ const ANSWER_WITHIN_MS = 3_000;
  * Whether the program that serves TLS on this port hangs. Then the kernel accepts the connection for it, and nothing else happens. False if the
  * program answers, or if the port can't be reached.
  */
-export function programHangs(host: string, port: number): Promise<boolean> {
+export function probeKubelet(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     let isAccepted = false;
     // The certificate doesn't matter, because nothing is sent.

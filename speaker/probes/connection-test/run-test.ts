@@ -6,7 +6,7 @@ import type { DefaultGateway } from "../../linux/network/routes.ts";
 import { type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
-import type { InterfaceFact } from "../../layer2/network-interface.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
 import type { Random } from "../../machine.ts";
 import { ConnectionTest, type TestedAddress, type TestingInterface, type TestOutcome } from "./connection-test.ts";
@@ -26,7 +26,7 @@ const MAX_FRAMES = 64;
 const FRAME_BYTES = 2048;
 
 /** @param address without the router, which follows from the routes of this node. Undefined if this node has no address of the family. @throws SysError */
-export async function runTest({ target, ...address }: Omit<TestedAddress, "router">, interfaces: readonly InterfaceFact[], system: TestSystem): Promise<TestOutcome | undefined> {
+export async function runTest({ target, ...address }: Omit<TestedAddress, "router">, interfaces: readonly NetworkInterface[], system: TestSystem): Promise<TestOutcome | undefined> {
   const { clock, random, openTestSockets } = system;
   const ways = waysOut(interfaces, target.family);
   const direct = ways.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
@@ -55,7 +55,7 @@ export async function runTest({ target, ...address }: Omit<TestedAddress, "route
 }
 
 /** The interfaces of this node that have an address of the family, other than a link-local one. */
-function waysOut(interfaces: readonly InterfaceFact[], family: IpFamily): (TestingInterface & Pick<InterfaceFact, "index" | "name">)[] {
+function waysOut(interfaces: readonly NetworkInterface[], family: IpFamily): (TestingInterface & Pick<NetworkInterface, "index" | "name">)[] {
   return interfaces.filter(({ usable, isSecondary }) => usable && isSecondary !== true).flatMap(({ index, name, mac, addresses = [] }) => {
     const subnets = addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength));
     const own = subnets.find((subnet) => subnet.own.family === family && !isLinkLocal(subnet.own))?.own;

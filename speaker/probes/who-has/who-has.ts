@@ -5,7 +5,7 @@ import type { Poller } from "../../linux/poll.ts";
 import { formatIpAddress, type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
-import { type InterfaceFact, interfaceFacts, type LinkState } from "../../layer2/network-interface.ts";
+import { type NetworkInterface, networkInterfaces, type LinkState } from "../../layer2/network-interface.ts";
 import { decodeAnswer, encodeQuestion, ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
 
 /** The host with this MAC address says that it has the address. */
@@ -43,7 +43,7 @@ interface Segment {
 export function whoHas(targets: readonly IpAddress[], links: readonly LinkState[], { clock, poller, openSocket }: WhoHasSystem): HostAnswer[] {
   const wanted = new Set(targets.map(formatIpAddress));
   const answers = new Map<string, HostAnswer>();
-  const sockets = segmentsFor(targets[0], interfaceFacts(links, [])).flatMap((segment) =>
+  const sockets = segmentsFor(targets[0], networkInterfaces(links, [])).flatMap((segment) =>
     [...new Set(targets.map(({ family }) => family))].map((family) => ({ segment, family, socket: openSocket(segment.index, family) })));
   const buffer = new Uint8Array(FRAME_BYTES);
   const read = ({ segment, family, socket }: (typeof sockets)[number]): void => {
@@ -72,7 +72,7 @@ function questions(targets: readonly IpAddress[], family: IpFamily, { mac, subne
 }
 
 /** The interfaces in the subnet of the address. If there are none, all that have an address. */
-function segmentsFor(target: IpAddress | undefined, facts: readonly InterfaceFact[]): Segment[] {
+function segmentsFor(target: IpAddress | undefined, facts: readonly NetworkInterface[]): Segment[] {
   const segments = facts.filter(({ usable }) => usable).map(({ index, mac, addresses = [] }) => ({
     index,
     mac: parseMacAddress(mac),

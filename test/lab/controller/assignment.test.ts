@@ -75,7 +75,7 @@ describeOnLab("which address a Service gets", { name: "assign", nodes: 1, herald
 
   test("a Service with an address keeps it when its request is impossible, and the condition says so", async () => {
     await lab().apply(pool("small", ["172.20.250.10-172.20.250.19"]));
-    for (const name of ["holder", "neighbour"]) {
+    for (const name of ["holder", "neighbor"]) {
       await lab().apply(service({ name }));
       await expectAddress(lab(), name);
     }
@@ -85,7 +85,7 @@ describeOnLab("which address a Service gets", { name: "assign", nodes: 1, herald
       const event = address === "nonsense" ? "LoadBalancerFailed" : "AllocationFailed";
       await expectRefusal(lab(), "holder", { status: "True", reason: "RequestRefused", event, says });
       assert.equal(await addressOf(lab(), "holder"), "172.20.250.10");
-      assert.equal(await addressOf(lab(), "neighbour"), "172.20.250.11");
+      assert.equal(await addressOf(lab(), "neighbor"), "172.20.250.11");
     }
     await lab().kubectl(["annotate", "service", "holder", "metallb.io/loadBalancerIPs-", "-n", "default"]);
     await eventually(async () => assert.equal((await assignmentOf(lab(), "holder"))?.reason, "Assigned"), { ...WITHIN, what: "the condition is well again" });

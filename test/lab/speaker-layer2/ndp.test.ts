@@ -5,7 +5,7 @@ import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
 import { answererOtherThan } from "../leaders.ts";
-import { askNeighbours, expectNeighbour } from "../neighbors.ts";
+import { askNeighbors, expectNeighbor } from "../neighbors.ts";
 import { WITHIN, answeringLeader, expectSilence, serviceOf, settledLeader, untilCaptured } from "../observe.ts";
 import { signalProgram } from "../programs-of-herald.ts";
 import { advertisement, pool } from "../resources.ts";
@@ -17,7 +17,7 @@ const DUAL_STACK = ["ipFamilyPolicy: RequireDualStack"];
 const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
 /** Short timeouts after which the kernel checks its neighbors. */
-const NEIGHBOUR_SETTINGS = {
+const NEIGHBOR_SETTINGS = {
   impatient: ["net.ipv6.neigh.eth0.base_reachable_time_ms=500", "net.ipv6.neigh.eth0.delay_first_probe_time=0"],
   usual: ["net.ipv6.neigh.eth0.base_reachable_time_ms=30000", "net.ipv6.neigh.eth0.delay_first_probe_time=5"],
 };
@@ -41,7 +41,7 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
     const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
     assert.match(ipv6, /^fd00:20::10/);
     const leader = await answeringLeader(lab(), "web", ipv4);
-    await expectNeighbour(lab(), ipv6, leader);
+    await expectNeighbor(lab(), ipv6, leader);
     for (const url of [`http://${ipv4}/`, `http://[${ipv6}]/`]) {
       const answer = await eventually(() => lab().curl(CLIENT, url), { ...WITHIN, what: `${url} answers` });
       assert.match(answer.pod, /^web-/);
@@ -63,7 +63,7 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
     const leader = await settledLeader(lab(), "web");
     signalProgram(lab(), "speaker", leader, "SIGSTOP");
     try {
-      await expectNeighbour(lab(), address, leader);
+      await expectNeighbor(lab(), address, leader);
     } finally {
       signalProgram(lab(), "speaker", leader, "SIGCONT");
     }
@@ -74,7 +74,7 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
   test("a host that is about to take the address learns that it is in use", async () => {
     await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
     const [address = ""] = await expectAddresses(lab(), "web", 1);
-    await expectNeighbour(lab(), address, await settledLeader(lab(), "web"));
+    await expectNeighbor(lab(), address, await settledLeader(lab(), "web"));
     await succeed(lab(), ["sysctl", "-q", "-w", "net.ipv6.conf.eth0.accept_dad=1", "net.ipv6.conf.all.accept_dad=1"]);
     try {
       await succeed(lab(), ["ip", "address", "add", `${address}/128`, "dev", "eth0"]);
@@ -92,10 +92,10 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
     await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY, udp: true }));
     const [address = ""] = await expectAddresses(lab(), "web", 1);
     const leader = await settledLeader(lab(), "web");
-    await expectNeighbour(lab(), address, leader);
+    await expectNeighbor(lab(), address, leader);
     const [client, node] = [await lab().nodeMac(CLIENT), await lab().nodeMac(leader)];
     await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), { ...WITHIN, what: "the address answers" });
-    await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOUR_SETTINGS.impatient]);
+    await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.impatient]);
     const capture = await lab().capture(CLIENT, "icmp6 and (ip6[40] = 135 or ip6[40] = 136)");
     const checked = async (): Promise<{ readonly lines: readonly string[]; readonly checks: readonly string[]; readonly answers: readonly string[] }> => {
       const lines = await capture.frames();
@@ -112,7 +112,7 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
         assert.ok(checks.length >= WANTED_CHECKS, `${checks.length} checks by unicast and ${answers.length} answers`);
       }, { ...WITHIN, intervalMs: 100, what: `${WANTED_CHECKS} checks by unicast` });
     } finally {
-      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOUR_SETTINGS.usual]);
+      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.usual]);
     }
     await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), { ...WITHIN, what: "the address still answers" });
     // The answers and the capture can be late.
@@ -128,12 +128,12 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
     await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
     const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
     const first = await settledLeader(lab(), "web");
-    await expectNeighbour(lab(), ipv6, first);
+    await expectNeighbor(lab(), ipv6, first);
     const capture = await lab().capture(CLIENT, `icmp6 and ip6[40] = 136 and src host ${ipv6} and dst host ff02::1`);
     await lab().powerOff(first);
     onTestFailed(() => lab().restore(first));
     const second = await answererOtherThan(lab(), "web", ipv4, [first]);
-    await expectNeighbour(lab(), ipv6, second);
+    await expectNeighbor(lab(), ipv6, second);
     const mac = await lab().nodeMac(second);
     // The sixth comes a minute later.
     const said = await untilCaptured(capture, (line) => line.includes(`${mac} > 33:33:00:00:00:01`), 2, `unsolicited advertisements of ${second}`);
@@ -141,7 +141,7 @@ describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 
     for (const line of said) assert.match(line, /neighbor advertisement, tgt is fd00:20::10/);
     await lab().restore(first);
     await lab().kubectl(["delete", "service", "web", "-n", "default"]);
-    await eventually(async () => assert.deepEqual(await askNeighbours(lab(), ipv6), []), { ...WITHIN, what: `silence for ${ipv6}` });
+    await eventually(async () => assert.deepEqual(await askNeighbors(lab(), ipv6), []), { ...WITHIN, what: `silence for ${ipv6}` });
     await expectSilence(lab(), ipv4);
   });
 });

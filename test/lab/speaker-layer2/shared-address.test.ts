@@ -4,7 +4,7 @@ import { afterEach, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { expectNeighbour } from "../neighbors.ts";
+import { expectNeighbor } from "../neighbors.ts";
 import { WITHIN, expectAddress, expectAnswerFrom, expectSilence, l2StatusesOf, serviceOf, untilAnswerFrom } from "../observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
@@ -100,7 +100,7 @@ async function expectOneLeader(lab: Lab, names: readonly string[], others: reado
     await expectAnswerFrom(lab, SHARED, leader);
     return leader;
   }, { ...WITHIN, what: `one node leads ${names.join(" and ")} and answers for ${SHARED}` });
-  await expectNeighbour(lab, SHARED6, node);
+  await expectNeighbor(lab, SHARED6, node);
   return node;
 }
 

@@ -131,14 +131,14 @@ const standInDies: Scenario = {
     faults.killForGood(stage.cluster, node);
     stage.run(1000);
     const mine = [...before].flatMap(([address, leader]) => (leader === node ? [address] : []));
-    const standIn = stage.cluster.nodes.find(({ state, names }) => state === "running" && mine.some((address) => names(address) === node));
-    assert.ok(standIn !== undefined, "an answer for it");
-    faults.powerOffForGood(stage.cluster, standIn.id);
+    const proxyMac = stage.cluster.nodes.find(({ state, names }) => state === "running" && mine.some((address) => names(address) === node));
+    assert.ok(proxyMac !== undefined, "an answer for it");
+    faults.powerOffForGood(stage.cluster, proxyMac.id);
     stage.run(UNANSWERED_MS);
     for (const address of mine) assert.deepEqual(stage.leaders(address), [node]);
     stage.run(3000);
     const moves = stage.movesSince(START_UP_MS).filter(({ from }) => from !== undefined);
-    assert.deepEqual(moves.filter(({ address }) => before.get(address) !== standIn.id).map(describeMove), []);
+    assert.deepEqual(moves.filter(({ address }) => before.get(address) !== proxyMac.id).map(describeMove), []);
   },
 };
 

@@ -2,7 +2,7 @@
 
 import { strict as assert } from "node:assert";
 
-import { Agreement } from "../../../speaker/election/election.ts";
+import { Election } from "../../../speaker/election/election.ts";
 import { groupRows } from "../draw.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
@@ -18,7 +18,7 @@ const LIST_BYTES = 120_000;
 /** Number of the leader's addresses that the node knows to be there. */
 function known(stage: Stage, node: NodeId, leader: SimNode): number {
   const { machine } = stage.cluster.node(node);
-  assert.ok(machine instanceof Agreement);
+  assert.ok(machine instanceof Election);
   return stage.led(leader.id).filter((address) => machine.leaderOf(address) === leader.name).length;
 }
 

@@ -4,13 +4,13 @@
  */
 import { strict as assert } from "node:assert";
 
-import { Agreement } from "../../../speaker/election/election.ts";
+import { Election } from "../../../speaker/election/election.ts";
 import type { MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
-import type { AgreementOutput } from "../../../speaker/election/election-protocol.ts";
-import { type AgreementMachine, SECOND } from "../node.ts";
+import type { ElectionOutput } from "../../../speaker/election/election-protocol.ts";
+import { type ElectionMachine, SECOND } from "../node.ts";
 import { Stage } from "./stage.ts";
 import type { Scenario } from "./stage.ts";
 
@@ -78,7 +78,7 @@ const otherKey: Scenario = {
   name: "with a new key, a rolling restart gives no address two leaders",
   run(seed) {
     let key = 1;
-    const machine: MachineFactory = (options, random, wallMs) => new Agreement({ ...options, keys: [new Uint8Array(32).fill(key)] }, random, wallMs);
+    const machine: MachineFactory = (options, random, wallMs) => new Election({ ...options, keys: [new Uint8Array(32).fill(key)] }, random, wallMs);
     const stage = new Stage({ seed, nodes: 5, groups: 20, machine, keys: [new Uint8Array(32).fill(key)] });
     stage.cluster.fault("partition", "speakers have different keys");
     key = 2;
@@ -91,7 +91,7 @@ const otherKey: Scenario = {
 };
 
 /** A later version: its messages have more fields, and there is a new kind of message. */
-function nextVersion(machine: AgreementMachine): AgreementMachine {
+function nextVersion(machine: ElectionMachine): ElectionMachine {
   const change = (bytes: Uint8Array): Uint8Array[] => {
     const text = Buffer.from(bytes).toString("latin1");
     if (!text.includes('{"reads":1,')) return [bytes];
@@ -100,9 +100,9 @@ function nextVersion(machine: AgreementMachine): AgreementMachine {
     return [changed, unknown].map((each) => Buffer.from(each, "latin1"));
   };
   return {
-    handle: (input, now) => machine.handle(input, now).flatMap((output): AgreementOutput[] => (output.kind === "datagram" ? change(output.bytes).map((bytes) => ({ ...output, bytes })) : [output])),
+    handle: (input, now) => machine.handle(input, now).flatMap((output): ElectionOutput[] => (output.kind === "datagram" ? change(output.bytes).map((bytes) => ({ ...output, bytes })) : [output])),
     nextTimeout: () => machine.nextTimeout(),
-    standIn: (address, index) => machine.standIn?.(address, index),
+    proxyMac: (address, index) => machine.proxyMac?.(address, index),
   };
 }
 
@@ -110,7 +110,7 @@ const twoVersions: Scenario = {
   name: "an upgrade to a version with new fields and messages moves nothing",
   run(seed) {
     let isNext = false;
-    const machine: MachineFactory = (...args) => (isNext ? nextVersion(new Agreement(...args)) : new Agreement(...args));
+    const machine: MachineFactory = (...args) => (isNext ? nextVersion(new Election(...args)) : new Election(...args));
     const stage = new Stage({ seed, nodes: 4, groups: 20, machine });
     const begin = stage.cluster.now;
     isNext = true;
@@ -168,12 +168,12 @@ const twoClusters: Scenario = {
   run(seed) {
     const isFirst = (node: string): boolean => node < nodeName(3);
     const machine: MachineFactory = (options, random, wallMs) => {
-      const agreement = new Agreement({ ...options, keys: [new Uint8Array(32).fill(isFirst(options.node) ? 1 : 2)] }, random, wallMs);
+      const agreement = new Election({ ...options, keys: [new Uint8Array(32).fill(isFirst(options.node) ? 1 : 2)] }, random, wallMs);
       const ofCluster = <T extends { readonly node: string }>(all: readonly T[]): T[] => all.filter(({ node }) => isFirst(node) === isFirst(options.node));
       return {
         handle: (input, now) => agreement.handle(input.kind === "peers" ? { ...input, peers: ofCluster(input.peers) } : input.kind === "row" ? { ...input, row: { ...input.row, candidates: ofCluster(input.row.candidates) } } : input, now),
         nextTimeout: () => agreement.nextTimeout(),
-        standIn: (address, index) => agreement.standIn(address, index),
+        proxyMac: (address, index) => agreement.proxyMac(address, index),
       };
     };
     const stage = new Stage({ seed, nodes: 6, groups: 20, machine, keys: [new Uint8Array(32).fill(1)], offAtStart: [3, 4, 5] });
