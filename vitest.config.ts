@@ -1,9 +1,9 @@
 import { defineConfig } from "vitest/config";
 
 /**
- * `unit` needs no root, `lab` runs Kubernetes in network namespaces, and `kind` a real cluster. `rights` compares what the tests
- * on kind have recorded.
- * `npm test` runs the tests of `unit` that are next to the code. Those in `test/` take longer.
+ * `unit` needs no root, `lab` runs Kubernetes in network namespaces, and `kind` a real cluster.
+ * `rights` compares what the tests on kind have recorded. `npm test` runs the tests of `unit` that
+ * are next to the code. Those in `test/` take longer.
  */
 const config = defineConfig({
   test: {
@@ -11,7 +11,10 @@ const config = defineConfig({
       {
         test: {
           name: "unit",
-          include: ["{controller,speaker,cli,lib,scripts}/**/*.test.ts", "test/{crds,apiserver,configurations,fuzz,dist,sim,image,chart,netns}/**/*.test.ts"],
+          include: [
+            "{controller,speaker,cli,lib,scripts}/**/*.test.ts",
+            "test/{crds,apiserver,configurations,fuzz,dist,sim,image,chart,netns}/**/*.test.ts",
+          ],
           // Long enough for a machine that is three times slower.
           testTimeout: 300_000,
           hookTimeout: 300_000,
@@ -25,7 +28,8 @@ const config = defineConfig({
         test: {
           name: "lab",
           include: ["test/lab/**/*.test.ts"],
-          // Long enough for a machine that is three times slower. Tests have their own, shorter timeouts.
+          // Long enough for a machine that is three times slower. Tests have their own, shorter
+          // timeouts.
           testTimeout: 900_000,
           hookTimeout: 600_000,
           pool: "forks",

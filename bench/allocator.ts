@@ -1,7 +1,8 @@
 /**
- * The allocator alone, in a /8 and in a /64, with automatic assignment and with requested addresses. First, 100,000 Services take
- * an address, which gives the memory for each. Then each operation draws one of 200,000 Services: if it holds an address, it
- * frees the address, and otherwise it takes one. Time is CPU time, because the machines are shared.
+ * The allocator alone, in a /8 and in a /64, with automatic assignment and with requested
+ * addresses. First, 100,000 Services take an address, which gives the memory for each. Then each
+ * operation draws one of 200,000 Services: if it holds an address, it frees the address, and
+ * otherwise it takes one. Time is CPU time, because the machines are shared.
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -24,10 +25,18 @@ for (const cidr of ["10.0.0.0/8", "fd00::/64"]) {
 async function measure(cidr: string, how: "automatic" | "by request"): Promise<void> {
   const range = parseIpRange(cidr);
   const allocator = new Allocator();
-  allocator.setPools(new Map([["pool", { name: "pool", ranges: [range], autoAssign: true, avoidBuggyIps: false }]]));
+  allocator.setPools(
+    new Map([["pool", { name: "pool", ranges: [range], autoAssign: true, avoidBuggyIps: false }]]),
+  );
   const take = (index: number): void => {
     const addresses = how === "automatic" ? [] : [addressFor(range, index)];
-    allocator.allocate({ service: names[index] ?? "", families: [range.family], oneIsEnough: false, admits: () => true, addresses });
+    allocator.allocate({
+      service: names[index] ?? "",
+      families: [range.family],
+      oneIsEnough: false,
+      admits: () => true,
+      addresses,
+    });
   };
   const before = await liveBytes();
   for (let index = 0; index < ADDRESSES; index++) take(index);
@@ -41,11 +50,28 @@ async function measure(cidr: string, how: "automatic" | "by request"): Promise<v
   }
   const seconds = process.cpuUsage(start).user / 1e6;
   const figure = { bench: "allocator", case: `${cidr}, ${how}` };
-  printFigure({ ...figure, samples: OPERATIONS, metric: "operations", value: Math.round(OPERATIONS / seconds), unit: "1/s", goal: "> 20,000" });
-  printFigure({ ...figure, samples: ADDRESSES, metric: "memory for each address", value: Math.round(used / ADDRESSES), unit: "B", goal: "< 300" });
+  printFigure({
+    ...figure,
+    samples: OPERATIONS,
+    metric: "operations",
+    value: Math.round(OPERATIONS / seconds),
+    unit: "1/s",
+    goal: "> 20,000",
+  });
+  printFigure({
+    ...figure,
+    samples: ADDRESSES,
+    metric: "memory for each address",
+    value: Math.round(used / ADDRESSES),
+    unit: "B",
+    goal: "< 300",
+  });
 }
 
-/** Makes the text one piece in memory. Otherwise V8 does that later, and it would count as the allocator's memory. */
+/**
+ * Makes the text one piece in memory. Otherwise V8 does that later, and it would count as the
+ * allocator's memory.
+ */
 function flat(text: string): string {
   return Buffer.from(text).toString();
 }

@@ -1,25 +1,30 @@
 /**
- * Sends ARP or NDP requests for the benchmark of the answers. It's a separate process, so that a busy speaker doesn't stop
- * the clock. Arguments: namespace, address, number of requests, milliseconds between them. Prints one JSON line.
+ * Sends ARP or NDP requests for the benchmark of the answers. It's a separate process, so that a
+ * busy speaker doesn't stop the clock. Arguments: namespace, address, number of requests,
+ * milliseconds between them. Prints one JSON line.
  */
 
-import { openClient } from "../test/netns/veth-pair.ts";
+import { formatIpAddress, parseIpAddress } from "../lib/net/ip-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../speaker/layer2/ndp-packet.ts";
 import { PollSet } from "../speaker/linux/libc.ts";
-import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
 import { openNdpSocket } from "../speaker/linux/sockets/packet-socket.ts";
-import { formatIpAddress, parseIpAddress } from "../lib/net/ip-address.ts";
 import { multicastMac, solicitedNodeGroup } from "../speaker/wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../speaker/wire/mac-address.ts";
+import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
+import { openClient } from "../test/netns/veth-pair.ts";
 
 const [namespace, address, count, intervalMs] = process.argv.slice(2);
-if (namespace === undefined || address === undefined) throw new Error("namespace and address wanted");
+if (namespace === undefined || address === undefined) {
+  throw new Error("namespace and address wanted");
+}
 const client = openClient(namespace);
 const own = parseMacAddress(client.mac);
 const target = parseIpAddress(address);
 const isIpv6 = target.family === "IPv6";
-const socket = isIpv6 ? inNetworkNamespace(namespace, () => openNdpSocket(client.index)) : client.socket;
+const socket = isIpv6
+  ? inNetworkNamespace(namespace, () => openNdpSocket(client.index))
+  : client.socket;
 const group = solicitedNodeGroup(target);
 const question = isIpv6
   ? encodeNeighborMessage({
@@ -64,7 +69,9 @@ function ask(): number | undefined {
 function answeredFor(frame: Uint8Array): string | undefined {
   if (isIpv6) {
     const message = decodeNeighborMessage(frame);
-    return message.kind === "advertisement" && message.solicited ? formatIpAddress(message.target) : undefined;
+    return message.kind === "advertisement" && message.solicited
+      ? formatIpAddress(message.target)
+      : undefined;
   }
   const { operation, senderProtocolAddress } = decodeArpPacket(frame);
   return operation === ArpOperation.reply ? formatIpAddress(senderProtocolAddress) : undefined;
@@ -81,6 +88,9 @@ for (let index = 0; index < WARM_UP + Number(count ?? 2000); index++) {
   pause.wait(Number(intervalMs ?? 1));
 }
 times.sort((a, b) => a - b);
-const at = (part: number): number => times[Math.min(times.length - 1, Math.floor(times.length * part))] ?? Number.NaN;
+const at = (part: number): number =>
+  times[Math.min(times.length - 1, Math.floor(times.length * part))] ?? Number.NaN;
 const mean = times.reduce((sum, time) => sum + time, 0) / times.length;
-process.stdout.write(`${JSON.stringify({ meanUs: mean, p50Us: at(0.5), p99Us: at(0.99), maxUs: at(1), answered: times.length, lost })}\n`);
+process.stdout.write(
+  `${JSON.stringify({ meanUs: mean, p50Us: at(0.5), p99Us: at(0.99), maxUs: at(1), answered: times.length, lost })}\n`,
+);

@@ -1,12 +1,12 @@
 /**
- * Time from an ARP or NDP request to its answer, between two network namespaces. The packet thread answers, first with an
- * idle main thread, and then with a main thread that is busy for 50 ms of every 100. For comparison, the kernel answers too.
- * Needs root. Usage: node bench/arp-latency.ts [requests]
+ * Time from an ARP or NDP request to its answer, between two network namespaces. The packet thread
+ * answers, first with an idle main thread, and then with a main thread that is busy for 50 ms of
+ * every 100. For comparison, the kernel answers too. Needs root. Usage: node bench/arp-latency.ts
+ * [requests]
  */
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-
 import { startPacketThread } from "../speaker/io/packet/thread-handle.ts";
 import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "../test/netns/veth-pair.ts";
@@ -35,13 +35,28 @@ const METRICS = [
 ] as const;
 
 async function measure(name: string, address: string, goalOfMean?: string): Promise<void> {
-  const { stdout } = await promisify(execFile)(process.execPath, [new URL("arp-client.ts", import.meta.url).pathname, pair.client, address, questions]);
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    new URL("arp-client.ts", import.meta.url).pathname,
+    pair.client,
+    address,
+    questions,
+  ]);
   const figures = JSON.parse(stdout) as Record<string, number>;
-  if (figures["lost"] !== 0) throw new Error(`${name}: ${figures["lost"]} questions without an answer`);
+  if (figures["lost"] !== 0) {
+    throw new Error(`${name}: ${figures["lost"]} questions without an answer`);
+  }
   for (const [key, metric] of METRICS) {
     const value = Number((figures[key] ?? Number.NaN).toFixed(1));
     const goal = metric === "mean" && goalOfMean !== undefined ? { goal: goalOfMean } : {};
-    printFigure({ bench: "arp-latency", case: name, metric, value, unit: "us", samples: Number(questions), ...goal });
+    printFigure({
+      bench: "arp-latency",
+      case: name,
+      metric,
+      value,
+      unit: "us",
+      samples: Number(questions),
+      ...goal,
+    });
   }
 }
 
@@ -53,8 +68,18 @@ function stall(): void {
 
 try {
   pair.ip(pair.speaker, "addr", "add", `${KERNEL_ADDRESS}/24`, "dev", "eth0");
-  for (const text of [`${IPV6_KERNEL_ADDRESS}/64`, "fe80::2/64"]) pair.ip(pair.speaker, "addr", "add", text, "dev", "eth0", "nodad");
-  const rows = [VIP, IPV6_VIP].map((address) => ({ address, group: address, interfaces: "all", candidates: [{ node: "node1", score: 0 }] }) as const);
+  for (const text of [`${IPV6_KERNEL_ADDRESS}/64`, "fe80::2/64"]) {
+    pair.ip(pair.speaker, "addr", "add", text, "dev", "eth0", "nodad");
+  }
+  const rows = [VIP, IPV6_VIP].map(
+    (address) =>
+      ({
+        address,
+        group: address,
+        interfaces: "all",
+        candidates: [{ node: "node1", score: 0 }],
+      }) as const,
+  );
   let missing = rows.length;
   const owned = Promise.withResolvers<void>();
   const handle = inNetworkNamespace(pair.speaker, () =>

@@ -1,13 +1,14 @@
 /**
- * CPU time of single steps of the agreement between speakers, on one of 1,000 nodes with 10,000 addresses. While a step runs, the
- * packet thread answers no ARP request. The messages of the other speakers are real ones.
+ * CPU time of single steps of the agreement between speakers, on one of 1,000 nodes with 10,000
+ * addresses. While a step runs, the packet thread answers no ARP request. The messages of the other
+ * speakers are real ones.
  */
 import "../speaker/linux/no-turbofan.ts";
 import type { AddressRow } from "../lib/placement/address-table.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
-import { Election } from "../speaker/election/election.ts";
-import type { ElectionInput, ElectionOutput } from "../speaker/election/election-protocol.ts";
 import type { PeerInterface } from "../speaker/election/claims/claims-protocol.ts";
+import type { ElectionInput, ElectionOutput } from "../speaker/election/election-protocol.ts";
+import { Election } from "../speaker/election/election.ts";
 import { observedBy, observerRing } from "../speaker/election/failure-detector/observers.ts";
 import { PROFILES } from "../speaker/election/failure-detector/profiles.ts";
 import { Envelopes } from "../speaker/election/membership/envelope.ts";
@@ -26,11 +27,22 @@ const GOAL = "< 20 ms";
 const nodes = Array.from({ length: NODES }, (_, index) => `node-${String(index).padStart(4, "0")}`);
 const [own = ""] = nodes;
 const ipOf = (index: number): string => `10.1.${index >> 8}.${index & 255}`;
-const addressOf = (index: number): string => `10.${2 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
-const stationOf = (index: number): PeerInterface => ({ name: "eth0", mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`, addresses: [`${ipOf(index)}/8`], hasIpv6: false, isSecondary: false });
+const addressOf = (index: number): string =>
+  `10.${2 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
+const stationOf = (index: number): PeerInterface => ({
+  name: "eth0",
+  mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`,
+  addresses: [`${ipOf(index)}/8`],
+  hasIpv6: false,
+  isSecondary: false,
+});
 
 class Scene {
-  readonly #agreement = new Election({ node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" }, seededRandom(1), (now) => BOOT + now);
+  readonly #agreement = new Election(
+    { node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" },
+    seededRandom(1),
+    (now) => BOOT + now,
+  );
   readonly #envelopes = new Envelopes([], seededRandom(2));
   readonly #dead = new Set<number>();
   /** The version of each speaker's list. */
@@ -57,12 +69,15 @@ class Scene {
 
   /** A message of another speaker arrives. */
   hear(index: number, body: Body): void {
-    for (const bytes of this.#envelopes.pack({ sender: nodes[index] ?? "", boot: BOOT, body })) this.give({ kind: "datagram", from: ipOf(index), bytes });
+    for (const bytes of this.#envelopes.pack({ sender: nodes[index] ?? "", boot: BOOT, body })) {
+      this.give({ kind: "datagram", from: ipOf(index), bytes });
+    }
   }
 
   beat(index: number): void {
     const version = this.#published.get(index);
-    const digests = version === undefined ? [] : [{ publisher: nodes[index] ?? "", boot: BOOT, version }];
+    const digests =
+      version === undefined ? [] : [{ publisher: nodes[index] ?? "", boot: BOOT, version }];
     this.hear(index, { kind: "heartbeat", isReady: true, digests });
   }
 
@@ -72,23 +87,43 @@ class Scene {
     this.#published.set(index, version);
     const entries = addresses.map((address) => ({ address, state: "claim" as const, term: BOOT }));
     const facts = { ready: true, fresh: true, inMajority: true, stations: [stationOf(index)] };
-    this.hear(index, { kind: "update", update: { publisher: nodes[index] ?? "", boot: BOOT, version, facts, isWhole: true, entries, removed: [] } });
+    this.hear(index, {
+      kind: "update",
+      update: {
+        publisher: nodes[index] ?? "",
+        boot: BOOT,
+        version,
+        facts,
+        isWhole: true,
+        entries,
+        removed: [],
+      },
+    });
   }
 
   /** All others report that a node is dead. */
   die(index: number): void {
     this.#dead.add(index);
-    for (const other of [1, 2, 3]) this.hear(other, { kind: "report", about: nodes[index] ?? "", boot: BOOT, class: "dead" });
+    for (const other of [1, 2, 3]) {
+      this.hear(other, { kind: "report", about: nodes[index] ?? "", boot: BOOT, class: "dead" });
+    }
   }
 
-  /** Time passes, and the observed speakers send heartbeats. After `steps`, time passes without work, as if this process was slow. */
+  /**
+   * Time passes, and the observed speakers send heartbeats. After `steps`, time passes without
+   * work, as if this process was slow.
+   */
   run(ms: number, steps = Infinity): void {
     let left = steps;
     const observed = observedBy(own, observerRing(nodes)).map((name) => nodes.indexOf(name));
     const end = this.#now + ms;
     for (let beatAt = this.#now; beatAt < end; beatAt += BEAT_MS) {
       for (const index of observed) if (!this.#dead.has(index)) this.beat(index);
-      for (let due = this.#agreement.nextTimeout(); left > 0 && due !== undefined && due < beatAt + BEAT_MS; due = this.#agreement.nextTimeout()) {
+      for (
+        let due = this.#agreement.nextTimeout();
+        left > 0 && due !== undefined && due < beatAt + BEAT_MS;
+        due = this.#agreement.nextTimeout()
+      ) {
         this.#now = Math.max(this.#now, due);
         this.give({ kind: "timeout" });
         left -= 1;
@@ -99,23 +134,56 @@ class Scene {
 
   /** Prints the longest step since the last call. */
   lap(what: string): void {
-    printFigure({ bench: "agreement-steps", case: what, metric: "longest step", value: Math.round(this.#worst * 10) / 10, unit: "ms", goal: GOAL });
-    printFigure({ bench: "agreement-steps", case: what, metric: "all steps", value: Math.round(this.#total), unit: "ms" });
+    printFigure({
+      bench: "agreement-steps",
+      case: what,
+      metric: "longest step",
+      value: Math.round(this.#worst * 10) / 10,
+      unit: "ms",
+      goal: GOAL,
+    });
+    printFigure({
+      bench: "agreement-steps",
+      case: what,
+      metric: "all steps",
+      value: Math.round(this.#total),
+      unit: "ms",
+    });
     [this.#worst, this.#total] = [0, 0];
   }
 }
 
 function rowsWith(names: readonly string[]): AddressRow[] {
   const candidates = names.map((node) => ({ node, score: 0 }));
-  return Array.from({ length: ADDRESSES }, (_, index) => ({ address: addressOf(index), group: addressOf(index), interfaces: "all", candidates }));
+  return Array.from({ length: ADDRESSES }, (_, index) => ({
+    address: addressOf(index),
+    group: addressOf(index),
+    interfaces: "all",
+    candidates,
+  }));
 }
 
 /** The node joins a cluster in which `others` lead everything, or starts together with them. */
 function start(others: "lead" | "start"): Scene {
   const scene = new Scene();
   const addresses = [{ address: ipOf(0), prefixLength: 8 }];
-  scene.give({ kind: "interfaces", interfaces: [{ index: 2, name: "eth0", mac: stationOf(0).mac, usable: true, isNodeInterface: true, addresses }] });
-  scene.give({ kind: "peers", peers: nodes.slice(1).map((node, index) => ({ node, address: ipOf(index + 1) })) });
+  scene.give({
+    kind: "interfaces",
+    interfaces: [
+      {
+        index: 2,
+        name: "eth0",
+        mac: stationOf(0).mac,
+        usable: true,
+        isNodeInterface: true,
+        addresses,
+      },
+    ],
+  });
+  scene.give({
+    kind: "peers",
+    peers: nodes.slice(1).map((node, index) => ({ node, address: ipOf(index + 1) })),
+  });
   scene.lap(`${others}: the other nodes are known`);
   for (let index = 1; index < NODES; index++) scene.beat(index);
   scene.lap(`${others}: each of them sends a heartbeat`);
@@ -125,7 +193,12 @@ function start(others: "lead" | "start"): Scene {
   scene.lap(`${others}: the table arrives`);
   const share = Math.ceil(ADDRESSES / (NODES - 1));
   const publish = (count: number): void => {
-    for (let index = 1; index < NODES; index++) scene.publish(index, Array.from({ length: count }, (_, at) => addressOf((index - 1) * share + at)));
+    for (let index = 1; index < NODES; index++) {
+      scene.publish(
+        index,
+        Array.from({ length: count }, (_, at) => addressOf((index - 1) * share + at)),
+      );
+    }
   };
   publish(others === "start" ? 0 : share);
   if (others === "start") {
@@ -152,4 +225,6 @@ scene.die(8);
 scene.run(3000);
 scene.lap("another node dies");
 start("start");
-if (scene.led.size === 0) throw new Error("the node leads nothing, so the steps didn't do their work");
+if (scene.led.size === 0) {
+  throw new Error("the node leads nothing, so the steps didn't do their work");
+}

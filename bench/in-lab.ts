@@ -17,11 +17,16 @@ export interface InLabOptions {
 }
 
 /**
- * Starts a new lab with three nodes and Herald's resources, but without Herald, and runs a program on one of its hosts. Its
- * output is printed, and its exit code becomes ours. The lab is stopped in any case.
+ * Starts a new lab with three nodes and Herald's resources, but without Herald, and runs a program
+ * on one of its hosts. Its output is printed, and its exit code becomes ours. The lab is stopped in
+ * any case.
  */
 export async function runInLab({ name, host, program, manifests }: InLabOptions): Promise<void> {
-  const reason = whyNoLab() ?? (existsSync(join(root, "dist/controller.mjs")) ? undefined : "dist/ is missing: run npm run build");
+  const reason =
+    whyNoLab() ??
+    (existsSync(join(root, "dist/controller.mjs"))
+      ? undefined
+      : "dist/ is missing: run npm run build");
   if (reason !== undefined) {
     console.error(`${program}: ${reason}`);
     process.exitCode = 2;
@@ -31,13 +36,25 @@ export async function runInLab({ name, host, program, manifests }: InLabOptions)
   try {
     await lab.kubectl(["create", "namespace", "metallb-system"]);
     await lab.kubectl(["apply", "--server-side", "-f", join(root, "crds")]);
-    await lab.kubectl(["wait", "--for=condition=Established", "--timeout=30s", "-f", join(root, "crds")]);
+    await lab.kubectl([
+      "wait",
+      "--for=condition=Established",
+      "--timeout=30s",
+      "-f",
+      join(root, "crds"),
+    ]);
     if (manifests !== undefined) await lab.apply(manifests);
-    const child = spawn("nsenter", [`--net=/run/netns/${lab.namespace(host)}`, process.execPath, join(root, "bench", program)], {
-      env: { ...process.env, KUBECONFIG: join(lab.logFolder, "../kubeconfig") },
-      stdio: ["ignore", "inherit", "inherit"],
-    });
-    process.exitCode = await new Promise<number>((done) => child.on("close", (code) => done(code ?? 1)));
+    const child = spawn(
+      "nsenter",
+      [`--net=/run/netns/${lab.namespace(host)}`, process.execPath, join(root, "bench", program)],
+      {
+        env: { ...process.env, KUBECONFIG: join(lab.logFolder, "../kubeconfig") },
+        stdio: ["ignore", "inherit", "inherit"],
+      },
+    );
+    process.exitCode = await new Promise<number>((done) =>
+      child.on("close", (code) => done(code ?? 1)),
+    );
   } finally {
     await lab.down({ failed: process.exitCode !== 0 });
   }

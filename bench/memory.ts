@@ -2,4 +2,9 @@
 import { deployment } from "../test/lab/walkthrough/manifests.ts";
 import { runInLab } from "./in-lab.ts";
 
-await runInLab({ name: "bench-memory", host: "node1", program: "memory-inside.ts", manifests: deployment({ name: "bench" }) });
+await runInLab({
+  name: "bench-memory",
+  host: "node1",
+  program: "memory-inside.ts",
+  manifests: deployment({ name: "bench" }),
+});

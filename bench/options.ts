@@ -1,4 +1,8 @@
-/** The value of `--NAME=N` on the command line, or the default. @throws Error when it isn't a number */
+/**
+ * The value of `--NAME=N` on the command line, or the default.
+ *
+ * @throws Error when it isn't a number
+ */
 export function numberOption(name: string, otherwise: number): number {
   const prefix = `--${name}=`;
   const given = process.argv.find((arg) => arg.startsWith(prefix))?.slice(prefix.length);

@@ -12,8 +12,8 @@ export interface Sample extends Stamp {
 }
 
 /**
- * The runs of one case. Each is saved at once, so that an interrupted benchmark can continue. Saved runs count if they have
- * the same commit and machine, and aren't part of a result yet.
+ * The runs of one case. Each is saved at once, so that an interrupted benchmark can continue. Saved
+ * runs count if they have the same commit and machine, and aren't part of a result yet.
  */
 export class Samples {
   readonly #bench: string;
@@ -24,7 +24,9 @@ export class Samples {
     this.#bench = bench;
     this.#case = name;
     this.#values = unfinished(bench, name);
-    if (this.#values.length > 0) console.log(`${bench}, ${name}: continues after ${this.#values.length} runs`);
+    if (this.#values.length > 0) {
+      console.log(`${bench}, ${name}: continues after ${this.#values.length} runs`);
+    }
   }
 
   get count(): number {
@@ -38,28 +40,69 @@ export class Samples {
 
   /** Saves a run. Values are rounded to a tenth. */
   add(measured: Readonly<Record<string, number>>): void {
-    const values = Object.fromEntries(Object.entries(measured).map(([name, value]) => [name, Number(value.toFixed(1))]));
+    const values = Object.fromEntries(
+      Object.entries(measured).map(([name, value]) => [name, Number(value.toFixed(1))]),
+    );
     const sample: Sample = { sample: this.#bench, case: this.#case, values, ...stampNow() };
     appendFileSync(RESULTS_FILE, `${JSON.stringify(sample)}\n`);
     this.#values.push(values);
-    console.log(`${this.#case}, run ${this.#values.length}: ${Object.entries(values).map(([name, value]) => `${name} ${Math.round(value)}`).join(", ")}`);
+    console.log(
+      `${this.#case}, run ${this.#values.length}: ${Object.entries(values)
+        .map(([name, value]) => `${name} ${Math.round(value)}`)
+        .join(", ")}`,
+    );
   }
 
-  /** Prints p50, p95 and the maximum of the values of that name. @param goals by the same words */
-  printQuantiles(name: string, { what, unit, goals = {} }: { readonly what: string; readonly unit: string; readonly goals?: Readonly<Record<string, string>> }): void {
+  /**
+   * Prints p50, p95 and the maximum of the values of that name.
+   *
+   * @param goals by the same words
+   */
+  printQuantiles(
+    name: string,
+    {
+      what,
+      unit,
+      goals = {},
+    }: {
+      readonly what: string;
+      readonly unit: string;
+      readonly goals?: Readonly<Record<string, string>>;
+    },
+  ): void {
     const values = this.of(name);
-    for (const [metric, part] of [["p50", 0.5], ["p95", 0.95], ["max", 1]] as const) {
-      this.print({ case: `${this.#case}: ${what}`, metric, value: quantile(values, part), unit }, goals[metric]);
+    for (const [metric, part] of [
+      ["p50", 0.5],
+      ["p95", 0.95],
+      ["max", 1],
+    ] as const) {
+      this.print(
+        { case: `${this.#case}: ${what}`, metric, value: quantile(values, part), unit },
+        goals[metric],
+      );
     }
   }
 
   /** Prints the sum of the values of that name. */
   printSum(name: string, { what, goal }: { readonly what: string; readonly goal?: string }): void {
-    this.print({ case: `${this.#case}: ${what}`, metric: "sum", value: this.of(name).reduce((sum, value) => sum + value, 0), unit: "" }, goal);
+    this.print(
+      {
+        case: `${this.#case}: ${what}`,
+        metric: "sum",
+        value: this.of(name).reduce((sum, value) => sum + value, 0),
+        unit: "",
+      },
+      goal,
+    );
   }
 
   print(figure: Omit<Figure, "bench" | "samples" | "goal">, goal: string | undefined): void {
-    printFigure({ bench: this.#bench, ...figure, samples: this.#values.length, ...(goal === undefined ? {} : { goal }) });
+    printFigure({
+      bench: this.#bench,
+      ...figure,
+      samples: this.#values.length,
+      ...(goal === undefined ? {} : { goal }),
+    });
   }
 }
 
@@ -81,8 +124,17 @@ function unfinished(bench: string, name: string): Sample["values"][] {
   for (const line of readFileSync(RESULTS_FILE, "utf8").split("\n")) {
     if (line === "") continue;
     const entry = JSON.parse(line) as Partial<Sample & Figure>;
-    if (entry.bench === bench) values = [];
-    else if (entry.sample === bench && entry.case === name && entry.commit === commit && entry.machine === machine && entry.values !== undefined) values.push(entry.values);
+    if (entry.bench === bench) {
+      values = [];
+    } else if (
+      entry.sample === bench &&
+      entry.case === name &&
+      entry.commit === commit &&
+      entry.machine === machine &&
+      entry.values !== undefined
+    ) {
+      values.push(entry.values);
+    }
   }
   return values;
 }

@@ -16,13 +16,35 @@ export interface Stamp {
 
 /** The stamp of a current measurement. */
 export function stampNow(): Stamp {
-  return { date: new Date().toISOString().slice(0, 16), commit: commit(), machine: `${cpus().length} x ${cpus()[0]?.model ?? arch()}, Linux ${release()}, Node ${process.versions.node}` };
+  return {
+    date: new Date().toISOString().slice(0, 16),
+    commit: commit(),
+    machine: `${cpus().length} x ${cpus()[0]?.model ?? arch()}, Linux ${release()}, Node ${process.versions.node}`,
+  };
 }
 
 function commit(): string {
   try {
-    const dirty = execFileSync("git", ["status", "--porcelain", "--untracked-files=no", "--", ".", ":!bench/results.jsonl", ":!docs/contributing/benchmarks.md"], { cwd: root, encoding: "utf8" }) !== "";
-    return execFileSync("git", ["rev-parse", "--short", "HEAD"], { cwd: root, encoding: "utf8" }).trim() + (dirty ? "+changes" : "");
+    const dirty =
+      execFileSync(
+        "git",
+        [
+          "status",
+          "--porcelain",
+          "--untracked-files=no",
+          "--",
+          ".",
+          ":!bench/results.jsonl",
+          ":!docs/contributing/benchmarks.md",
+        ],
+        { cwd: root, encoding: "utf8" },
+      ) !== "";
+    return (
+      execFileSync("git", ["rev-parse", "--short", "HEAD"], {
+        cwd: root,
+        encoding: "utf8",
+      }).trim() + (dirty ? "+changes" : "")
+    );
   } catch {
     return "unknown";
   }

@@ -1,9 +1,22 @@
 import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, node, resource, service, unreadyEndpoints } from "../lib/diagnosis/snapshot-fake.ts";
+import {
+  endpoints,
+  l2Status,
+  node,
+  resource,
+  service,
+  unreadyEndpoints,
+} from "../lib/diagnosis/snapshot-fake.ts";
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
 import { KubeError } from "../lib/kube/client.ts";
-import { configMaps, deployments, endpointSlices, ipAddressPools, serviceL2Statuses } from "../lib/kube/objects.ts";
+import {
+  configMaps,
+  deployments,
+  endpointSlices,
+  ipAddressPools,
+  serviceL2Statuses,
+} from "../lib/kube/objects.ts";
 import { complete } from "./application.ts";
 import { herald } from "./command-fake.ts";
 
@@ -14,32 +27,48 @@ describe("kubectl herald status", () => {
   it("says that there are no problems", async () => {
     const { code, out, err } = await herald("status");
     expect([code, err]).toEqual([0, ""]);
-    expect(out).toMatch(/^No problems found. 1 of 1 Service is reachable, and 3 of 3 nodes have a ready speaker.\n/);
+    expect(out).toMatch(
+      /^No problems found. 1 of 1 Service is reachable, and 3 of 3 nodes have a ready speaker.\n/,
+    );
     expect(out).toMatch(/POOL +USED +FREE +ADDRESSES\npool +1 +255 +10.0.0.0\/24\n/);
   });
 
   it("shows problems first, and ends with 1", async () => {
-    const { code, out } = await herald("status", { ...UNREADY, services: [service("web", "10.0.0.1", { selector: { app: "web", tier: "front" } })] });
+    const { code, out } = await herald("status", {
+      ...UNREADY,
+      services: [service("web", "10.0.0.1", { selector: { app: "web", tier: "front" } })],
+    });
     expect(code).toBe(1);
-    expect(out).toMatch(/^1 error found\. [^\n]*\n\nERROR {2}Service default\/web: NoReadyEndpoint\n {2}None of the Service's pods is ready/);
-    expect(out).toContain("\n    kubectl get pods --namespace default --selector app=web,tier=front\n");
+    expect(out).toMatch(
+      /^1 error found\. [^\n]*\n\nERROR {2}Service default\/web: NoReadyEndpoint\n {2}None of the Service's pods is ready/,
+    );
+    expect(out).toContain(
+      "\n    kubectl get pods --namespace default --selector app=web,tier=front\n",
+    );
   });
 
   it("mentions a Service that is scaled to zero, and ends with 0", async () => {
     const { code, out } = await herald("status", { endpointSlices: [], l2Statuses: [] });
     expect(code).toBe(0);
-    expect(out).toMatch(/^1 warning found\. 0 of 1 Service is reachable.*\n\nWARNING {2}Service default\/web: NoPods\n/);
+    expect(out).toMatch(
+      /^1 warning found\. 0 of 1 Service is reachable.*\n\nWARNING {2}Service default\/web: NoPods\n/,
+    );
   });
 
   it("gives the pods of a new Service some time", async () => {
     const young = service("web", "10.0.0.1");
     young.metadata.creationTimestamp = "2026-01-01T00:00:00Z";
-    expect((await herald("status", { ...UNREADY, services: [young] })).out).toMatch(/^No problems found\. 0 of 1 Service is reachable, 1 is starting, and 3 of 3/);
+    expect((await herald("status", { ...UNREADY, services: [young] })).out).toMatch(
+      /^No problems found\. 0 of 1 Service is reachable, 1 is starting, and 3 of 3/,
+    );
   });
 
   it("writes the same data as JSON and YAML", async () => {
     const json: unknown = JSON.parse((await herald("status -o json")).out);
-    expect(json).toMatchObject({ healthy: true, services: [{ service: "default/web", state: "reachable" }] });
+    expect(json).toMatchObject({
+      healthy: true,
+      services: [{ service: "default/web", state: "reachable" }],
+    });
     expect(load((await herald("status --output yaml")).out)).toEqual(json);
   });
 
@@ -57,56 +86,102 @@ describe("kubectl herald status", () => {
 
   it("works with the custom resource definitions of MetalLB, which lack the BGP sessions", async () => {
     const client = new FakeKubeClient();
-    client.failNext({ plural: "bgpsessionstates", error: new KubeError({ code: 404, reason: "NotFound", message: "x" }) });
+    client.failNext({
+      plural: "bgpsessionstates",
+      error: new KubeError({ code: 404, reason: "NotFound", message: "x" }),
+    });
     expect((await herald("status", {}, { client })).code).toBe(0);
   });
 
   it("waits until there are no problems", async () => {
-    const meanwhile = (client: FakeKubeClient): void => void (client.put(endpointSlices, endpoints("web", "node1")), client.put(serviceL2Statuses, l2Status("web", "node1")));
-    expect(await herald("status --wait", UNREADY, { meanwhile })).toMatchObject({ code: 0, out: expect.stringMatching(/^No problems found\./) });
+    const meanwhile = (client: FakeKubeClient): void =>
+      void (
+        client.put(endpointSlices, endpoints("web", "node1")),
+        client.put(serviceL2Statuses, l2Status("web", "node1"))
+      );
+    expect(await herald("status --wait", UNREADY, { meanwhile })).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^No problems found\./),
+    });
   });
 
   it("doesn't wait for tests that MetalLB's definitions have no field for", async () => {
-    const l2Statuses = [resource("l2-web", {}, { node: "node1", serviceNamespace: "default", serviceName: "web" })];
+    const l2Statuses = [
+      resource("l2-web", {}, { node: "node1", serviceNamespace: "default", serviceName: "web" }),
+    ];
     expect(await herald("status --wait", { l2Statuses })).toMatchObject({ code: 0 });
   });
 
   it("names a namespace without Herald", async () => {
-    expect(await herald("status --herald-namespace typo")).toMatchObject({ code: 2, err: expect.stringContaining("Herald has no pods in the namespace typo.") });
+    expect(await herald("status --herald-namespace typo")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("Herald has no pods in the namespace typo."),
+    });
   });
 
   it("asks which Herald is meant", async () => {
     const other = resource("controller", {});
     other.metadata.namespace = "other";
-    const result = await herald("status", { configurationStates: [resource("controller", {}), other] });
-    expect(result).toMatchObject({ code: 2, err: expect.stringContaining("Herald runs in several namespaces: metallb-system, other") });
+    const result = await herald("status", {
+      configurationStates: [resource("controller", {}), other],
+    });
+    expect(result).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("Herald runs in several namespaces: metallb-system, other"),
+    });
   });
 });
 
 describe("kubectl herald doctor", () => {
   it("finds nothing in a healthy cluster, and says what it checked", async () => {
-    expect(await herald("doctor")).toEqual({ code: 0, err: "", out: "Found no faults. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, Herald's configuration and pods, MetalLB's controller, resources in other namespaces, the configuration of kube-proxy, and the networks of pods and cluster IPs.\n" });
+    expect(await herald("doctor")).toEqual({
+      code: 0,
+      err: "",
+      out: "Found no faults. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, Herald's configuration and pods, MetalLB's controller, resources in other namespaces, the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
+    });
   });
 
   it("finds Herald although its controller has never started", async () => {
     const client = new FakeKubeClient();
-    client.put(deployments, { metadata: { namespace: "metallb-system", name: "herald-controller", labels: { "app.kubernetes.io/component": "controller", "app.kubernetes.io/name": "herald" } } });
-    expect(await herald("doctor", { configurationStates: [], pods: [] }, { client })).toMatchObject({ code: 1, out: expect.stringContaining("NoController") });
+    client.put(deployments, {
+      metadata: {
+        namespace: "metallb-system",
+        name: "herald-controller",
+        labels: { "app.kubernetes.io/component": "controller", "app.kubernetes.io/name": "herald" },
+      },
+    });
+    expect(await herald("doctor", { configurationStates: [], pods: [] }, { client })).toMatchObject(
+      { code: 1, out: expect.stringContaining("NoController") },
+    );
   });
 
   it("says what the user may not read", async () => {
     const client = new FakeKubeClient();
-    client.get = () => Promise.reject(new KubeError({ code: 403, reason: "Forbidden", message: "no" }));
-    expect(await herald("doctor", {}, { client })).toMatchObject({ code: 2, out: expect.stringMatching(/ You don't have the right to read the configuration of kube-proxy, so this wasn't checked\.\n$/) });
+    client.get = () =>
+      Promise.reject(new KubeError({ code: 403, reason: "Forbidden", message: "no" }));
+    expect(await herald("doctor", {}, { client })).toMatchObject({
+      code: 2,
+      out: expect.stringMatching(
+        / You don't have the right to read the configuration of kube-proxy, so this wasn't checked\.\n$/,
+      ),
+    });
   });
 
   it("also finds faults outside of Herald's namespace", async () => {
     const client = new FakeKubeClient();
-    client.put(configMaps, { metadata: { namespace: "kube-system", name: "kube-proxy" }, data: { "config.conf": "ipvs:\n  strictARP: false\nmode: ipvs\n" } });
-    client.put(ipAddressPools, { ...resource("lost", { addresses: ["10.5.0.0/24"] }), metadata: { namespace: "default", name: "lost" } });
+    client.put(configMaps, {
+      metadata: { namespace: "kube-system", name: "kube-proxy" },
+      data: { "config.conf": "ipvs:\n  strictARP: false\nmode: ipvs\n" },
+    });
+    client.put(ipAddressPools, {
+      ...resource("lost", { addresses: ["10.5.0.0/24"] }),
+      metadata: { namespace: "default", name: "lost" },
+    });
     const { code, out } = await herald("doctor -o json", UNREADY, { client });
     expect(code).toBe(1);
-    expect((JSON.parse(out) as { findings: { reason: string }[] }).findings.map(({ reason }) => reason)).toEqual(["KubeProxyWithoutStrictArp", "WrongNamespace", "NoReadyEndpoint"]);
+    expect(
+      (JSON.parse(out) as { findings: { reason: string }[] }).findings.map(({ reason }) => reason),
+    ).toEqual(["KubeProxyWithoutStrictArp", "WrongNamespace", "NoReadyEndpoint"]);
   });
 });
 
@@ -114,33 +189,54 @@ describe("kubectl herald explain", () => {
   it.each(["web", "default/web", "10.0.0.1"])("finds the Service by %s", async (name) => {
     const { code, out } = await herald(`explain ${name}`);
     expect(code).toBe(0);
-    expect(out).toMatch(/^default\/web is reachable\. node1 answers for 10\.0\.0\.1 on the local network\. node2 connected to port 80\.\n\nAddress: 10\.0\.0\.1 from pool "pool"\nLeader: {2}node1, MAC address 02:00:00:00:00:01\n/);
-    expect(out).toMatch(/Backup: {2}node[23] takes over if node1 fails\. node2 and node3 can answer\./);
+    expect(out).toMatch(
+      /^default\/web is reachable\. node1 answers for 10\.0\.0\.1 on the local network\. node2 connected to port 80\.\n\nAddress: 10\.0\.0\.1 from pool "pool"\nLeader: {2}node1, MAC address 02:00:00:00:00:01\n/,
+    );
+    expect(out).toMatch(
+      /Backup: {2}node[23] takes over if node1 fails\. node2 and node3 can answer\./,
+    );
   });
 
   it("says why a Service isn't reachable, and ends with 1", async () => {
     const { code, out } = await herald("explain web", UNREADY);
     expect(code).toBe(1);
-    expect(load((await herald("explain web -o yaml", UNREADY)).out)).toMatchObject({ state: "unreachable" });
+    expect(load((await herald("explain web -o yaml", UNREADY)).out)).toMatchObject({
+      state: "unreachable",
+    });
     expect(out).toMatch(/Reason: {2}NoReadyEndpoint\. .*\nFix: {5}Find out why/);
   });
 
   it.each([
     ["other -n shop", /^There is no Service shop\/other\./],
     ["internal", /^default\/internal has the type ClusterIP\./],
-    ["foreign", /^The Service has no address\. Herald ignores the Service, because it has the loadBalancerClass "x"/],
+    [
+      "foreign",
+      /^The Service has no address\. Herald ignores the Service, because it has the loadBalancerClass "x"/,
+    ],
     ["elsewhere", /^Another load balancer assigned 10\.9\.0\.1\. Herald ignores the Service, /],
-  ])("ends with 2 for a Service that Herald doesn't handle, and says why (%s)", async (words, why) => {
-    const services = [service("internal", undefined, { type: "ClusterIP" }), service("foreign", undefined, { loadBalancerClass: "x" }), service("elsewhere", "10.9.0.1", { loadBalancerClass: "x" })];
-    expect(await herald(`explain ${words}`, { services })).toMatchObject({ code: 2, err: expect.stringMatching(why) });
-  });
+  ])(
+    "ends with 2 for a Service that Herald doesn't handle, and says why (%s)",
+    async (words, why) => {
+      const services = [
+        service("internal", undefined, { type: "ClusterIP" }),
+        service("foreign", undefined, { loadBalancerClass: "x" }),
+        service("elsewhere", "10.9.0.1", { loadBalancerClass: "x" }),
+      ];
+      expect(await herald(`explain ${words}`, { services })).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(why),
+      });
+    },
+  );
 });
 
 describe("kubectl herald simulate", () => {
   it("shows where the addresses of a node go", async () => {
     const { code, out } = await herald("simulate drain node1");
     expect(code).toBe(0);
-    expect(out).toMatch(/^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\ndefault\/web +10\.0\.0\.1 +node1 +(node[23]) +\1 takes over when node1 stops\.\n$/);
+    expect(out).toMatch(
+      /^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\ndefault\/web +10\.0\.0\.1 +node1 +(node[23]) +\1 takes over when node1 stops\.\n$/,
+    );
   });
 
   it("ends with 1 when an address becomes unreachable", async () => {
@@ -148,11 +244,24 @@ describe("kubectl herald simulate", () => {
   });
 
   it("takes a file, as kubectl apply does", async () => {
-    const file = "kind: IPAddressPool\nmetadata: {name: pool}\nspec: {addresses: [10.7.0.0/24]}\n---\n";
-    expect(await herald("simulate -f new.yaml", {}, { file })).toMatchObject({ code: 1, out: expect.stringContaining("No pool contains the address any more") });
-    expect(await herald("simulate -f new.yaml", {}, { file: "" })).toMatchObject({ code: 2, err: expect.stringContaining("The file has no resources") });
-    expect(await herald("simulate -f new.yaml", {}, { file: "kind: [" })).toMatchObject({ code: 2, err: expect.stringContaining("The file isn't valid YAML") });
-    expect(await herald("simulate -f new.yaml", {}, { file: "just: text" })).toMatchObject({ code: 2, err: expect.stringContaining("isn't a Kubernetes resource") });
+    const file =
+      "kind: IPAddressPool\nmetadata: {name: pool}\nspec: {addresses: [10.7.0.0/24]}\n---\n";
+    expect(await herald("simulate -f new.yaml", {}, { file })).toMatchObject({
+      code: 1,
+      out: expect.stringContaining("No pool contains the address any more"),
+    });
+    expect(await herald("simulate -f new.yaml", {}, { file: "" })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("The file has no resources"),
+    });
+    expect(await herald("simulate -f new.yaml", {}, { file: "kind: [" })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("The file isn't valid YAML"),
+    });
+    expect(await herald("simulate -f new.yaml", {}, { file: "just: text" })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("isn't a Kubernetes resource"),
+    });
   });
 });
 

@@ -1,8 +1,16 @@
 /**
- * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the routes. Its result comes from
- * `lib/diagnosis/`, so that all interfaces say the same.
+ * The commands of `kubectl herald`. To add one, write a file in `commands/` and add it to the
+ * routes. Its result comes from `lib/diagnosis/`, so that all interfaces say the same.
  */
-import { type Application, buildApplication, buildRouteMap, proposeCompletions, run, text_en } from "@stricli/core";
+import {
+  type Application,
+  buildApplication,
+  buildRouteMap,
+  proposeCompletions,
+  run,
+  text_en,
+} from "@stricli/core";
+import { KubeError } from "../lib/kube/client.ts";
 import { heraldVersion } from "../lib/runtime/version.ts";
 import { bundleCommand } from "./commands/bundle.ts";
 import { completionCommand } from "./commands/completion.ts";
@@ -18,20 +26,41 @@ import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { whoHasCommand } from "./commands/who-has.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
-import { KubeError } from "../lib/kube/client.ts";
 import { convertCommand } from "./convert/command.ts";
 import { adviceFor } from "./read-snapshot.ts";
 
 const routes = buildRouteMap({
-  routes: { status: statusCommand, services: servicesCommand, doctor: doctorCommand, explain: explainCommand, test: testCommand, simulate: simulateCommands, move: moveCommand, rebalance: rebalanceCommand, "who-has": whoHasCommand, "next-hops": nextHopsCommand, ui: uiCommand, bundle: bundleCommand, completion: completionCommand },
-  docs: { brief: "Operate Herald without reading logs", fullDescription: "Operate Herald without reading logs.\n\nThe command 'convert' converts the ConfigMap of MetalLB 0.12 or earlier to resources ('kubectl herald convert --help')." },
+  routes: {
+    status: statusCommand,
+    services: servicesCommand,
+    doctor: doctorCommand,
+    explain: explainCommand,
+    test: testCommand,
+    simulate: simulateCommands,
+    move: moveCommand,
+    rebalance: rebalanceCommand,
+    "who-has": whoHasCommand,
+    "next-hops": nextHopsCommand,
+    ui: uiCommand,
+    bundle: bundleCommand,
+    completion: completionCommand,
+  },
+  docs: {
+    brief: "Operate Herald without reading logs",
+    fullDescription:
+      "Operate Herald without reading logs.\n\nThe command 'convert' converts the ConfigMap of MetalLB 0.12 or earlier to resources ('kubectl herald convert --help').",
+  },
 });
 
 const application: Application<CliContext> = buildApplication(routes, {
   name: "kubectl herald",
   versionInfo: { currentVersion: heraldVersion },
   scanner: { caseStyle: "allow-kebab-for-camel" },
-  documentation: { caseStyle: "convert-camel-to-kebab", disableAnsiColor: true, onlyRequiredInUsageLine: true },
+  documentation: {
+    caseStyle: "convert-camel-to-kebab",
+    disableAnsiColor: true,
+    onlyRequiredInUsageLine: true,
+  },
   localization: { text: { ...text_en, exceptionWhileRunningCommand: messageOf } },
   determineExitCode: () => COULD_NOT_FIND_OUT,
 });
@@ -45,12 +74,23 @@ export async function runCommand(words: readonly string[], context: CliContext):
   if (Number(context.process.exitCode) < 0) context.process.exitCode = COULD_NOT_FIND_OUT;
 }
 
-/** Prints how the last word can continue, in the format of kubectl: one per line, and then a number for the shell. */
+/**
+ * Prints how the last word can continue, in the format of kubectl: one per line, and then a number
+ * for the shell.
+ */
 export async function complete(words: readonly string[], context: CliContext): Promise<void> {
   const proposals = await proposeCompletions(application, withDefaultCommand(words), context);
   const NO_FILES = 4;
   const wantsFlag = words.at(-1)?.startsWith("-") === true;
-  context.process.stdout.write([...proposals.filter(({ kind }) => wantsFlag || kind !== "argument:flag").map(({ completion, brief }) => `${completion}\t${brief}`), `:${NO_FILES}`, ""].join("\n"));
+  context.process.stdout.write(
+    [
+      ...proposals
+        .filter(({ kind }) => wantsFlag || kind !== "argument:flag")
+        .map(({ completion, brief }) => `${completion}\t${brief}`),
+      `:${NO_FILES}`,
+      "",
+    ].join("\n"),
+  );
 }
 
 /** MetalLB's converter has flags with the rules of Go, such as `-source`. */

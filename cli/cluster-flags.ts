@@ -14,9 +14,27 @@ const text = String;
 
 export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
   output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
-  heraldNamespace: { kind: "parsed", parse: text, optional: true, placeholder: "name", brief: "Namespace of Herald, if there are several" },
-  kubeconfig: { kind: "parsed", parse: text, optional: true, placeholder: "file", brief: "Kubeconfig file. By default the same as kubectl's" },
-  context: { kind: "parsed", parse: text, optional: true, placeholder: "name", brief: "Context of the kubeconfig" },
+  heraldNamespace: {
+    kind: "parsed",
+    parse: text,
+    optional: true,
+    placeholder: "name",
+    brief: "Namespace of Herald, if there are several",
+  },
+  kubeconfig: {
+    kind: "parsed",
+    parse: text,
+    optional: true,
+    placeholder: "file",
+    brief: "Kubeconfig file. By default the same as kubectl's",
+  },
+  context: {
+    kind: "parsed",
+    parse: text,
+    optional: true,
+    placeholder: "name",
+    brief: "Context of the kubeconfig",
+  },
 };
 
 /** -o works as with kubectl. */

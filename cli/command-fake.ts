@@ -31,13 +31,28 @@ export interface FakeOptions {
 const STEP_MS = 100;
 
 /** Runs `kubectl herald ...words` against a cluster with these objects. */
-export async function herald(words: string, changes: Partial<Snapshot> = {}, options: FakeOptions = {}): Promise<Result> {
+export async function herald(
+  words: string,
+  changes: Partial<Snapshot> = {},
+  options: FakeOptions = {},
+): Promise<Result> {
   const client = options.client ?? new FakeKubeClient();
   const clock = new FakeClock();
-  const snapshot = snapshotWith({ configurationStates: [resource("controller", {}, { result: "Valid" })], ...changes });
-  for (const [name, { type }] of Object.entries(SNAPSHOT_SOURCES)) for (const object of snapshot[name as keyof typeof SNAPSHOT_SOURCES]) client.put<KubeObject>(type, object);
+  const snapshot = snapshotWith({
+    configurationStates: [resource("controller", {}, { result: "Valid" })],
+    ...changes,
+  });
+  for (const [name, { type }] of Object.entries(SNAPSHOT_SOURCES)) {
+    for (const object of snapshot[name as keyof typeof SNAPSHOT_SOURCES]) {
+      client.put<KubeObject>(type, object);
+    }
+  }
   const written = { out: "", err: "" };
-  const program: CliContext["process"] = { stdout: { write: (text) => void (written.out += text) }, stderr: { write: (text) => void (written.err += text) }, env: {} };
+  const program: CliContext["process"] = {
+    stdout: { write: (text) => void (written.out += text) },
+    stderr: { write: (text) => void (written.err += text) },
+    env: {},
+  };
   const ask = (question: string): Promise<string | undefined> => {
     written.err += question;
     return Promise.resolve(options.answer);
@@ -46,10 +61,21 @@ export async function herald(words: string, changes: Partial<Snapshot> = {}, opt
     if (options.kubectl === undefined) throw new Error("kubectl isn't installed");
     return options.kubectl(args);
   };
-  const saveArchive: CliContext["saveArchive"] = async (path, files) => void options.archives?.set(path, files);
-  const context: CliContext = { process: program, clock, connect: () => ({ client, cluster: "test", namespace: "default" }), readText: () => options.file ?? "", ask, kubectl, saveArchive };
+  const saveArchive: CliContext["saveArchive"] = async (path, files) =>
+    void options.archives?.set(path, files);
+  const context: CliContext = {
+    process: program,
+    clock,
+    connect: () => ({ client, cluster: "test", namespace: "default" }),
+    readText: () => options.file ?? "",
+    ask,
+    kubectl,
+    saveArchive,
+  };
   const state = { isRunning: true };
-  const running = (options.act ?? runCommand)(words.split(" "), context).finally(() => (state.isRunning = false));
+  const running = (options.act ?? runCommand)(words.split(" "), context).finally(
+    () => (state.isRunning = false),
+  );
   while (state.isRunning) {
     await clock.advance(STEP_MS);
     options.meanwhile?.(client);

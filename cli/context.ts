@@ -22,11 +22,27 @@ export interface CliContext extends CommandContext {
   readonly clock: Clock;
   /** @throws Error when the kubeconfig can't be used */
   readonly connect: (flags: ConnectionFlags) => Connection;
-  /** Text of a file, or of standard input for "-". @throws Error */
+  /**
+   * Text of a file, or of standard input for "-".
+   *
+   * @throws Error
+   */
   readonly readText: (path: string) => string;
-  /** Runs kubectl, and returns its output. @throws Error with kubectl's message */
-  readonly kubectl: (flags: ConnectionFlags, args: readonly string[], options?: { readonly maxOutput?: number }) => Promise<string>;
-  /** Writes a new archive (.tar.gz) that only the user can read. @throws CliError if the file exists */
+  /**
+   * Runs kubectl, and returns its output.
+   *
+   * @throws Error with kubectl's message
+   */
+  readonly kubectl: (
+    flags: ConnectionFlags,
+    args: readonly string[],
+    options?: { readonly maxOutput?: number },
+  ) => Promise<string>;
+  /**
+   * Writes a new archive (.tar.gz) that only the user can read.
+   *
+   * @throws CliError if the file exists
+   */
   readonly saveArchive: (path: string, files: ReadonlyMap<string, string>) => Promise<void>;
   /** Asks the user a question on standard error. Undefined if standard input isn't a terminal. */
   readonly ask: (question: string) => Promise<string | undefined>;

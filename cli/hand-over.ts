@@ -1,14 +1,24 @@
-/** Lets the speakers hand addresses over to another node. They do so when the preferred node of the Services changes. */
-import { isNextHop } from "../lib/placement/next-hops.ts";
 import { PREFERRED_NODE } from "../lib/config/annotations.ts";
 import type { ClusterView } from "../lib/diagnosis/cluster-view.ts";
 import { leaderStatus } from "../lib/diagnosis/speaker-statuses.ts";
 import type { KubeClient } from "../lib/kube/client.ts";
-import { l2Advertisements, serviceL2Statuses, services as serviceType } from "../lib/kube/objects.ts";
+import {
+  l2Advertisements,
+  serviceL2Statuses,
+  services as serviceType,
+} from "../lib/kube/objects.ts";
+/**
+ * Lets the speakers hand addresses over to another node. They do so when the preferred node of the
+ * Services changes.
+ */
+import { isNextHop } from "../lib/placement/next-hops.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";
 
-/** Usually, the speakers need less than a second. They wait for up to a minute if the address has moved often. */
+/**
+ * Usually, the speakers need less than a second. They wait for up to a minute if the address has
+ * moved often.
+ */
 const PATIENCE_MS = 75_000;
 const POLL_MS = 200;
 /** Time in which every speaker has received a change of a Service. */
@@ -27,16 +37,31 @@ export interface HandOverContext {
   readonly view: ClusterView;
 }
 
-/** Asks the user before something moves. @throws CliError without a terminal */
+/**
+ * Asks the user before something moves.
+ *
+ * @throws CliError without a terminal
+ */
 export async function isConfirmed({ ask }: CliContext, what: string): Promise<boolean> {
   const answer = await ask(`${what}\nMove? [y/N] `);
-  if (answer === undefined) throw new CliError("Nothing was changed, because there is no terminal for a question. To move without one, add --yes.");
+  if (answer === undefined) {
+    throw new CliError(
+      "Nothing was changed, because there is no terminal for a question. To move without one, add --yes.",
+    );
+  }
   return /^y(es)?$/i.test(answer.trim());
 }
 
-/** Hands the addresses over. The Services keep `to` as their preferred node. Returns false if it doesn't take the addresses in time. */
-export async function handOver({ services, from, to }: HandOver, { client, clock, view }: HandOverContext): Promise<boolean> {
-  // An address moves only when a preference changes. If the node failed after an earlier move, the annotation still names it.
+/**
+ * Hands the addresses over. The Services keep `to` as their preferred node. Returns false if it
+ * doesn't take the addresses in time.
+ */
+export async function handOver(
+  { services, from, to }: HandOver,
+  { client, clock, view }: HandOverContext,
+): Promise<boolean> {
+  // An address moves only when a preference changes. If the node failed after an earlier move, the
+  // annotation still names it.
   if (services.some((key) => view.services.get(key)?.facts.preferredNode === to)) {
     await prefer(services, from, { client, view });
     await sleep(clock, SETTLED_MS);
@@ -45,20 +70,42 @@ export async function handOver({ services, from, to }: HandOver, { client, clock
   const end = clock.now() + PATIENCE_MS;
   while (clock.now() < end) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
-    if (items.map(leaderStatus).some(({ service, node }) => services.includes(service) && node === to)) return true;
+    if (
+      items.map(leaderStatus).some(({ service, node }) => services.includes(service) && node === to)
+    ) {
+      return true;
+    }
     await sleep(clock, POLL_MS);
   }
   return false;
 }
 
-/** Sets the preferred node of these Services and next hops. With null, they have none, and stay where they are. */
-export async function prefer(services: readonly string[], node: string | null, { client, view: { cluster, snapshot, table } }: Pick<HandOverContext, "client" | "view">): Promise<void> {
-  const annotate = (value: string | null): object => ({ metadata: { annotations: { [PREFERRED_NODE]: value } } });
+/**
+ * Sets the preferred node of these Services and next hops. With null, they have none, and stay
+ * where they are.
+ */
+export async function prefer(
+  services: readonly string[],
+  node: string | null,
+  { client, view: { cluster, snapshot, table } }: Pick<HandOverContext, "client" | "view">,
+): Promise<void> {
+  const annotate = (value: string | null): object => ({
+    metadata: { annotations: { [PREFERRED_NODE]: value } },
+  });
   for (const key of services) {
     const [namespace = "", name = ""] = key.split("/");
     const [address = ""] = isNextHop(key) ? table.addressesOf(key) : [];
-    const advertisement = cluster.parts.config.l2Advertisements.find(({ nextHops }) => nextHops?.includes(address) === true);
-    if (advertisement === undefined) await client.patch(serviceType, { namespace, name }, annotate(node));
-    else await client.patch(l2Advertisements, { namespace: snapshot.namespace, name: advertisement.name }, annotate(node === null ? null : `${address}=${node}`));
+    const advertisement = cluster.parts.config.l2Advertisements.find(
+      ({ nextHops }) => nextHops?.includes(address) === true,
+    );
+    if (advertisement === undefined) {
+      await client.patch(serviceType, { namespace, name }, annotate(node));
+    } else {
+      await client.patch(
+        l2Advertisements,
+        { namespace: snapshot.namespace, name: advertisement.name },
+        annotate(node === null ? null : `${address}=${node}`),
+      );
+    }
   }
 }

@@ -9,18 +9,44 @@ const GAP = 3;
 /** Columns as wide as their longest value. The last one isn't padded. */
 export function tableOf(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const lines = [header, ...rows];
-  const widths = header.map((_, column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)));
-  return lines.map((line) => `${line.map((value, column) => value.padEnd((widths[column] ?? 0) + GAP)).join("").trimEnd()}\n`).join("");
+  const widths = header.map((_, column) =>
+    Math.max(...lines.map((line) => line[column]?.length ?? 0)),
+  );
+  return lines
+    .map(
+      (line) =>
+        `${line
+          .map((value, column) => value.padEnd((widths[column] ?? 0) + GAP))
+          .join("")
+          .trimEnd()}\n`,
+    )
+    .join("");
 }
 
 /** Writes `data` for programs, or `text` for people. */
-export function print(context: CliContext, output: Output, { data, text }: { readonly data: object; readonly text: () => string }): void {
+export function print(
+  context: CliContext,
+  output: Output,
+  { data, text }: { readonly data: object; readonly text: () => string },
+): void {
   const { stdout } = context.process;
-  if (output === "table") stdout.write(text());
-  else stdout.write(output === "json" ? `${JSON.stringify(data, undefined, 2)}\n` : dump(data, { lineWidth: -1, noRefs: true }));
+  if (output === "table") {
+    stdout.write(text());
+  } else {
+    stdout.write(
+      output === "json"
+        ? `${JSON.stringify(data, undefined, 2)}\n`
+        : dump(data, { lineWidth: -1, noRefs: true }),
+    );
+  }
 }
 
-const UNITS = [["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000], ["second", 1000]] as const;
+const UNITS = [
+  ["day", 86_400_000],
+  ["hour", 3_600_000],
+  ["minute", 60_000],
+  ["second", 1000],
+] as const;
 
 /** For example "3 minutes". "" if a time is unknown. */
 export function timeSince(then: string, now: string): string {
@@ -31,7 +57,19 @@ export function timeSince(then: string, now: string): string {
   return `${count} ${unit}${count === 1 ? "" : "s"}`;
 }
 
-export function describeProblem({ severity, subject: { kind, namespace, name }, reason, message, nextStep, command }: Problem): string {
-  const lines = [`${severity.toUpperCase()}  ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}: ${reason}`, `  ${message}`, ...(nextStep === "" ? [] : [`  ${nextStep}`]), ...(command === undefined ? [] : [`    ${command}`])];
+export function describeProblem({
+  severity,
+  subject: { kind, namespace, name },
+  reason,
+  message,
+  nextStep,
+  command,
+}: Problem): string {
+  const lines = [
+    `${severity.toUpperCase()}  ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}: ${reason}`,
+    `  ${message}`,
+    ...(nextStep === "" ? [] : [`  ${nextStep}`]),
+    ...(command === undefined ? [] : [`    ${command}`]),
+  ];
   return `${lines.join("\n")}\n`;
 }

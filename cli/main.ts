@@ -1,17 +1,17 @@
 /** `kubectl herald COMMAND`, for an administrator's own machine. */
 import type { StricliProcess } from "@stricli/core";
 import { createKubeClient, loadKubeConfig } from "../lib/kube/http-client.ts";
-import { heraldVersion } from "../lib/runtime/version.ts";
-import { systemClock as clock } from "../lib/runtime/clock.ts";
 import { runProgram } from "../lib/runtime/child-process.ts";
+import { systemClock as clock } from "../lib/runtime/clock.ts";
 import { readTextFileIfPresent } from "../lib/runtime/files.ts";
 import { commandLineArguments } from "../lib/runtime/process.ts";
-import { ask } from "./prompt.ts";
-import { writeTarFile } from "./bundle/tar-file.ts";
+import { heraldVersion } from "../lib/runtime/version.ts";
 import { complete, runCommand } from "./application.ts";
+import { writeTarFile } from "./bundle/tar-file.ts";
 import { COMPLETE } from "./commands/completion.ts";
 import { type CliContext, CliError, type Connection, type ConnectionFlags } from "./context.ts";
 import type { PageFiles } from "./page/page-server.ts";
+import { ask } from "./prompt.ts";
 
 /** scripts/build.ts defines it. */
 declare const HERALD_PAGE: PageFiles | undefined;
@@ -20,7 +20,16 @@ const STANDARD_INPUT = "/dev/stdin";
 const KUBECTL_TIMEOUT_MS = 30_000;
 
 // Node declares `exitCode` in another way, but uses it in the same.
-const context: CliContext = { process: process as StricliProcess, clock, connect, readText, kubectl, saveArchive, ask, page: typeof HERALD_PAGE === "undefined" ? undefined : HERALD_PAGE };
+const context: CliContext = {
+  process: process as StricliProcess,
+  clock,
+  connect,
+  readText,
+  kubectl,
+  saveArchive,
+  ask,
+  page: typeof HERALD_PAGE === "undefined" ? undefined : HERALD_PAGE,
+};
 const [command, ...rest] = commandLineArguments();
 // A process that ends by itself writes all of its output first.
 void (command === COMPLETE ? complete(rest, context) : runCommand(commandLineArguments(), context));
@@ -28,24 +37,48 @@ void (command === COMPLETE ? complete(rest, context) : runCommand(commandLineArg
 function connect({ kubeconfig, context: name }: ConnectionFlags): Connection {
   try {
     const kubeConfig = loadKubeConfig({ file: kubeconfig, context: name });
-    const client = createKubeClient({ kubeConfig, userAgent: `kubectl-herald/${heraldVersion}`, clock });
+    const client = createKubeClient({
+      kubeConfig,
+      userAgent: `kubectl-herald/${heraldVersion}`,
+      clock,
+    });
     const cluster = kubeConfig.getCurrentContext();
-    return { client, cluster, namespace: kubeConfig.getContextObject(cluster)?.namespace ?? "default" };
+    return {
+      client,
+      cluster,
+      namespace: kubeConfig.getContextObject(cluster)?.namespace ?? "default",
+    };
   } catch (error) {
-    throw new CliError(`Can't use your kubeconfig. ${error instanceof Error ? error.message : String(error)}`);
+    throw new CliError(
+      `Can't use your kubeconfig. ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }
 
-function kubectl({ kubeconfig, context: name }: ConnectionFlags, args: readonly string[], options: { readonly maxOutput?: number } = {}): Promise<string> {
-  const flags = [...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]), ...(name === undefined ? [] : [`--context=${name}`])];
-  return runProgram({ command: "kubectl", args: [...flags, ...args], timeoutMs: KUBECTL_TIMEOUT_MS, ...options });
+function kubectl(
+  { kubeconfig, context: name }: ConnectionFlags,
+  args: readonly string[],
+  options: { readonly maxOutput?: number } = {},
+): Promise<string> {
+  const flags = [
+    ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
+    ...(name === undefined ? [] : [`--context=${name}`]),
+  ];
+  return runProgram({
+    command: "kubectl",
+    args: [...flags, ...args],
+    timeoutMs: KUBECTL_TIMEOUT_MS,
+    ...options,
+  });
 }
 
 async function saveArchive(path: string, files: ReadonlyMap<string, string>): Promise<void> {
   try {
     await writeTarFile(path, files);
   } catch (error) {
-    throw new CliError(`Can't write ${path}: ${error instanceof Error ? error.message : String(error)}. Choose another file with --filename.`);
+    throw new CliError(
+      `Can't write ${path}: ${error instanceof Error ? error.message : String(error)}. Choose another file with --filename.`,
+    );
   }
 }
 

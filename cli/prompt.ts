@@ -1,7 +1,10 @@
 /** Asks the user a question in the terminal. */
 import { createInterface } from "node:readline/promises";
 
-/** The answer. Undefined if standard input isn't a terminal. The question goes to standard error, so that it isn't part of a result. */
+/**
+ * The answer. Undefined if standard input isn't a terminal. The question goes to standard error, so
+ * that it isn't part of a result.
+ */
 export async function ask(question: string): Promise<string | undefined> {
   if (!process.stdin.isTTY) return undefined;
   const terminal = createInterface({ input: process.stdin, output: process.stderr });

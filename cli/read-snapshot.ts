@@ -1,6 +1,12 @@
+import {
+  selectionOf,
+  SNAPSHOT_SOURCES,
+  type Snapshot,
+  type SnapshotLists,
+  type SnapshotSource,
+} from "../lib/diagnosis/snapshot.ts";
 /** Reads everything that the model needs from the API server. */
 import { podsOf } from "../lib/diagnosis/speaker-settings.ts";
-import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists, type SnapshotSource } from "../lib/diagnosis/snapshot.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { configurationStates, deployments } from "../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
@@ -18,20 +24,40 @@ export interface SnapshotOptions {
 }
 
 /** @throws CliError with what to do */
-export async function readSnapshot({ client, clock, namespace }: SnapshotOptions): Promise<Snapshot> {
+export async function readSnapshot({
+  client,
+  clock,
+  namespace,
+}: SnapshotOptions): Promise<Snapshot> {
   try {
     const own = namespace ?? (await findNamespace(client));
-    const list = async ([name, source]: [string, SnapshotSource]): Promise<[string, readonly unknown[]]> => {
-      return [name, await client.list(source.type, selectionOf(source, own)).then(({ items }) => items, noneIfUnknown)];
+    const list = async ([name, source]: [string, SnapshotSource]): Promise<
+      [string, readonly unknown[]]
+    > => {
+      return [
+        name,
+        await client
+          .list(source.type, selectionOf(source, own))
+          .then(({ items }) => items, noneIfUnknown),
+      ];
     };
     // Each list has objects of the type in SNAPSHOT_SOURCES.
-    const lists = Object.fromEntries(await Promise.all(Object.entries(SNAPSHOT_SOURCES).map(list))) as unknown as SnapshotLists;
-    if (namespace !== undefined && podsOf(lists.pods, "speaker").length + podsOf(lists.pods, "controller").length === 0) {
-      throw new CliError(`Herald has no pods in the namespace ${namespace}. Check the name, or leave out --herald-namespace.`);
+    const lists = Object.fromEntries(
+      await Promise.all(Object.entries(SNAPSHOT_SOURCES).map(list)),
+    ) as unknown as SnapshotLists;
+    if (
+      namespace !== undefined &&
+      podsOf(lists.pods, "speaker").length + podsOf(lists.pods, "controller").length === 0
+    ) {
+      throw new CliError(
+        `Herald has no pods in the namespace ${namespace}. Check the name, or leave out --herald-namespace.`,
+      );
     }
     return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
   } catch (error) {
-    throw error instanceof KubeError && error.code === 404 ? new CliError("This cluster doesn't have Herald's custom resources. Install Herald first.") : error;
+    throw error instanceof KubeError && error.code === 404
+      ? new CliError("This cluster doesn't have Herald's custom resources. Install Herald first.")
+      : error;
   }
 }
 
@@ -45,16 +71,37 @@ async function findNamespace(client: KubeClient): Promise<string> {
   const { items } = await client.list(configurationStates);
   const states = items.filter(({ metadata }) => metadata.name === OF_CONTROLLER);
   // A controller that has never started has no state.
-  const found = [...new Set((states.length > 0 ? states : (await client.list(deployments, { labelSelector: OF_CHART })).items).map(({ metadata }) => metadata.namespace ?? ""))];
-  if (found.length > 1) throw new CliError(`Herald runs in several namespaces: ${found.join(", ")}. Choose one with --herald-namespace.`);
-  if (found[0] === undefined) throw new CliError("Herald isn't installed in this cluster. Install Herald, or name its namespace with --herald-namespace.");
+  const found = [
+    ...new Set(
+      (states.length > 0
+        ? states
+        : (await client.list(deployments, { labelSelector: OF_CHART })).items
+      ).map(({ metadata }) => metadata.namespace ?? ""),
+    ),
+  ];
+  if (found.length > 1) {
+    throw new CliError(
+      `Herald runs in several namespaces: ${found.join(", ")}. Choose one with --herald-namespace.`,
+    );
+  }
+  if (found[0] === undefined) {
+    throw new CliError(
+      "Herald isn't installed in this cluster. Install Herald, or name its namespace with --herald-namespace.",
+    );
+  }
   return found[0];
 }
 
 /** What the user can do about an error of the API server. */
 export function adviceFor({ code, message }: KubeError): string {
-  if (code === 0) return `Can't reach the API server. ${message}. Check your kubeconfig and your network.`;
-  if (code === 401) return `The API server rejects your credentials. Log in again, and check with 'kubectl get nodes'.`;
-  if (code === 403) return `You don't have the rights for this command: ${message}. Ask your administrator for them.`;
+  if (code === 0) {
+    return `Can't reach the API server. ${message}. Check your kubeconfig and your network.`;
+  }
+  if (code === 401) {
+    return `The API server rejects your credentials. Log in again, and check with 'kubectl get nodes'.`;
+  }
+  if (code === 403) {
+    return `You don't have the rights for this command: ${message}. Ask your administrator for them.`;
+  }
   return `The API server answered with an error: ${message}. Try again.`;
 }

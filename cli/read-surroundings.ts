@@ -1,11 +1,30 @@
-/** Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is left out. */
+/**
+ * Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is
+ * left out.
+ */
 import type { Snapshot } from "../lib/diagnosis/snapshot.ts";
 import type { Surroundings } from "../lib/diagnosis/surroundings.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { findMetalLb } from "../lib/kube/coexistence.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, configMaps, ipAddressPools, l2Advertisements, serviceCidrs } from "../lib/kube/objects.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  communities,
+  configMaps,
+  ipAddressPools,
+  l2Advertisements,
+  serviceCidrs,
+} from "../lib/kube/objects.ts";
 
-const CONFIGURATION = [ipAddressPools, l2Advertisements, bgpAdvertisements, bgpPeers, bfdProfiles, communities];
+const CONFIGURATION = [
+  ipAddressPools,
+  l2Advertisements,
+  bgpAdvertisements,
+  bgpPeers,
+  bfdProfiles,
+  communities,
+];
 
 export interface SurroundingsRead {
   readonly surroundings: Surroundings;
@@ -15,7 +34,10 @@ export interface SurroundingsRead {
 }
 
 /** @throws KubeError */
-export async function readSurroundings(client: KubeClient, options: Pick<Snapshot, "namespace" | "nodes" | "pools">): Promise<SurroundingsRead> {
+export async function readSurroundings(
+  client: KubeClient,
+  options: Pick<Snapshot, "namespace" | "nodes" | "pools">,
+): Promise<SurroundingsRead> {
   const checked: string[] = [];
   const forbidden: string[] = [];
   const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {
@@ -30,14 +52,29 @@ export async function readSurroundings(client: KubeClient, options: Pick<Snapsho
     }
   };
   const elsewhere = CONFIGURATION.map(async (type) => {
-    const { items } = await client.list(type, { fieldSelector: `metadata.namespace!=${options.namespace}` });
+    const { items } = await client.list(type, {
+      fieldSelector: `metadata.namespace!=${options.namespace}`,
+    });
     return items.map((object) => ({ kind: type.kind, object }));
   });
   const [misplaced = [], proxy, metalLb, cidrs] = await Promise.all([
     allowed("resources in other namespaces", Promise.all(elsewhere)),
-    allowed("the configuration of kube-proxy", client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
+    allowed(
+      "the configuration of kube-proxy",
+      client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" }),
+    ),
     allowed("MetalLB's controller", findMetalLb(client, options.namespace)),
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
   ]);
-  return { surroundings: { misplaced: misplaced.flat(), kubeProxy: proxy?.data?.["config.conf"], metalLb: metalLb?.metadata, pools: options.pools, networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] } }, checked: checked.sort(), forbidden: forbidden.sort() };
+  return {
+    surroundings: {
+      misplaced: misplaced.flat(),
+      kubeProxy: proxy?.data?.["config.conf"],
+      metalLb: metalLb?.metadata,
+      pools: options.pools,
+      networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] },
+    },
+    checked: checked.sort(),
+    forbidden: forbidden.sort(),
+  };
 }

@@ -10,7 +10,9 @@ export const serviceArgument: TypedPositionalParameter<string, CliContext> = {
   async proposeCompletions(this: CliContext) {
     const { client, namespace } = this.connect({});
     const { items } = await client.list(services, { namespace });
-    return items.filter(({ spec }) => spec.type === "LoadBalancer").map(({ metadata }) => metadata.name);
+    return items
+      .filter(({ spec }) => spec.type === "LoadBalancer")
+      .map(({ metadata }) => metadata.name);
   },
 };
 

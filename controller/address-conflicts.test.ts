@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { ADDRESS_CONFLICT, describeConflict } from "../lib/placement/address-conflict.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import { events, services } from "../lib/kube/objects.ts";
+import { ADDRESS_CONFLICT, describeConflict } from "../lib/placement/address-conflict.ts";
 import { World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";
@@ -16,11 +16,20 @@ async function cluster(...names: string[]): Promise<World> {
 }
 
 /** A speaker reports that another machine has the address of the Service. */
-async function conflict(world: World, name: string, { address = world.ip(name) ?? "", mac = MAC, namespace = "default" } = {}): Promise<void> {
+async function conflict(
+  world: World,
+  name: string,
+  { address = world.ip(name) ?? "", mac = MAC, namespace = "default" } = {},
+): Promise<void> {
   const time = { firstTimestamp: "", lastTimestamp: "", count: 1 };
   world.client.put(events, {
-    metadata: { namespace, name: `${name}.${address}` }, involvedObject: { kind: "Service", namespace: "default", name },
-    type: "Warning", reason: ADDRESS_CONFLICT, message: describeConflict({ address, mac }), source: { component: "metallb-speaker" }, ...time,
+    metadata: { namespace, name: `${name}.${address}` },
+    involvedObject: { kind: "Service", namespace: "default", name },
+    type: "Warning",
+    reason: ADDRESS_CONFLICT,
+    message: describeConflict({ address, mac }),
+    source: { component: "metallb-speaker" },
+    ...time,
   });
   await world.settle();
 }
@@ -30,7 +39,11 @@ async function announce(world: World, name: string): Promise<void> {
   for (const status of ["True", "False"] as const) {
     await world.settle(2000);
     world.change(name, (service) => {
-      const conditions = service.status?.conditions?.map((each) => (each.type === "metallb.io/Announced" ? { ...each, status, lastTransitionTime: new Date(world.clock.wallMs()).toISOString() } : each));
+      const conditions = service.status?.conditions?.map((each) =>
+        each.type === "metallb.io/Announced"
+          ? { ...each, status, lastTransitionTime: new Date(world.clock.wallMs()).toISOString() }
+          : each,
+      );
       service.status = { ...service.status, ...(conditions && { conditions }) };
     });
   }
@@ -40,7 +53,9 @@ it("gives a new Service the next address if another machine has the first one, a
   const world = await cluster("a");
   await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.2");
-  expect(world.events("a")).toContain(`ClearAssignment: Removed 10.0.0.1 from this Service. Another machine uses it. The MAC address of that machine is ${MAC}. The condition metallb.io/AddressAssigned shows what the Service has now.`);
+  expect(world.events("a")).toContain(
+    `ClearAssignment: Removed 10.0.0.1 from this Service. Another machine uses it. The MAC address of that machine is ${MAC}. The condition metallb.io/AddressAssigned shows what the Service has now.`,
+  );
   world.service("b");
   await world.settle();
   expect(world.ip("b")).toBe("10.0.0.3");
@@ -88,12 +103,16 @@ it("gives up after three addresses of the same machine, and stays if there is no
   const world = await cluster("a");
   for (let turn = 0; turn < 6; turn++) await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.4");
-  for (let turn = 0; turn < 20; turn++) await conflict(world, "a", { mac: `02:00:00:00:01:${10 + turn}` });
+  for (let turn = 0; turn < 20; turn++) {
+    await conflict(world, "a", { mac: `02:00:00:00:01:${10 + turn}` });
+  }
   expect(world.ip("a")).toBe("10.0.0.10");
   // The avoided addresses are still there for Services that need one.
   for (let index = 0; index < 9; index++) world.service(`more${index}`);
   await world.settle(4000);
-  expect(new Set(world.client.peekAll(services).map(({ metadata }) => world.ip(metadata.name))).size).toBe(10);
+  expect(
+    new Set(world.client.peekAll(services).map(({ metadata }) => world.ip(metadata.name))).size,
+  ).toBe(10);
 });
 
 it("shares the address of others, although another machine uses it, if the pool has no other", async () => {
@@ -123,11 +142,18 @@ it("does its work without the right to read events, and doesn't count as disconn
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.10"]);
   world.service("a");
-  world.client.failNext({ verb: "list", plural: "events", times: Infinity, error: new KubeError({ code: 403, reason: "Forbidden", message: "events is forbidden" }) });
+  world.client.failNext({
+    verb: "list",
+    plural: "events",
+    times: Infinity,
+    error: new KubeError({ code: 403, reason: "Forbidden", message: "events is forbidden" }),
+  });
   await world.lead();
   await world.settle(10_000);
   expect(world.ip("a")).toBe("10.0.0.1");
-  expect(await world.metrics.registry.getSingleMetricAsString("herald_api_fresh")).toMatch(/^herald_api_fresh 1$/m);
+  expect(await world.metrics.registry.getSingleMetricAsString("herald_api_fresh")).toMatch(
+    /^herald_api_fresh 1$/m,
+  );
 });
 
 it("doesn't believe a report about one Service and the address of another, because users can write events", async () => {
@@ -150,7 +176,14 @@ it("doesn't blame the machine when the user requests another address", async () 
   world.service("a", { annotations: { "metallb.io/loadBalancerIPs": "10.0.0.1" } });
   await world.lead();
   await conflict(world, "a");
-  world.change("a", ({ metadata }) => (metadata.annotations = { ...metadata.annotations, "metallb.io/loadBalancerIPs": "10.0.0.5" }));
+  world.change(
+    "a",
+    ({ metadata }) =>
+      (metadata.annotations = {
+        ...metadata.annotations,
+        "metallb.io/loadBalancerIPs": "10.0.0.5",
+      }),
+  );
   await world.settle(4_000);
   expect(world.ip("a")).toBe("10.0.0.5");
   expect(world.events("a").filter((event) => event.startsWith("ClearAssignment"))).toEqual([]);

@@ -22,7 +22,12 @@ it("serves many waiting Services in several turns, and misses none", async () =>
   world.drop("first");
   await world.settle();
   expect(world.ip("second")).toBe("10.0.0.1");
-  expect(ASKING.filter((name) => world.get(name).status?.conditions?.[0]?.message.includes("default/second") !== true)).toEqual([]);
+  expect(
+    ASKING.filter(
+      (name) =>
+        world.get(name).status?.conditions?.[0]?.message.includes("default/second") !== true,
+    ),
+  ).toEqual([]);
   expect(pauses()).toBeGreaterThanOrEqual(5);
 });
 

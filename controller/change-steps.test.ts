@@ -1,6 +1,7 @@
 /**
- * Users apply one object after the other, in any order. No Service loses an address that it has in the
- * old and in the new configuration, at any moment, although there are restarts and conflicts in between.
+ * Users apply one object after the other, in any order. No Service loses an address that it has in
+ * the old and in the new configuration, at any moment, although there are restarts and conflicts in
+ * between.
  */
 import assert from "node:assert/strict";
 import fc from "fast-check";
@@ -22,39 +23,94 @@ const shape = fc.record({
   ports: fc.constantFrom([80, 443], [443, 80]),
 });
 const places = fc.record({ owner: fc.constantFrom(undefined, ...POOLS), shape });
-/** Which pool has each address, the pools that are only for certain Services, and what the Services request. */
-const configurations = fc.record({ places: fc.array(places, { minLength: PLACES.length, maxLength: PLACES.length }), closed: fc.subarray(POOLS, { maxLength: 1 }), manual: fc.subarray(POOLS) });
+/**
+ * Which pool has each address, the pools that are only for certain Services, and what the Services
+ * request.
+ */
+const configurations = fc.record({
+  places: fc.array(places, { minLength: PLACES.length, maxLength: PLACES.length }),
+  closed: fc.subarray(POOLS, { maxLength: 1 }),
+  manual: fc.subarray(POOLS),
+});
 type Configuration = typeof configurations extends fc.Arbitrary<infer C> ? C : never;
 
-const steps = fc.infiniteStream(fc.record({ pause: fc.constantFrom(0, 20, 700, 3_000, 28_000), restarts: fc.boolean(), pick: fc.nat() }));
+const steps = fc.infiniteStream(
+  fc.record({
+    pause: fc.constantFrom(0, 20, 700, 3_000, 28_000),
+    restarts: fc.boolean(),
+    pick: fc.nat(),
+  }),
+);
 
 /** The specs of the pools, by name. */
 function poolsOf({ places, closed, manual }: Configuration): Map<string, { addresses: string[] }> {
-  return new Map(POOLS.flatMap((name) => {
-    const addresses = PLACES.filter((_place, index) => places[index]?.owner === name).flatMap((place) => [`10.0.0.${place}`, `fd00::${place}`]);
-    const allocation = closed.includes(name) ? { serviceAllocation: { namespaces: ["elsewhere"] } } : {};
-    return addresses.length === 0 ? [] : [[name, { addresses, autoAssign: !manual.includes(name), ...allocation }] as const];
-  }));
+  return new Map(
+    POOLS.flatMap((name) => {
+      const addresses = PLACES.filter((_place, index) => places[index]?.owner === name).flatMap(
+        (place) => [`10.0.0.${place}`, `fd00::${place}`],
+      );
+      const allocation = closed.includes(name)
+        ? { serviceAllocation: { namespaces: ["elsewhere"] } }
+        : {};
+      return addresses.length === 0
+        ? []
+        : [[name, { addresses, autoAssign: !manual.includes(name), ...allocation }] as const];
+    }),
+  );
 }
 
-/** The Services by name, with what they request. Both configurations have the same Services, of the kinds in the first one. */
-function servicesOf({ places, closed }: Configuration, former: Configuration): Map<string, (service: Service) => void> {
-  return new Map(places.flatMap(({ owner, shape: { asks, key, local, ports } }, index) => {
-    const kind = former.places[index]?.shape.kind;
-    if (owner === undefined || closed.includes(owner)) return [];
-    const place = PLACES[index];
-    return (kind === "pair" ? ["x", "y"] : ["x"]).map((name, second) => [`${name}${place}`, ({ metadata, spec }: Service): void => {
-      metadata.annotations = {
-        ...Object.fromEntries(Object.entries(metadata.annotations ?? {}).filter(([name]) => name === "metallb.io/ip-allocated-from-pool")),
-        ...(kind === "pair" ? { "metallb.io/allow-shared-ip": key } : {}),
-        ...(asks === "address" ? { "metallb.io/loadBalancerIPs": `10.0.0.${place}` } : {}),
-        // A request for another pool that exists already moves the Service at once.
-        ...(asks === "pool" && former.places.every((each, at) => each.owner !== owner || at === index || former.places[index]?.owner === owner) ? { "metallb.io/address-pool": owner } : {}),
-      };
-      Object.assign(spec, { externalTrafficPolicy: local ? "Local" : "Cluster", selector: { app: "x" }, ports: [{ port: ports[second] }] });
-      if (kind === "dual") Object.assign(spec, { clusterIPs: ["10.96.0.1", "fd01::1"], ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "PreferDualStack" });
-    }] as const);
-  }));
+/**
+ * The Services by name, with what they request. Both configurations have the same Services, of the
+ * kinds in the first one.
+ */
+function servicesOf(
+  { places, closed }: Configuration,
+  former: Configuration,
+): Map<string, (service: Service) => void> {
+  return new Map(
+    places.flatMap(({ owner, shape: { asks, key, local, ports } }, index) => {
+      const kind = former.places[index]?.shape.kind;
+      if (owner === undefined || closed.includes(owner)) return [];
+      const place = PLACES[index];
+      return (kind === "pair" ? ["x", "y"] : ["x"]).map(
+        (name, second) =>
+          [
+            `${name}${place}`,
+            ({ metadata, spec }: Service): void => {
+              metadata.annotations = {
+                ...Object.fromEntries(
+                  Object.entries(metadata.annotations ?? {}).filter(
+                    ([name]) => name === "metallb.io/ip-allocated-from-pool",
+                  ),
+                ),
+                ...(kind === "pair" ? { "metallb.io/allow-shared-ip": key } : {}),
+                ...(asks === "address" ? { "metallb.io/loadBalancerIPs": `10.0.0.${place}` } : {}),
+                // A request for another pool that exists already moves the Service at once.
+                ...(asks === "pool" &&
+                former.places.every(
+                  (each, at) =>
+                    each.owner !== owner || at === index || former.places[index]?.owner === owner,
+                )
+                  ? { "metallb.io/address-pool": owner }
+                  : {}),
+              };
+              Object.assign(spec, {
+                externalTrafficPolicy: local ? "Local" : "Cluster",
+                selector: { app: "x" },
+                ports: [{ port: ports[second] }],
+              });
+              if (kind === "dual") {
+                Object.assign(spec, {
+                  clusterIPs: ["10.96.0.1", "fd01::1"],
+                  ipFamilies: ["IPv4", "IPv6"],
+                  ipFamilyPolicy: "PreferDualStack",
+                });
+              }
+            },
+          ] as const,
+      );
+    }),
+  );
 }
 
 it("no order of changes takes an address away that the old and the new configuration have", async () => {
@@ -62,44 +118,71 @@ it("no order of changes takes an address away that the old and the new configura
     fc.asyncProperty(configurations, configurations, steps, async (before, after, course) => {
       const world = new World();
       const client = new LateClient(world.client);
-      const validate = webhookRoutes({ client: world.client, namespace: NAMESPACE }).get("/validate-metallb-io-v1beta1-ipaddresspool");
+      const validate = webhookRoutes({ client: world.client, namespace: NAMESPACE }).get(
+        "/validate-metallb-io-v1beta1-ipaddresspool",
+      );
       assert.ok(validate !== undefined);
       const [pools, nextPools] = [poolsOf(before), poolsOf(after)];
       const [services, nextServices] = [servicesOf(before, before), servicesOf(after, before)];
-      const addressOf = (name: string): string => `10.0.0.${name.slice(1)}${before.places[Number(name.slice(1)) - 1]?.shape.kind === "dual" ? `,fd00::${name.slice(1)}` : ""}`;
+      const addressOf = (name: string): string =>
+        `10.0.0.${name.slice(1)}${before.places[Number(name.slice(1)) - 1]?.shape.kind === "dual" ? `,fd00::${name.slice(1)}` : ""}`;
       for (const [name, spec] of pools) world.pool(name, spec.addresses, spec);
       for (const [name, edit] of services) {
         world.service(name, { ingress: addressOf(name).split(",") });
         world.change(name, edit);
       }
       let controller = await world.lead({ client });
-      const shown = (names: readonly string[]): unknown => names.map((name) => [name, world.ip(name), world.condition(name)]);
-      const right = (names: readonly string[]): unknown => names.map((name) => [name, addressOf(name), "True Assigned"]);
+      const shown = (names: readonly string[]): unknown =>
+        names.map((name) => [name, world.ip(name), world.condition(name)]);
+      const right = (names: readonly string[]): unknown =>
+        names.map((name) => [name, addressOf(name), "True Assigned"]);
       expect(shown([...services.keys()])).toEqual(right([...services.keys()]));
 
       const lasting = [...services.keys()].filter((name) => nextServices.has(name));
       const lost: string[] = [];
       client.onPatched = ({ name }) => {
-        if (lasting.includes(name) && world.ip(name) !== addressOf(name)) lost.push(`${name} ${world.ip(name)} ${world.events(name).at(-1)}`);
+        if (lasting.includes(name) && world.ip(name) !== addressOf(name)) {
+          lost.push(`${name} ${world.ip(name)} ${world.events(name).at(-1)}`);
+        }
       };
       const edited = (name: string, edit: ((service: Service) => void) | undefined): string => {
         const service = structuredClone(world.get(name));
         edit?.(service);
         return JSON.stringify(service);
       };
-      const changedPools = POOLS.filter((name) => JSON.stringify(pools.get(name)) !== JSON.stringify(nextPools.get(name)));
-      const changes = [...changedPools, ...lasting.filter((name) => edited(name, services.get(name)) !== edited(name, nextServices.get(name)))];
+      const changedPools = POOLS.filter(
+        (name) => JSON.stringify(pools.get(name)) !== JSON.stringify(nextPools.get(name)),
+      );
+      const changes = [
+        ...changedPools,
+        ...lasting.filter(
+          (name) => edited(name, services.get(name)) !== edited(name, nextServices.get(name)),
+        ),
+      ];
       while (changes.length > 0) {
         const { pause, restarts, pick } = course.next().value;
         const [name = ""] = changes.splice(pick % changes.length, 1);
         const edit = nextServices.get(name);
         const spec = nextPools.get(name);
         const old = world.client.peek(ipAddressPools, { namespace: NAMESPACE, name });
-        if (edit !== undefined) world.change(name, edit);
-        else if (spec === undefined) world.dropPool(name);
-        else {
+        if (edit !== undefined) {
+          world.change(name, edit);
+        } else if (spec === undefined) {
+          world.dropPool(name);
+        } else {
           const object = { metadata: { namespace: NAMESPACE, name }, spec };
-          const review = await validate({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", request: { uid: "u", namespace: NAMESPACE, name, operation: old === undefined ? "CREATE" : "UPDATE", object, oldObject: old ?? null } });
+          const review = await validate({
+            apiVersion: "admission.k8s.io/v1",
+            kind: "AdmissionReview",
+            request: {
+              uid: "u",
+              namespace: NAMESPACE,
+              name,
+              operation: old === undefined ? "CREATE" : "UPDATE",
+              object,
+              oldObject: old ?? null,
+            },
+          });
           expect(review).toMatchObject({ response: { allowed: true } });
           world.pool(name, spec.addresses, spec);
         }
@@ -114,7 +197,11 @@ it("no order of changes takes an address away that the old and the new configura
       expect([lost, shown(lasting)]).toEqual([[], right(lasting)]);
       const others = [...services.keys()].filter((name) => !lasting.includes(name));
       expect(others.filter((name) => world.ip(name) === addressOf(name))).toEqual([]);
-      for (const { message = "" } of POOLS.flatMap((name) => world.poolStatus(name).conditions ?? [])) expect(message).toBe("Herald uses this pool");
+      for (const { message = "" } of POOLS.flatMap(
+        (name) => world.poolStatus(name).conditions ?? [],
+      )) {
+        expect(message).toBe("Herald uses this pool");
+      }
     }),
     { numRuns: Number(globalThis.process.env["CHANGE_RUNS"] ?? 100) },
   );

@@ -1,13 +1,24 @@
 import { expect, it } from "vitest";
 import type { ObjectName } from "../lib/kube/client.ts";
-import { oneAddress, World } from "./world-fake.ts";
 import { LateClient } from "./late-client-fake.ts";
+import { oneAddress, World } from "./world-fake.ts";
 
-/** Another load balancer that also handles the Service "a", and overwrites each change of its status. */
+/**
+ * Another load balancer that also handles the Service "a", and overwrites each change of its
+ * status.
+ */
 function rival(world: World, isAtWork: () => boolean): LateClient {
   const client = new LateClient(world.client);
   client.onPatched = ({ name }: ObjectName, plural: string) => {
-    const answer = (): void => world.change(name, (service) => void (service.status = { ...service.status, loadBalancer: { ingress: [{ ip: "192.168.0.7" }] } }));
+    const answer = (): void =>
+      world.change(
+        name,
+        (service) =>
+          void (service.status = {
+            ...service.status,
+            loadBalancer: { ingress: [{ ip: "192.168.0.7" }] },
+          }),
+      );
     if (plural === "services" && name === "a" && isAtWork()) world.clock.after(20, answer);
   };
   return client;
@@ -36,7 +47,10 @@ it("other Services get addresses at once, but not the one that the program overw
   await world.settle(30_000);
   world.service("b");
   await world.settle(1_000);
-  expect([world.ip("a"), world.condition("b")]).toEqual([expect.stringMatching(/^(192\.168\.0\.7|10\.0\.0\.1)$/), "False NoFreeAddress"]);
+  expect([world.ip("a"), world.condition("b")]).toEqual([
+    expect.stringMatching(/^(192\.168\.0\.7|10\.0\.0\.1)$/),
+    "False NoFreeAddress",
+  ]);
   world.pool("p", ["10.0.0.1-10.0.0.2"]);
   await world.settle(100);
   expect(world.ip("b")).toBe("10.0.0.2");

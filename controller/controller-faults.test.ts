@@ -1,7 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { configurationStates, events, ipAddressPools, type CoreEvent, type CustomResource } from "../lib/kube/objects.ts";
-import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
+import {
+  configurationStates,
+  events,
+  ipAddressPools,
+  type CoreEvent,
+  type CustomResource,
+} from "../lib/kube/objects.ts";
 import { LateClient } from "./late-client-fake.ts";
+import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 describe("restart and takeover", () => {
   it("a standby writes nothing until it leads, and then gives no address twice though its watch hangs", async () => {
@@ -69,9 +75,19 @@ describe("configuration", () => {
     const [bad] = world.poolStatus("good").conditions ?? [];
     expect(bad).toMatchObject({ type: "Valid", status: "False", reason: "ConfigurationError" });
     expect(bad?.message).toContain("spec.addresses[1]");
-    expect(world.poolStatus("other").conditions?.[0]).toMatchObject({ status: "True", reason: "Accepted" });
-    expect(world.client.peek<CustomResource>(configurationStates, { namespace: NAMESPACE, name: "controller" })?.status).toMatchObject({ result: "Invalid" });
-    expect(await world.metrics.registry.metrics()).toMatch(/config_loaded_bool 1[^]*config_stale_bool 1/);
+    expect(world.poolStatus("other").conditions?.[0]).toMatchObject({
+      status: "True",
+      reason: "Accepted",
+    });
+    expect(
+      world.client.peek<CustomResource>(configurationStates, {
+        namespace: NAMESPACE,
+        name: "controller",
+      })?.status,
+    ).toMatchObject({ result: "Invalid" });
+    expect(await world.metrics.registry.metrics()).toMatch(
+      /config_loaded_bool 1[^]*config_stale_bool 1/,
+    );
     world.pool("good", ["10.0.0.1-10.0.0.9"]);
     await world.settle();
     expect(world.poolStatus("good").conditions?.[0]).toMatchObject({ status: "True" });
@@ -88,7 +104,9 @@ describe("configuration", () => {
     await world.lead();
     await world.settle(100_000);
     expect([world.ip("holder"), world.condition("holder")]).toEqual(["10.0.0.5", "True Assigned"]);
-    for (const name of ["pending", "of-pool", "fixed"]) expect(world.events(name).at(-1)).toMatch(/ool "p".* has an error/);
+    for (const name of ["pending", "of-pool", "fixed"]) {
+      expect(world.events(name).at(-1)).toMatch(/ool "p".* has an error/);
+    }
     for (const name of ["of-pool", "fixed"]) world.drop(name);
     world.pool("good", ["10.9.0.1/32"]);
     await world.settle(100_000);
@@ -96,7 +114,11 @@ describe("configuration", () => {
     world.service("next");
     world.pool("p", ["10.0.0.5-10.0.0.9"]);
     await world.settle();
-    expect([world.ip("holder"), world.ip("next"), world.condition("holder")]).toEqual(["10.0.0.5", "10.0.0.6", "True Assigned"]);
+    expect([world.ip("holder"), world.ip("next"), world.condition("holder")]).toEqual([
+      "10.0.0.5",
+      "10.0.0.6",
+      "True Assigned",
+    ]);
   });
 
   it("moves those whose address left the pools, keeps those whose pool has a new name, clears all when no pool is left", async () => {
@@ -107,27 +129,52 @@ describe("configuration", () => {
     world.dropPool("old");
     world.pool("new", ["10.0.0.1-10.0.0.2", "10.9.0.1/32"]);
     await world.settle(40_000);
-    expect(["a", "b", "c"].map((name) => world.ip(name))).toEqual(["10.0.0.1", "10.0.0.2", "10.9.0.1"]);
+    expect(["a", "b", "c"].map((name) => world.ip(name))).toEqual([
+      "10.0.0.1",
+      "10.0.0.2",
+      "10.9.0.1",
+    ]);
     expect(world.get("a").metadata.annotations?.[ANNOTATION]).toBe("new");
-    expect(world.events("c")).toContain("ClearAssignment: Removed 10.0.0.3 from this Service. 10.0.0.3 isn't in any IPAddressPool. Request a different address, or add this one to a pool. The condition metallb.io/AddressAssigned shows what the Service has now.");
-    const types = world.client.peekAll<CoreEvent>(events).filter(({ involvedObject }) => involvedObject.name === "c").map(({ reason, type }) => `${reason} ${type}`);
-    expect(types).toEqual(["IPAllocated Normal", "AllocationFailed Warning", "ClearAssignment Warning", "IPAllocated Normal"]);
+    expect(world.events("c")).toContain(
+      "ClearAssignment: Removed 10.0.0.3 from this Service. 10.0.0.3 isn't in any IPAddressPool. Request a different address, or add this one to a pool. The condition metallb.io/AddressAssigned shows what the Service has now.",
+    );
+    const types = world.client
+      .peekAll<CoreEvent>(events)
+      .filter(({ involvedObject }) => involvedObject.name === "c")
+      .map(({ reason, type }) => `${reason} ${type}`);
+    expect(types).toEqual([
+      "IPAllocated Normal",
+      "AllocationFailed Warning",
+      "ClearAssignment Warning",
+      "IPAllocated Normal",
+    ]);
     world.dropPool("new");
     await world.settle(40_000);
-    expect(["a", "b", "c"].map((name) => [world.ip(name), world.get(name).metadata.annotations?.[ANNOTATION], world.condition(name)])).toEqual(
-      ["a", "b", "c"].map(() => [undefined, undefined, "False NoPools"]),
-    );
+    expect(
+      ["a", "b", "c"].map((name) => [
+        world.ip(name),
+        world.get(name).metadata.annotations?.[ANNOTATION],
+        world.condition(name),
+      ]),
+    ).toEqual(["a", "b", "c"].map(() => [undefined, undefined, "False NoPools"]));
   });
 
   it("restores the statuses of pools, ConfigurationStates, and Services after manual changes", async () => {
     const world = oneAddress("a");
     await world.lead();
-    await world.client.patch(ipAddressPools, { namespace: NAMESPACE, name: "p" }, { status: { assignedIPv4: 77 } }, { subresource: "status" });
+    await world.client.patch(
+      ipAddressPools,
+      { namespace: NAMESPACE, name: "p" },
+      { status: { assignedIPv4: 77 } },
+      { subresource: "status" },
+    );
     world.client.remove(configurationStates, { namespace: NAMESPACE, name: "controller" });
     world.change("a", (service) => void (service.status = {}));
     await world.settle();
     expect(world.poolStatus("p").assignedIPv4).toBe(1);
-    expect(world.client.peek(configurationStates, { namespace: NAMESPACE, name: "controller" })).toBeDefined();
+    expect(
+      world.client.peek(configurationStates, { namespace: NAMESPACE, name: "controller" }),
+    ).toBeDefined();
     expect(world.ip("a")).toBe("10.0.0.1");
   });
 });

@@ -1,8 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { KubeError } from "../lib/kube/client.ts";
-import { type CustomResource, configurationStates, namespaces, pods, type Service } from "../lib/kube/objects.ts";
-import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
+import {
+  type CustomResource,
+  configurationStates,
+  namespaces,
+  pods,
+  type Service,
+} from "../lib/kube/objects.ts";
 import { WatchfulClient } from "./late-client-fake.ts";
+import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 const BROKEN = new KubeError({ code: 500, reason: "InternalError", message: "etcd" });
 
@@ -10,7 +16,15 @@ describe("takeover", () => {
   it("in the middle of a conflict lets the Service give way whose change caused it", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.2"]);
-    for (const [name, port] of [["changed", 80], ["other", 81]] as const) world.service(name, { annotations: { "metallb.io/allow-shared-ip": "key" }, spec: { ports: [{ port }] } });
+    for (const [name, port] of [
+      ["changed", 80],
+      ["other", 81],
+    ] as const) {
+      world.service(name, {
+        annotations: { "metallb.io/allow-shared-ip": "key" },
+        spec: { ports: [{ port }] },
+      });
+    }
     const controller = await world.lead();
     world.change("changed", ({ spec }) => (spec.ports = [{ port: 81 }]));
     await world.settle(10_000);
@@ -103,7 +117,12 @@ describe("takeover", () => {
 describe("an API server that refuses", () => {
   it("a conflict that has no newer version behind it is tried again ever more slowly", async () => {
     const world = oneAddress("a");
-    world.client.failNext({ verb: "patch", plural: "services", times: 100_000, error: new KubeError({ code: 409, reason: "Conflict", message: "a webhook says no" }) });
+    world.client.failNext({
+      verb: "patch",
+      plural: "services",
+      times: 100_000,
+      error: new KubeError({ code: 409, reason: "Conflict", message: "a webhook says no" }),
+    });
     await world.lead();
     await world.settle(10_000);
     expect(world.patches()).toBeGreaterThan(5);
@@ -112,7 +131,16 @@ describe("an API server that refuses", () => {
 
   it("waits as long as the API server asks", async () => {
     const world = oneAddress("a");
-    world.client.failNext({ verb: "patch", plural: "services", error: new KubeError({ code: 429, reason: "TooManyRequests", message: "busy", retryAfterSeconds: 3 }) });
+    world.client.failNext({
+      verb: "patch",
+      plural: "services",
+      error: new KubeError({
+        code: 429,
+        reason: "TooManyRequests",
+        message: "busy",
+        retryAfterSeconds: 3,
+      }),
+    });
     await world.lead();
     await world.settle(1500);
     expect(world.patches()).toBe(1);
@@ -135,29 +163,55 @@ describe("an API server that refuses", () => {
     await world.lead();
     expect(world.condition("b")).toBe("False UnknownPool");
     expect(world.get("b").status?.conditions?.[0]?.message.length).toBeLessThan(8192);
-    world.pool("bad", Array.from({ length: 500 }, (_, index) => `${index}${"x".repeat(300)}`));
+    world.pool(
+      "bad",
+      Array.from({ length: 500 }, (_, index) => `${index}${"x".repeat(300)}`),
+    );
     await world.settle();
-    const state = world.client.peek<CustomResource>(configurationStates, { namespace: NAMESPACE, name: "controller" })?.status as { errorSummary: string; conditions: { message: string }[] };
-    expect(state.errorSummary).toMatch(/^configuration error: IPAddressPool "bad": spec.addresses\[0\]/);
+    const state = world.client.peek<CustomResource>(configurationStates, {
+      namespace: NAMESPACE,
+      name: "controller",
+    })?.status as { errorSummary: string; conditions: { message: string }[] };
+    expect(state.errorSummary).toMatch(
+      /^configuration error: IPAddressPool "bad": spec.addresses\[0\]/,
+    );
     expect(state.conditions[0]?.message.length).toBeLessThan(8192);
   });
 });
 
 it.each([
   ["port", ({ spec }: Service) => (spec.ports = [{ port: 81 }])],
-  ["key", ({ metadata }: Service) => (metadata.annotations = { "metallb.io/allow-shared-ip": "other" })],
-  ["backend", ({ spec }: Service) => Object.assign(spec, { externalTrafficPolicy: "Local", selector: { app: "x" } })],
-] as const)("a Service that takes another %s leaves a shared address, also if an innocent one changes in the meantime", async (_what, edit) => {
-  const world = new World();
-  world.pool("p", ["10.0.0.1-10.0.0.2"]);
-  for (const [name, port] of [["wrong", 80], ["innocent", 81]] as const) world.service(name, { annotations: { "metallb.io/allow-shared-ip": "key" }, spec: { ports: [{ port }] } });
-  await world.lead();
-  world.change("wrong", edit);
-  await world.settle(10_000);
-  world.change("innocent", ({ spec }) => (spec.ports = [{ port: 81 }, { port: 82 }]));
-  await world.settle(60_000);
-  expect([world.ip("wrong"), world.ip("innocent")]).toEqual(["10.0.0.2", "10.0.0.1"]);
-});
+  [
+    "key",
+    ({ metadata }: Service) => (metadata.annotations = { "metallb.io/allow-shared-ip": "other" }),
+  ],
+  [
+    "backend",
+    ({ spec }: Service) =>
+      Object.assign(spec, { externalTrafficPolicy: "Local", selector: { app: "x" } }),
+  ],
+] as const)(
+  "a Service that takes another %s leaves a shared address, also if an innocent one changes in the meantime",
+  async (_what, edit) => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.2"]);
+    for (const [name, port] of [
+      ["wrong", 80],
+      ["innocent", 81],
+    ] as const) {
+      world.service(name, {
+        annotations: { "metallb.io/allow-shared-ip": "key" },
+        spec: { ports: [{ port }] },
+      });
+    }
+    await world.lead();
+    world.change("wrong", edit);
+    await world.settle(10_000);
+    world.change("innocent", ({ spec }) => (spec.ports = [{ port: 81 }, { port: 82 }]));
+    await world.settle(60_000);
+    expect([world.ip("wrong"), world.ip("innocent")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  },
+);
 
 describe("what lags or comes late", () => {
   it("a change of the pools gives no address back that another Service has now", async () => {
@@ -166,7 +220,9 @@ describe("what lags or comes late", () => {
     await world.lead({ client });
     world.service("next");
     world.change("next", ({ metadata }) => (metadata.labels = { team: "red" }));
-    world.pool("p", ["10.0.0.1/32"], { serviceAllocation: { serviceSelectors: [{ matchLabels: { team: "red" } }] } });
+    world.pool("p", ["10.0.0.1/32"], {
+      serviceAllocation: { serviceSelectors: [{ matchLabels: { team: "red" } }] },
+    });
     await world.settle(29_000);
     client.hold("watch", "services");
     await world.settle(3_000);
@@ -174,13 +230,19 @@ describe("what lags or comes late", () => {
     await world.settle();
     client.release();
     await world.settle();
-    expect([world.ip("former"), world.ip("next"), client.doubled]).toEqual([undefined, "10.0.0.1", []]);
+    expect([world.ip("former"), world.ip("next"), client.doubled]).toEqual([
+      undefined,
+      "10.0.0.1",
+      [],
+    ]);
   });
 
   it("a namespace unknown so far is waited for where a pool selects namespaces", async () => {
     const world = new World();
     world.pool("plain", ["10.0.0.1/32"]);
-    world.pool("reserved", ["10.9.0.1/32"], { serviceAllocation: { namespaceSelectors: [{ matchLabels: { team: "red" } }] } });
+    world.pool("reserved", ["10.9.0.1/32"], {
+      serviceAllocation: { namespaceSelectors: [{ matchLabels: { team: "red" } }] },
+    });
     world.client.remove(namespaces, { name: "default" });
     await world.lead();
     world.service("a");
@@ -200,11 +262,17 @@ describe("what lags or comes late", () => {
     world.pool("a", ["10.0.0.1/32"], { serviceAllocation: { namespaces: ["other"] } });
     await world.settle(40_000);
     expect(world.ip("x")).toBe("10.1.0.1");
-    expect(world.events("x").join("\n")).toMatch(/ClearAssignment: Removed 10\.0\.0\.1 from this Service\. Pool "a" can't be used by this Service: its serviceAllocation/);
+    expect(world.events("x").join("\n")).toMatch(
+      /ClearAssignment: Removed 10\.0\.0\.1 from this Service\. Pool "a" can't be used by this Service: its serviceAllocation/,
+    );
   });
 
   it("finds the Pod that owns the ConfigurationState when it is needed, and does without one that is not there", async () => {
-    const owners = (world: World): unknown => world.client.peek<CustomResource>(configurationStates, { namespace: NAMESPACE, name: "controller" })?.metadata.ownerReferences;
+    const owners = (world: World): unknown =>
+      world.client.peek<CustomResource>(configurationStates, {
+        namespace: NAMESPACE,
+        name: "controller",
+      })?.metadata.ownerReferences;
     const world = oneAddress("a");
     world.client.put(pods, { metadata: { namespace: NAMESPACE, name: "me", uid: "u1" } });
     world.client.failNext({ verb: "get", plural: "pods", times: 2, error: BROKEN });
@@ -212,7 +280,9 @@ describe("what lags or comes late", () => {
     expect(owners(world)).toEqual([{ apiVersion: "v1", kind: "Pod", name: "me", uid: "u1" }]);
     const other = oneAddress("a");
     await other.lead({ podName: "nobody" });
-    expect(other.client.peek(configurationStates, { namespace: NAMESPACE, name: "controller" })).toBeDefined();
+    expect(
+      other.client.peek(configurationStates, { namespace: NAMESPACE, name: "controller" }),
+    ).toBeDefined();
     expect(owners(other)).toBeUndefined();
   });
 });

@@ -3,28 +3,57 @@ import { World } from "./world-fake.ts";
 
 it.each([
   ["10.0.0.6", "PreferDualStack", ["10.0.0.1-10.0.0.9"], "10.0.0.6", "True Assigned"],
-  ["10.0.0.6", "PreferDualStack", ["10.0.0.1-10.0.0.9", "fd00::1/128"], "10.0.0.6,fd00::1", "True Assigned"],
-  ["10.0.0.6", "RequireDualStack", ["10.0.0.1-10.0.0.9", "fd00::1/128"], "10.0.0.6,fd00::1", "True Assigned"],
+  [
+    "10.0.0.6",
+    "PreferDualStack",
+    ["10.0.0.1-10.0.0.9", "fd00::1/128"],
+    "10.0.0.6,fd00::1",
+    "True Assigned",
+  ],
+  [
+    "10.0.0.6",
+    "RequireDualStack",
+    ["10.0.0.1-10.0.0.9", "fd00::1/128"],
+    "10.0.0.6,fd00::1",
+    "True Assigned",
+  ],
   ["10.0.0.6", "RequireDualStack", ["10.0.0.1-10.0.0.9"], undefined, "False PoolHasNoSuchFamily"],
   ["10.0.0.6,fd00::6", "PreferDualStack", ["10.0.0.1-10.0.0.9"], "10.0.0.6", "True RequestRefused"],
-  ["10.0.0.6,fd00::6", "RequireDualStack", ["10.0.0.1-10.0.0.9"], undefined, "False AddressNotInPool"],
-] as const)("%s for %s in a pool of %j: %s", async (requested, ipFamilyPolicy, addresses, expected, condition) => {
-  const world = new World();
-  world.pool("p", [...addresses]);
-  world.service("gateway", {
-    annotations: { "metallb.io/loadBalancerIPs": requested },
-    spec: { clusterIPs: ["10.96.0.9", "fd01::9"], ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy },
-  });
-  await world.lead();
-  expect([world.ip("gateway"), world.condition("gateway")]).toEqual([expected, condition]);
-});
+  [
+    "10.0.0.6,fd00::6",
+    "RequireDualStack",
+    ["10.0.0.1-10.0.0.9"],
+    undefined,
+    "False AddressNotInPool",
+  ],
+] as const)(
+  "%s for %s in a pool of %j: %s",
+  async (requested, ipFamilyPolicy, addresses, expected, condition) => {
+    const world = new World();
+    world.pool("p", [...addresses]);
+    world.service("gateway", {
+      annotations: { "metallb.io/loadBalancerIPs": requested },
+      spec: { clusterIPs: ["10.96.0.9", "fd01::9"], ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy },
+    });
+    await world.lead();
+    expect([world.ip("gateway"), world.condition("gateway")]).toEqual([expected, condition]);
+  },
+);
 
 it("a Service that becomes RequireDualStack keeps its address while its pool gets the other family", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1/32"]);
   world.service("s");
   await world.lead();
-  world.change("s", ({ spec }) => void Object.assign(spec, { clusterIPs: ["10.96.0.9", "fd01::9"], ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "RequireDualStack" }));
+  world.change(
+    "s",
+    ({ spec }) =>
+      void Object.assign(spec, {
+        clusterIPs: ["10.96.0.9", "fd01::9"],
+        ipFamilies: ["IPv4", "IPv6"],
+        ipFamilyPolicy: "RequireDualStack",
+      }),
+  );
   await world.settle(20_000);
   expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True RequestRefused"]);
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
@@ -34,8 +63,16 @@ it("a Service that becomes RequireDualStack keeps its address while its pool get
 
 it("a Service whose pool loses one family keeps the address of the other one", async () => {
   const world = new World();
-  for (const name of ["p", "q"]) world.pool(name, [`10.0.${name === "p" ? 0 : 1}.1/32`, `fd00::${name === "p" ? 0 : 1}:1/128`]);
-  world.service("s", { spec: { clusterIPs: ["10.96.0.9", "fd01::9"], ipFamilies: ["IPv4", "IPv6"], ipFamilyPolicy: "PreferDualStack" } });
+  for (const name of ["p", "q"]) {
+    world.pool(name, [`10.0.${name === "p" ? 0 : 1}.1/32`, `fd00::${name === "p" ? 0 : 1}:1/128`]);
+  }
+  world.service("s", {
+    spec: {
+      clusterIPs: ["10.96.0.9", "fd01::9"],
+      ipFamilies: ["IPv4", "IPv6"],
+      ipFamilyPolicy: "PreferDualStack",
+    },
+  });
   await world.lead();
   expect(world.ip("s")).toBe("10.0.0.1,fd00::1");
   world.pool("p", ["10.0.0.1/32"]);

@@ -29,38 +29,73 @@ test("after any sequence of changes and failures, every Service has what it can 
       await scene.restart();
       await world.settle(60_000);
       assert.deepEqual(judge(world), [], "after a restart");
-      assert.deepEqual(scene.state(), before, "a restart moves nothing, and finds every reason true");
+      assert.deepEqual(
+        scene.state(),
+        before,
+        "a restart moves nothing, and finds every reason true",
+      );
       assert.deepEqual(writes(scene), calls, "a restart writes nothing");
     }),
-    { numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 150), timeout: TIMEOUT_MS, interruptAfterTimeLimit: 4 * TIMEOUT_MS },
+    {
+      numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 150),
+      timeout: TIMEOUT_MS,
+      interruptAfterTimeLimit: 4 * TIMEOUT_MS,
+    },
   );
 }, 300_000);
 
 /** All writes so far, by verb and kind. */
 function writes({ world }: Scene): string[] {
-  return world.client.calls.filter(({ verb }) => verb === "create" || verb === "patch" || verb === "delete").map(({ verb, plural, name, body }) => `${verb} ${plural} ${name?.name} ${JSON.stringify(body)}`);
+  return world.client.calls
+    .filter(({ verb }) => verb === "create" || verb === "patch" || verb === "delete")
+    .map(
+      ({ verb, plural, name, body }) => `${verb} ${plural} ${name?.name} ${JSON.stringify(body)}`,
+    );
 }
 
-/** Records each address that a Service gets while another Service, which never shared an address, still has it. */
+/**
+ * Records each address that a Service gets while another Service, which never shared an address,
+ * still has it.
+ */
 function noteDoubled(scene: Scene): string[] {
   const doubled: string[] = [];
   const given = new Map<string, Set<string>>();
   const keyed = new Set<string>();
-  const mayHaveShared = ({ metadata }: Service): boolean => Object.keys(metadata.annotations ?? {}).some((annotation) => annotation.endsWith("/allow-shared-ip"));
+  const mayHaveShared = ({ metadata }: Service): boolean =>
+    Object.keys(metadata.annotations ?? {}).some((annotation) =>
+      annotation.endsWith("/allow-shared-ip"),
+    );
   scene.onPatched = (name) => {
     // Without addresses, the patch says only what is wrong with those that another program wrote.
-    const { body } = scene.world.client.calls.findLast(({ verb, plural }) => verb === "patch" && plural === "services") ?? {};
+    const { body } =
+      scene.world.client.calls.findLast(
+        ({ verb, plural }) => verb === "patch" && plural === "services",
+      ) ?? {};
     const patched = JSON.stringify(body).includes('"loadBalancer"') ? name : undefined;
     const all = scene.world.client.peekAll<Service>(services);
     for (const service of all) if (mayHaveShared(service)) keyed.add(service.metadata.uid ?? "");
-    for (const { metadata: { uid = "", name }, status } of all) {
+    for (const {
+      metadata: { uid = "", name },
+      status,
+    } of all) {
       const shown = new Set((status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip));
       const old = given.get(uid) ?? new Set();
-      given.set(uid, name === patched ? shown : new Set([...old].filter((address) => shown.has(address))));
+      given.set(
+        uid,
+        name === patched ? shown : new Set([...old].filter((address) => shown.has(address))),
+      );
       const gained = name === patched ? [...shown].filter((address) => !old.has(address)) : [];
       for (const other of all) {
-        const common = gained.filter((address) => other.metadata.uid !== uid && !keyed.has(other.metadata.uid ?? "") && given.get(other.metadata.uid ?? "")?.has(address) === true && other.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true);
-        if (common.length > 0) doubled.push(`${name} got ${common.join()} beside ${other.metadata.name}`);
+        const common = gained.filter(
+          (address) =>
+            other.metadata.uid !== uid &&
+            !keyed.has(other.metadata.uid ?? "") &&
+            given.get(other.metadata.uid ?? "")?.has(address) === true &&
+            other.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true,
+        );
+        if (common.length > 0) {
+          doubled.push(`${name} got ${common.join()} beside ${other.metadata.name}`);
+        }
       }
     }
   };

@@ -1,26 +1,40 @@
 /** Two Services that request each other's addresses get them. They never both have the same address. */
 import { describe, expect, it } from "vitest";
-import { World } from "./world-fake.ts";
 import { WatchfulClient } from "./late-client-fake.ts";
+import { World } from "./world-fake.ts";
 
 const IPS = "metallb.io/loadBalancerIPs";
 
 function request(world: World, name: string, annotation: string, value: string): void {
-  world.change(name, ({ metadata }) => void (metadata.annotations = { ...metadata.annotations, [annotation]: value }));
+  world.change(
+    name,
+    ({ metadata }) =>
+      void (metadata.annotations = { ...metadata.annotations, [annotation]: value }),
+  );
 }
 
 async function expectExchange(world: World, client: WatchfulClient): Promise<void> {
   await world.settle();
-  expect([world.ip("blue"), world.condition("blue"), world.ip("green"), world.condition("green")]).toEqual(["10.0.0.2", "True Assigned", "10.0.0.1", "True Assigned"]);
+  expect([
+    world.ip("blue"),
+    world.condition("blue"),
+    world.ip("green"),
+    world.condition("green"),
+  ]).toEqual(["10.0.0.2", "True Assigned", "10.0.0.1", "True Assigned"]);
   expect(client.doubled).toEqual([]);
 }
 
-describe.each([["blue", "green"], ["green", "blue"]] as const)("when %s changes before %s", (first, second) => {
+describe.each([
+  ["blue", "green"],
+  ["green", "blue"],
+] as const)("when %s changes before %s", (first, second) => {
   it.each([0, 5, 60_000])("with %i ms between, addresses are exchanged", async (gap) => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     const wishes = { blue: "10.0.0.1", green: "10.0.0.2" };
-    for (const [name, ip] of Object.entries(wishes)) world.service(name, { annotations: { [IPS]: ip } });
+    for (const [name, ip] of Object.entries(wishes)) {
+      world.service(name, { annotations: { [IPS]: ip } });
+    }
     const client = new WatchfulClient(world);
     await world.lead({ client });
     request(world, first, IPS, wishes[second]);
@@ -28,12 +42,19 @@ describe.each([["blue", "green"], ["green", "blue"]] as const)("when %s changes 
     expect(world.ip(first)).toBe(wishes[first]);
     request(world, second, IPS, wishes[first]);
     await expectExchange(world, client);
-    for (const name of ["blue", "green"]) expect(world.events(name).filter((event) => event.startsWith("ClearAssignment"))).toEqual([]);
+    for (const name of ["blue", "green"]) {
+      expect(world.events(name).filter((event) => event.startsWith("ClearAssignment"))).toEqual([]);
+    }
   });
 });
 
 it("a controller that starts finds the exchange before, in the middle, and after", async () => {
-  for (const shown of [{ blue: ["10.0.0.1"], green: ["10.0.0.2"] }, { blue: [], green: ["10.0.0.2"] }, { blue: [], green: [] }, { blue: ["10.0.0.2"], green: ["10.0.0.1"] }]) {
+  for (const shown of [
+    { blue: ["10.0.0.1"], green: ["10.0.0.2"] },
+    { blue: [], green: ["10.0.0.2"] },
+    { blue: [], green: [] },
+    { blue: ["10.0.0.2"], green: ["10.0.0.1"] },
+  ]) {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("blue", { annotations: { [IPS]: "10.0.0.2" }, ingress: shown.blue });

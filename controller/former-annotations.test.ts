@@ -1,4 +1,7 @@
-/** Annotations with MetalLB's former prefix: those of users, those next to a current one, and those that MetalLB wrote. */
+/**
+ * Annotations with MetalLB's former prefix: those of users, those next to a current one, and those
+ * that MetalLB wrote.
+ */
 import { describe, expect, it } from "vitest";
 import { ANNOTATION, World } from "./world-fake.ts";
 
@@ -9,20 +12,32 @@ describe("the pool that a former MetalLB wrote on a Service", () => {
   it("gives way to today's annotation in the same write, and causes no warning, because no user wrote it", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
-    world.service("holder", { annotations: { [FORMER_POOL]: "long-gone", mine: "stays" }, ingress: ["10.0.0.4"] });
-    world.service("pending", { annotations: { [FORMER_POOL]: "long-gone" }, spec: { loadBalancerIP: "192.0.2.1" } });
+    world.service("holder", {
+      annotations: { [FORMER_POOL]: "long-gone", mine: "stays" },
+      ingress: ["10.0.0.4"],
+    });
+    world.service("pending", {
+      annotations: { [FORMER_POOL]: "long-gone" },
+      spec: { loadBalancerIP: "192.0.2.1" },
+    });
     await world.lead();
     expect(world.get("holder").metadata.annotations).toEqual({ [ANNOTATION]: "p", mine: "stays" });
     expect(world.get("pending").metadata.annotations ?? {}).toEqual({});
     expect([world.ip("holder"), world.patches()]).toEqual(["10.0.0.4", 2]);
-    expect([world.events("holder"), world.events("pending").map((event) => event.split(":")[0])]).toEqual([[], ["AllocationFailed"]]);
+    expect([
+      world.events("holder"),
+      world.events("pending").map((event) => event.split(":")[0]),
+    ]).toEqual([[], ["AllocationFailed"]]);
   });
 
   it("goes with the address when the Service isn't a load balancer any more, even if the controller was away then", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("s", { annotations: { [FORMER_POOL]: "p" }, spec: { type: "ClusterIP" } });
-    world.service("foreign", { annotations: { [FORMER_POOL]: "p" }, spec: { loadBalancerClass: "example.com/other" } });
+    world.service("foreign", {
+      annotations: { [FORMER_POOL]: "p" },
+      spec: { loadBalancerClass: "example.com/other" },
+    });
     await world.lead();
     expect(world.get("s").metadata.annotations ?? {}).toEqual({});
     expect(world.get("foreign").metadata.annotations).toEqual({ [FORMER_POOL]: "p" });
@@ -34,11 +49,26 @@ it("a mistyped annotation is named on a Service, also when it comes later", asyn
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("s");
   await world.lead();
-  world.change("s", ({ metadata }) => void (metadata.annotations = { ...metadata.annotations, "metallb.io/loadBalancerIP": "10.0.0.5" }));
+  world.change(
+    "s",
+    ({ metadata }) =>
+      void (metadata.annotations = {
+        ...metadata.annotations,
+        "metallb.io/loadBalancerIP": "10.0.0.5",
+      }),
+  );
   await world.settle(5_000);
-  const hint = "The annotation metallb.io/loadBalancerIP has no effect. Did you mean metallb.io/loadBalancerIPs?";
-  expect([world.ip("s"), world.events("s").at(-1), world.get("s").status?.conditions?.[0]?.message]).toEqual(["10.0.0.1", `UnknownAnnotation: ${hint}`, `10.0.0.1 from pool "p". ${hint}`]);
-  world.change("s", ({ metadata }) => void delete metadata.annotations?.["metallb.io/loadBalancerIP"]);
+  const hint =
+    "The annotation metallb.io/loadBalancerIP has no effect. Did you mean metallb.io/loadBalancerIPs?";
+  expect([
+    world.ip("s"),
+    world.events("s").at(-1),
+    world.get("s").status?.conditions?.[0]?.message,
+  ]).toEqual(["10.0.0.1", `UnknownAnnotation: ${hint}`, `10.0.0.1 from pool "p". ${hint}`]);
+  world.change(
+    "s",
+    ({ metadata }) => void delete metadata.annotations?.["metallb.io/loadBalancerIP"],
+  );
   await world.settle(5_000);
   expect(world.get("s").status?.conditions?.[0]?.message).toBe('10.0.0.1 from pool "p"');
 });

@@ -1,7 +1,14 @@
-/** An API server whose watches, answers and changes are late, for the controller's tests. */
-import { KubeError } from "../lib/kube/client.ts";
-import type { KubeClient, ListOptions, ObjectName, PatchOptions, WatchEvent, WatchOptions } from "../lib/kube/client.ts";
 import type { FakeKubeClient } from "../lib/kube/client-fake.ts";
+/** An API server whose watches, answers and changes are late, for the controller's tests. */
+import {
+  type KubeClient,
+  KubeError,
+  type ListOptions,
+  type ObjectName,
+  type PatchOptions,
+  type WatchEvent,
+  type WatchOptions,
+} from "../lib/kube/client.ts";
 import { type KubeObject, type ResourceType, services } from "../lib/kube/objects.ts";
 import type { World } from "./world-fake.ts";
 
@@ -29,7 +36,10 @@ export class LateClient implements KubeClient {
     this.probe = inner.probe.bind(inner);
   }
 
-  /** Delays events, or answers to lists or patches, of this kind. With "change", patches wait in the API server before they take effect. */
+  /**
+   * Delays events, or answers to lists or patches, of this kind. With "change", patches wait in the
+   * API server before they take effect.
+   */
   hold(verb: "watch" | "list" | "patch" | "change", plural = "services"): void {
     this.#held.add(`${verb} ${plural}`);
   }
@@ -40,13 +50,21 @@ export class LateClient implements KubeClient {
     for (const release of this.#release.splice(0)) release();
   }
 
-  async list<T extends KubeObject>(type: ResourceType<T>, options?: ListOptions): Promise<{ items: T[]; resourceVersion: string }> {
+  async list<T extends KubeObject>(
+    type: ResourceType<T>,
+    options?: ListOptions,
+  ): Promise<{ items: T[]; resourceVersion: string }> {
     const answer = await this.#inner.list(type, options);
     await this.#wait(`list ${type.plural}`);
     return answer;
   }
 
-  async patch<T extends KubeObject>(type: ResourceType<T>, name: ObjectName, patch: object, options?: PatchOptions): Promise<T> {
+  async patch<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    patch: object,
+    options?: PatchOptions,
+  ): Promise<T> {
     await this.#wait(`change ${type.plural}`);
     const answer = await this.#inner.patch(type, name, patch, options);
     this.onPatched(name, type.plural);
@@ -55,7 +73,10 @@ export class LateClient implements KubeClient {
     return answer;
   }
 
-  async *watch<T extends KubeObject>(type: ResourceType<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
+  async *watch<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: WatchOptions,
+  ): AsyncGenerator<WatchEvent<T>> {
     for await (const event of this.#inner.watch(type, options)) {
       await this.#wait(`watch ${type.plural}`);
       yield event;
@@ -74,7 +95,9 @@ export class WatchfulClient extends LateClient {
   constructor(world: World) {
     super(world.client);
     this.onPatched = () => {
-      const shown = world.client.peekAll(services).flatMap(({ status }) => (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip));
+      const shown = world.client
+        .peekAll(services)
+        .flatMap(({ status }) => (status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip));
       if (new Set(shown).size < shown.length) this.doubled.push(shown.join(","));
     };
   }

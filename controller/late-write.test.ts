@@ -1,7 +1,7 @@
 /** A write of a former leader that arrives after another one has taken over. */
 import { describe, expect, it } from "vitest";
-import { oneAddress } from "./world-fake.ts";
 import { LateClient, WatchfulClient } from "./late-client-fake.ts";
+import { oneAddress } from "./world-fake.ts";
 
 /** When another process can get the Lease, counted from the last write of the former leader. */
 const NEXT_LEADER_MS = 11_000;
@@ -17,7 +17,8 @@ describe("a leader that dies with a patch in the API server", () => {
     world.drop("first");
     await world.settle(100);
     void dying.stop();
-    // The next leader serves "b" first, because it is older. So it writes nothing to "a", and the late patch is still valid.
+    // The next leader serves "b" first, because it is older. So it writes nothing to "a", and the
+    // late patch is still valid.
     world.service("b", { created: -1, spec: { loadBalancerIP: "10.0.0.1" } });
     await world.settle(NEXT_LEADER_MS);
     const next = new WatchfulClient(world);
@@ -29,7 +30,9 @@ describe("a leader that dies with a patch in the API server", () => {
     await world.settle();
     expect(next.doubled).toEqual(["10.0.0.1,10.0.0.1"]);
     expect([world.ip("a"), world.ip("b")]).toEqual([undefined, "10.0.0.1"]);
-    const patched = world.client.calls.slice(writesBefore).filter(({ verb, plural }) => verb === "patch" && plural === "services");
+    const patched = world.client.calls
+      .slice(writesBefore)
+      .filter(({ verb, plural }) => verb === "patch" && plural === "services");
     expect(patched.map(({ name }) => name?.name)).toEqual(["a", "a"]);
   });
 });
@@ -41,8 +44,14 @@ describe("what a leader writes to Services", () => {
     world.change("a", ({ spec }) => void (spec.type = "ClusterIP"));
     await world.settle();
     expect(world.ip("b")).toBe("10.0.0.1");
-    const patches = world.client.calls.filter(({ verb, plural }) => verb === "patch" && plural === "services");
+    const patches = world.client.calls.filter(
+      ({ verb, plural }) => verb === "patch" && plural === "services",
+    );
     expect(patches.length).toBeGreaterThan(3);
-    for (const { body } of patches) expect(body).toMatchObject({ metadata: { resourceVersion: expect.stringMatching(/^[0-9]+$/) } });
+    for (const { body } of patches) {
+      expect(body).toMatchObject({
+        metadata: { resourceVersion: expect.stringMatching(/^[0-9]+$/) },
+      });
+    }
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { KubeError } from "../lib/kube/client.ts";
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { KubeError } from "../lib/kube/client.ts";
 import { deployments, type Secret, secrets } from "../lib/kube/objects.ts";
 import { FakeClock } from "../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../lib/runtime/log.ts";
@@ -9,7 +9,14 @@ import { ensureMemberlistSecret } from "./memberlist-secret.ts";
 const NAME = { namespace: "metallb-system", name: "memberlist" };
 
 function ensure(client: FakeKubeClient, deployment = ""): Promise<void> {
-  return ensureMemberlistSecret({ client, clock: new FakeClock(), log: silentLogger, ...NAME, deployment, randomBytes: () => new Uint8Array(16).fill(0xff) });
+  return ensureMemberlistSecret({
+    client,
+    clock: new FakeClock(),
+    log: silentLogger,
+    ...NAME,
+    deployment,
+    randomBytes: () => new Uint8Array(16).fill(0xff),
+  });
 }
 
 describe("the membership protocol's Secret", () => {
@@ -17,15 +24,21 @@ describe("the membership protocol's Secret", () => {
     const client = new FakeKubeClient();
     await ensure(client);
     const secret: Secret | undefined = client.peek(secrets, NAME);
-    expect(Buffer.from(secret?.data?.["secretkey"] ?? "", "base64").toString()).toBe("/////////////////////w");
+    expect(Buffer.from(secret?.data?.["secretkey"] ?? "", "base64").toString()).toBe(
+      "/////////////////////w",
+    );
     expect(secret?.metadata.ownerReferences).toBeUndefined();
   });
 
   it("belongs to the Deployment, and is made without one that can't be read", async () => {
     const client = new FakeKubeClient();
-    client.put(deployments, { metadata: { namespace: NAME.namespace, name: "controller", uid: "u1" } });
+    client.put(deployments, {
+      metadata: { namespace: NAME.namespace, name: "controller", uid: "u1" },
+    });
     await ensure(client, "controller");
-    expect(client.peek(secrets, NAME)?.metadata.ownerReferences).toEqual([{ apiVersion: "apps/v1", kind: "Deployment", name: "controller", uid: "u1" }]);
+    expect(client.peek(secrets, NAME)?.metadata.ownerReferences).toEqual([
+      { apiVersion: "apps/v1", kind: "Deployment", name: "controller", uid: "u1" },
+    ]);
     const other = new FakeKubeClient();
     await ensure(other, "missing");
     expect(other.peek(secrets, NAME)).toBeDefined();
@@ -35,10 +48,19 @@ describe("the membership protocol's Secret", () => {
     const client = new FakeKubeClient();
     const clock = new FakeClock();
     client.outage(true);
-    void ensureMemberlistSecret({ client, clock, log: silentLogger, ...NAME, deployment: "controller", randomBytes: () => new Uint8Array(16) });
+    void ensureMemberlistSecret({
+      client,
+      clock,
+      log: silentLogger,
+      ...NAME,
+      deployment: "controller",
+      randomBytes: () => new Uint8Array(16),
+    });
     await clock.advance(60_000);
     client.outage(false);
-    client.put(deployments, { metadata: { namespace: NAME.namespace, name: "controller", uid: "u1" } });
+    client.put(deployments, {
+      metadata: { namespace: NAME.namespace, name: "controller", uid: "u1" },
+    });
     await clock.advance(10_000);
     expect(client.peek(secrets, NAME)?.metadata.ownerReferences).toHaveLength(1);
   });
@@ -48,8 +70,20 @@ describe("the membership protocol's Secret", () => {
     const clock = new FakeClock();
     const told: string[] = [];
     const note = (event: string): void => void told.push(event);
-    client.failNext({ verb: "get", plural: "secrets", error: new KubeError({ code: 403, reason: "Forbidden", message: "no" }), times: 2 });
-    const made = ensureMemberlistSecret({ client, clock, log: { debug: note, info: note, warn: note, error: note }, ...NAME, deployment: "", randomBytes: () => new Uint8Array(16) });
+    client.failNext({
+      verb: "get",
+      plural: "secrets",
+      error: new KubeError({ code: 403, reason: "Forbidden", message: "no" }),
+      times: 2,
+    });
+    const made = ensureMemberlistSecret({
+      client,
+      clock,
+      log: { debug: note, info: note, warn: note, error: note },
+      ...NAME,
+      deployment: "",
+      randomBytes: () => new Uint8Array(16),
+    });
     await clock.advance(120_000);
     await made;
     expect(client.peek(secrets, NAME)).toBeDefined();

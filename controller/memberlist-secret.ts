@@ -1,9 +1,12 @@
-/** The Secret that encrypts the speakers' membership protocol: made once, by whichever controller comes first. */
+/**
+ * The Secret that encrypts the speakers' membership protocol: made once, by whichever controller
+ * comes first.
+ */
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { deployments, secrets } from "../lib/kube/objects.ts";
-import { ownerReference } from "./owner-reference.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
+import { ownerReference } from "./owner-reference.ts";
 
 /** Bytes of the key. */
 export const SECRET_BYTES = 16;
@@ -23,8 +26,9 @@ export interface MemberlistSecretOptions {
 }
 
 /**
- * Creates the Secret when it is missing. Its key `secretkey` has the random bytes as base64 text without padding. Tries until it
- * succeeds, because speakers can't start without the Secret, and never rejects.
+ * Creates the Secret when it is missing. Its key `secretkey` has the random bytes as base64 text
+ * without padding. Tries until it succeeds, because speakers can't start without the Secret, and
+ * never rejects.
  */
 export async function ensureMemberlistSecret(options: MemberlistSecretOptions): Promise<void> {
   const { clock, log, name } = options;
@@ -34,7 +38,13 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       return await ensureOnce(options);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      if (reason !== logged) log.error("memberlistSecretNotCreated", { msg: `Speakers can't start, because the controller can't create Secret ${name}: ${reason}. It tries again every ${RETRY_MS / 1000} seconds`, name, error });
+      if (reason !== logged) {
+        log.error("memberlistSecretNotCreated", {
+          msg: `Speakers can't start, because the controller can't create Secret ${name}: ${reason}. It tries again every ${RETRY_MS / 1000} seconds`,
+          name,
+          error,
+        });
+      }
       logged = reason;
       await sleep(clock, RETRY_MS);
     }
@@ -50,8 +60,17 @@ async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
   } catch (error) {
     if (!(error instanceof KubeError && error.code === 404)) throw error;
   }
-  const owner = deployment === "" ? undefined : await ownerReference(client, deployments, { namespace, name: deployment });
-  if (owner === undefined) log.warn("memberlistSecretWithoutOwner", { msg: `Secret ${name} will stay when Herald is uninstalled, because --deployment doesn't name a Deployment that the controller can read`, name, deployment });
+  const owner =
+    deployment === ""
+      ? undefined
+      : await ownerReference(client, deployments, { namespace, name: deployment });
+  if (owner === undefined) {
+    log.warn("memberlistSecretWithoutOwner", {
+      msg: `Secret ${name} will stay when Herald is uninstalled, because --deployment doesn't name a Deployment that the controller can read`,
+      name,
+      deployment,
+    });
+  }
   const text = Buffer.from(options.randomBytes()).toString("base64").replace(/=+$/, "");
   try {
     await client.create(secrets, {
@@ -61,7 +80,10 @@ async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
       // The API takes the data in base64, once more.
       data: { secretkey: Buffer.from(text).toString("base64") },
     });
-    log.info("memberlistSecretCreated", { msg: "Created the Secret that encrypts traffic between speakers", name });
+    log.info("memberlistSecretCreated", {
+      msg: "Created the Secret that encrypts traffic between speakers",
+      name,
+    });
   } catch (error) {
     // Another replica was faster.
     if (!(error instanceof KubeError && error.reason === "AlreadyExists")) throw error;

@@ -3,11 +3,17 @@ import { test } from "vitest";
 import type { KubeClient } from "../lib/kube/client.ts";
 import { World } from "./world-fake.ts";
 
-/** An API server before Kubernetes 1.29. It doesn't know the field `ipMode` in the status of a Service, and drops it. */
+/**
+ * An API server before Kubernetes 1.29. It doesn't know the field `ipMode` in the status of a
+ * Service, and drops it.
+ */
 function beforeIpMode(client: KubeClient): KubeClient {
   return new Proxy(client, {
     get(target, name): unknown {
-      if (name === "patch") return (...[type, object, patch, options]: Parameters<KubeClient["patch"]>) => target.patch(type, object, withoutIpMode(patch), options);
+      if (name === "patch") {
+        return (...[type, object, patch, options]: Parameters<KubeClient["patch"]>) =>
+          target.patch(type, object, withoutIpMode(patch), options);
+      }
       const member: unknown = Reflect.get(target, name);
       return typeof member === "function" ? member.bind(target) : member;
     },
@@ -15,7 +21,9 @@ function beforeIpMode(client: KubeClient): KubeClient {
 }
 
 function withoutIpMode(patch: object): object {
-  return JSON.parse(JSON.stringify(patch, (key, value: unknown) => (key === "ipMode" ? undefined : value))) as object;
+  return JSON.parse(
+    JSON.stringify(patch, (key, value: unknown) => (key === "ipMode" ? undefined : value)),
+  ) as object;
 }
 
 test("on an API server that drops ipMode, every Service is written once, whatever happens afterwards", async () => {
@@ -40,7 +48,15 @@ test("the mode that another program wrote is corrected where the API server know
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
   await world.lead();
-  world.change("a", ({ status }) => void (status ?? assert.fail()).loadBalancer?.ingress?.forEach((entry) => void (entry.ipMode = "Proxy")));
+  world.change(
+    "a",
+    ({ status }) =>
+      void (status ?? assert.fail()).loadBalancer?.ingress?.forEach(
+        (entry) => void (entry.ipMode = "Proxy"),
+      ),
+  );
   await world.settle();
-  assert.deepEqual(world.get("a").status?.loadBalancer, { ingress: [{ ip: "10.0.0.1", ipMode: "VIP" }] });
+  assert.deepEqual(world.get("a").status?.loadBalancer, {
+    ingress: [{ ip: "10.0.0.1", ipMode: "VIP" }],
+  });
 });

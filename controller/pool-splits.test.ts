@@ -1,4 +1,7 @@
-/** When a pool is split or renamed, the changes arrive one after another, in any order. All Services keep their addresses. */
+/**
+ * When a pool is split or renamed, the changes arrive one after another, in any order. All Services
+ * keep their addresses.
+ */
 import { describe, expect, it } from "vitest";
 import { oneAddress, World } from "./world-fake.ts";
 
@@ -16,21 +19,32 @@ function shown(world: World): (string | undefined)[] {
 }
 
 describe("a split", () => {
-  it.each([0, 1, 100, 900, 25_000])("whose second half comes %s ms after the first keeps both", async (gap) => {
-    const world = await twoHolders();
-    world.pool("p", ["10.0.0.1/32"]);
-    if (gap > 0) await world.clock.advance(gap);
-    world.pool("s", ["10.0.0.2/32"]);
-    await world.settle();
-    expect([...shown(world), world.poolStatus("s").assignedIPv4]).toEqual(["10.0.0.1", "10.0.0.2", 1]);
-    // A short conflict causes no messages.
-    if (gap < 1_000) expect([world.patches(), world.events("b").length]).toEqual([3, 1]);
-  });
+  it.each([0, 1, 100, 900, 25_000])(
+    "whose second half comes %s ms after the first keeps both",
+    async (gap) => {
+      const world = await twoHolders();
+      world.pool("p", ["10.0.0.1/32"]);
+      if (gap > 0) await world.clock.advance(gap);
+      world.pool("s", ["10.0.0.2/32"]);
+      await world.settle();
+      expect([...shown(world), world.poolStatus("s").assignedIPv4]).toEqual([
+        "10.0.0.1",
+        "10.0.0.2",
+        1,
+      ]);
+      // A short conflict causes no messages.
+      if (gap < 1_000) expect([world.patches(), world.events("b").length]).toEqual([3, 1]);
+    },
+  );
 
   it("into three, with something else between", async () => {
     const world = await twoHolders();
     world.pool("p", ["10.0.0.3/32"]);
-    for (const [name, entry] of [["s", "10.0.0.1/32"], ["else", "10.9.0.0/24"], ["t", "10.0.0.2/32"]] as const) {
+    for (const [name, entry] of [
+      ["s", "10.0.0.1/32"],
+      ["else", "10.9.0.0/24"],
+      ["t", "10.0.0.2/32"],
+    ] as const) {
       await world.clock.advance(100);
       world.pool(name, [entry]);
     }
@@ -45,20 +59,31 @@ it("a pool that is deleted and made again under another name keeps its Services"
   await world.clock.advance(200);
   world.pool("r", ["10.0.0.1-10.0.0.2"]);
   await world.settle();
-  expect([...shown(world), world.get("a").metadata.annotations?.["metallb.io/ip-allocated-from-pool"]]).toEqual(["10.0.0.1", "10.0.0.2", "r"]);
+  expect([
+    ...shown(world),
+    world.get("a").metadata.annotations?.["metallb.io/ip-allocated-from-pool"],
+  ]).toEqual(["10.0.0.1", "10.0.0.2", "r"]);
 });
 
 it("an address that is really taken away goes half a minute after the last change, and the Service says so before", async () => {
   const world = await twoHolders();
   world.pool("p", ["10.0.0.1/32"]);
   await world.settle(20_000);
-  expect([...shown(world), world.condition("b")]).toEqual(["10.0.0.1", "10.0.0.2", "True RequestRefused"]);
+  expect([...shown(world), world.condition("b")]).toEqual([
+    "10.0.0.1",
+    "10.0.0.2",
+    "True RequestRefused",
+  ]);
   expect(world.events("b").join()).toContain("10.0.0.2 isn't in any IPAddressPool");
   world.pool("spare", ["10.0.1.1-10.0.1.8"]);
   await world.settle(28_000);
   expect(shown(world)).toEqual(["10.0.0.1", "10.0.0.2"]);
   await world.settle(4_000);
-  expect([...shown(world), world.condition("b")]).toEqual(["10.0.0.1", "10.0.1.1", "True Assigned"]);
+  expect([...shown(world), world.condition("b")]).toEqual([
+    "10.0.0.1",
+    "10.0.1.1",
+    "True Assigned",
+  ]);
 });
 
 it("an address that is really taken away goes after ten minutes, although others change their Services all the time", async () => {
@@ -101,39 +126,55 @@ it("a pool that takes addresses of another gets none of them, even after a resta
   await controller.stop();
   await world.lead();
   await world.settle(60_000);
-  expect([world.ip("s"), world.condition("s"), ...["a", "b"].map((name) => world.poolStatus(name).conditions?.[0]?.status)]).toEqual(["10.0.0.1", "True Assigned", "False", "True"]);
+  expect([
+    world.ip("s"),
+    world.condition("s"),
+    ...["a", "b"].map((name) => world.poolStatus(name).conditions?.[0]?.status),
+  ]).toEqual(["10.0.0.1", "True Assigned", "False", "True"]);
 });
 
-it.each([0, 1_000])("a pool that takes addresses of another gets none of them, even if the other one changes %s ms later, or during a restart", async (gap) => {
-  const world = new World();
-  world.pool("a", ["10.0.1.1/32"]);
-  world.pool("b", ["10.0.0.1/32"]);
-  world.service("s", { annotations: { "metallb.io/address-pool": "b" } });
-  const controller = await world.lead();
-  world.pool("a", ["10.0.0.0/24"]);
-  await world.clock.advance(gap);
-  world.pool("b", ["10.0.0.1/32"], { avoidBuggyIPs: true });
-  await world.settle(60_000);
-  expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True Assigned"]);
-  await controller.stop();
-  world.pool("b", ["10.0.0.1/32", "10.0.2.1/32"]);
-  await world.lead();
-  await world.settle(60_000);
-  expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True Assigned"]);
-});
+it.each([0, 1_000])(
+  "a pool that takes addresses of another gets none of them, even if the other one changes %s ms later, or during a restart",
+  async (gap) => {
+    const world = new World();
+    world.pool("a", ["10.0.1.1/32"]);
+    world.pool("b", ["10.0.0.1/32"]);
+    world.service("s", { annotations: { "metallb.io/address-pool": "b" } });
+    const controller = await world.lead();
+    world.pool("a", ["10.0.0.0/24"]);
+    await world.clock.advance(gap);
+    world.pool("b", ["10.0.0.1/32"], { avoidBuggyIPs: true });
+    await world.settle(60_000);
+    expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True Assigned"]);
+    await controller.stop();
+    world.pool("b", ["10.0.0.1/32", "10.0.2.1/32"]);
+    await world.lead();
+    await world.settle(60_000);
+    expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True Assigned"]);
+  },
+);
 
 it("addresses wait some minutes for the first pool after an installation", async () => {
   const world = new World();
-  for (const prefix of ["metallb.io/", "metallb.universe.tf/"]) world.service(prefix.slice(8, -1), { ingress: [`10.0.0.${prefix.length}`], annotations: { [`${prefix}ip-allocated-from-pool`]: "p" } });
+  for (const prefix of ["metallb.io/", "metallb.universe.tf/"]) {
+    world.service(prefix.slice(8, -1), {
+      ingress: [`10.0.0.${prefix.length}`],
+      annotations: { [`${prefix}ip-allocated-from-pool`]: "p" },
+    });
+  }
   await world.lead();
-  const looks = async (): Promise<number> => (await world.metrics.updates.get()).values[0]?.value ?? 0;
+  const looks = async (): Promise<number> =>
+    (await world.metrics.updates.get()).values[0]?.value ?? 0;
   const before = await looks();
   await world.settle(300_000);
   // Not each second, because thousands can wait.
-  expect(await looks() - before).toBeLessThan(40);
+  expect((await looks()) - before).toBeLessThan(40);
   world.pool("p", ["10.0.0.0/24"]);
   await world.settle();
-  expect(["io", "universe.tf"].map((name) => [world.ip(name), world.condition(name)])).toEqual([["10.0.0.11", "True Assigned"], ["10.0.0.20", "True Assigned"]]);
+  expect(["io", "universe.tf"].map((name) => [world.ip(name), world.condition(name)])).toEqual([
+    ["10.0.0.11", "True Assigned"],
+    ["10.0.0.20", "True Assigned"],
+  ]);
 });
 
 it("a pool that was renamed, while the old one is still there, causes no writes and no false alarm", async () => {
@@ -142,11 +183,19 @@ it("a pool that was renamed, while the old one is still there, causes no writes 
   world.service("s", { annotations: { "metallb.io/address-pool": "old" } });
   await world.lead();
   world.pool("new", ["10.0.0.1/32"]);
-  world.change("s", ({ metadata }) => (metadata.annotations = { ...metadata.annotations, "metallb.io/address-pool": "new" }));
+  world.change(
+    "s",
+    ({ metadata }) =>
+      (metadata.annotations = { ...metadata.annotations, "metallb.io/address-pool": "new" }),
+  );
   await world.settle(60_000);
   const patches = world.patches();
   await world.settle(300_000);
-  expect([world.ip("s"), world.patches() - patches, world.events("s").join().includes("loses the address")]).toEqual(["10.0.0.1", 0, false]);
+  expect([
+    world.ip("s"),
+    world.patches() - patches,
+    world.events("s").join().includes("loses the address"),
+  ]).toEqual(["10.0.0.1", 0, false]);
 });
 
 it("a pool that takes nothing away is in effect at once", async () => {

@@ -15,7 +15,10 @@ it("names the Service that has the address now, not the one before", async () =>
   expect(message(world, "asking")).toMatch(/^10\.0\.0\.1 is used by default\/first\./);
   world.drop("first");
   await world.settle(5_000);
-  expect([world.ip("second"), message(world, "asking")]).toEqual(["10.0.0.1", expect.stringMatching(/^10\.0\.0\.1 is used by default\/second\./)]);
+  expect([world.ip("second"), message(world, "asking")]).toEqual([
+    "10.0.0.1",
+    expect.stringMatching(/^10\.0\.0\.1 is used by default\/second\./),
+  ]);
   expect(world.events("asking")).toHaveLength(2);
 });
 
@@ -41,7 +44,12 @@ it("says why the address of a Service that requests a pool has changed", async (
   await world.lead();
   world.pool("p", ["10.0.0.2/32"]);
   await world.settle(60_000);
-  expect([world.ip("s"), world.events("s").join()]).toEqual(["10.0.0.2", expect.stringContaining("ClearAssignment: Removed 10.0.0.1 from this Service. 10.0.0.1 isn't in any IPAddressPool.")]);
+  expect([world.ip("s"), world.events("s").join()]).toEqual([
+    "10.0.0.2",
+    expect.stringContaining(
+      "ClearAssignment: Removed 10.0.0.1 from this Service. 10.0.0.1 isn't in any IPAddressPool.",
+    ),
+  ]);
 });
 
 it("a message that is still true isn't written again when other Services come and go", async () => {
@@ -51,9 +59,14 @@ it("a message that is still true isn't written again when other Services come an
   for (const name of ["holder", "waiting", "waiting-too"]) world.service(name);
   await world.lead();
   const before = ["waiting", "waiting-too"].map((name) => world.get(name).metadata.resourceVersion);
-  for (const name of ["x", "y", "z"]) world.service(name, { annotations: { "metallb.io/address-pool": "other" } });
+  for (const name of ["x", "y", "z"]) {
+    world.service(name, { annotations: { "metallb.io/address-pool": "other" } });
+  }
   await world.settle(10_000);
   world.drop("y");
   await world.settle(10_000);
-  expect([world.ip("z"), ...["waiting", "waiting-too"].map((name) => world.get(name).metadata.resourceVersion)]).toEqual(["10.1.0.3", ...before]);
+  expect([
+    world.ip("z"),
+    ...["waiting", "waiting-too"].map((name) => world.get(name).metadata.resourceVersion),
+  ]).toEqual(["10.1.0.3", ...before]);
 });

@@ -1,14 +1,21 @@
-/** Causes one event after another, and waits for the controller each time. Each of its actions must follow from the last event. */
+/**
+ * Causes one event after another, and waits for the controller each time. Each of its actions must
+ * follow from the last event.
+ */
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
 import { type CoreEvent, events, type Service, services } from "../lib/kube/objects.ts";
 import { entitled, judge, overtaken } from "../test/controller/end-state-checker.ts";
-import { CONDITION } from "./world-fake.ts";
 import { Scene } from "../test/controller/sequence-scene.ts";
 import { calmStep, type Step } from "../test/controller/sequence-steps.ts";
+import { CONDITION } from "./world-fake.ts";
 
-const PROBLEMS: readonly string[] = ["AllocationFailed", "LoadBalancerFailed", "not enough clusterips"];
+const PROBLEMS: readonly string[] = [
+  "AllocationFailed",
+  "LoadBalancerFailed",
+  "not enough clusterips",
+];
 
 interface View {
   readonly uid: string;
@@ -19,8 +26,15 @@ interface View {
 
 function viewOf({ metadata, status }: Service): View {
   const condition = status?.conditions?.find(({ type }) => type === CONDITION);
-  const shown = (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip ?? hostname ?? "");
-  return { uid: metadata.uid ?? "", shown, reason: `${condition?.reason}: ${condition?.message}`, isProblem: condition !== undefined && condition.reason !== "Assigned" };
+  const shown = (status?.loadBalancer?.ingress ?? []).map(
+    ({ ip, hostname }) => ip ?? hostname ?? "",
+  );
+  return {
+    uid: metadata.uid ?? "",
+    shown,
+    reason: `${condition?.reason}: ${condition?.message}`,
+    isProblem: condition !== undefined && condition.reason !== "Assigned",
+  };
 }
 
 /** Records the changes in the controller's patches, to compare them with its events. */
@@ -39,7 +53,11 @@ class Chronicle {
 
   /** Starts from the current state of the Services. The controller didn't cause the changes so far. */
   refresh(): ReadonlyMap<string, View> {
-    this.#views = new Map(this.#scene.world.client.peekAll<Service>(services).map((service) => [service.metadata.name, viewOf(service)]));
+    this.#views = new Map(
+      this.#scene.world.client
+        .peekAll<Service>(services)
+        .map((service) => [service.metadata.name, viewOf(service)]),
+    );
     return this.#views;
   }
 
@@ -52,22 +70,39 @@ class Chronicle {
       if (view.isProblem && view.reason !== old.reason) this.expected.problems += 1;
       const gained = view.shown.filter((address) => !old.shown.includes(address));
       if (gained.length > 0) this.expected.assigned += 1;
-      for (const [other, { shown }] of this.#views) if (other !== name && shown.some((address) => gained.includes(address)) && !this.#scene.mayShare(name, other)) this.doubled.push(`${name} got ${gained.join()} beside ${other}`);
+      for (const [other, { shown }] of this.#views) {
+        if (
+          other !== name &&
+          shown.some((address) => gained.includes(address)) &&
+          !this.#scene.mayShare(name, other)
+        ) {
+          this.doubled.push(`${name} got ${gained.join()} beside ${other}`);
+        }
+      }
     }
   }
 }
 
 function counted(scene: Scene, reasons: readonly string[]): number {
-  return scene.world.client.peekAll<CoreEvent>(events).filter(({ reason }) => reason !== undefined && reasons.includes(reason)).reduce((sum, { count }) => sum + (count ?? 1), 0);
+  return scene.world.client
+    .peekAll<CoreEvent>(events)
+    .filter(({ reason }) => reason !== undefined && reasons.includes(reason))
+    .reduce((sum, { count }) => sum + (count ?? 1), 0);
 }
 
 /** The Services that moved without a reason. */
-function movedWithoutCause(scene: Scene, before: ReadonlyMap<string, readonly string[]>, { stay, stayOrGetMore }: ReturnType<typeof entitled>): string[] {
+function movedWithoutCause(
+  scene: Scene,
+  before: ReadonlyMap<string, readonly string[]>,
+  { stay, stayOrGetMore }: ReturnType<typeof entitled>,
+): string[] {
   return stayOrGetMore.flatMap((name) => {
     const now = viewOf(scene.world.get(name));
     const shown = before.get(name) ?? [];
     if (shown.every((address, index) => now.shown[index] === address)) return [];
-    return stay.includes(name) || now.isProblem ? [`${name} had ${shown.join()} and has ${now.shown.join()}, ${now.reason}`] : [];
+    return stay.includes(name) || now.isProblem
+      ? [`${name} had ${shown.join()} and has ${now.shown.join()}, ${now.reason}`]
+      : [];
   });
 }
 
@@ -80,7 +115,9 @@ async function follow(steps: readonly Step[]): Promise<void> {
     chronicle.patched.clear();
     const done = scene.perform(each);
     scene.mendPools();
-    for (const [name, { uid }] of chronicle.refresh()) if (uids.get(name) !== uid) before.delete(name);
+    for (const [name, { uid }] of chronicle.refresh()) {
+      if (uids.get(name) !== uid) before.delete(name);
+    }
     const kept = entitled(scene.world, before, "name" in each ? each.name : undefined);
     await done;
     await scene.world.settle(60_000);
@@ -88,13 +125,23 @@ async function follow(steps: readonly Step[]): Promise<void> {
     assert.deepEqual(judge(scene.world), [], at);
     assert.deepEqual(chronicle.doubled, [], at);
     assert.deepEqual(movedWithoutCause(scene, before, kept), [], at);
-    assert.deepEqual(overtaken(scene.world, before, "name" in each ? each.name : undefined), [], at);
-    assert.deepEqual({ assigned: counted(scene, ["IPAllocated"]), problems: counted(scene, PROBLEMS) }, chronicle.expected, `events, ${at}`);
+    assert.deepEqual(
+      overtaken(scene.world, before, "name" in each ? each.name : undefined),
+      [],
+      at,
+    );
+    assert.deepEqual(
+      { assigned: counted(scene, ["IPAllocated"]), problems: counted(scene, PROBLEMS) },
+      chronicle.expected,
+      `events, ${at}`,
+    );
     const busy = [...chronicle.patched].filter(([, patches]) => patches > 3);
     assert.deepEqual(busy, [], `patches, ${at}`);
   }
 }
 
 test("after each step every Service has what it can have, none was moved without cause, and each change of a reason made one event", async () => {
-  await fc.assert(fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow), { numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 40) });
+  await fc.assert(fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow), {
+    numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 40),
+  });
 }, 300_000);

@@ -1,6 +1,7 @@
 /**
- * Carries out the plans for Services: one patch for each, many at once, and then the events. The allocator knows an assignment
- * before anything is written, and no plan is made from a cache that is older than the last write.
+ * Carries out the plans for Services: one patch for each, many at once, and then the events. The
+ * allocator knows an assignment before anything is written, and no plan is made from a cache that
+ * is older than the last write.
  */
 import { formerPool, readServiceAnnotations } from "../lib/config/annotations.ts";
 import type { Labels } from "../lib/config/config.ts";
@@ -9,10 +10,10 @@ import { type EventBody, type EventRecorder, referenceTo } from "../lib/kube/eve
 import { type Change, type Informer, keyOf } from "../lib/kube/informer.ts";
 import { type Service, services } from "../lib/kube/objects.ts";
 import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
+import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
-import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import type { Allocator } from "./allocator/allocator.ts";
 import { sameTerms } from "./allocator/sharing.ts";
 import { ADDRESS_ASSIGNED, conditionOf } from "./reconcile/conditions.ts";
@@ -20,26 +21,42 @@ import { planService, type ServicePlan, type WaitingRequest } from "./reconcile/
 import { readServiceRequest } from "./reconcile/service-request.ts";
 import { statusAddresses } from "./reconcile/service-status.ts";
 
-/** Longest wait between two attempts at one Service (milliseconds). After an outage, a longer one would delay its address. */
+/**
+ * Longest wait between two attempts at one Service (milliseconds). After an outage, a longer one
+ * would delay its address.
+ */
 const MAX_BACKOFF_MS = 10_000;
 
-/** Patches in flight at once. The API server accepts some 750 a second, and more in flight don't change that. */
+/**
+ * Patches in flight at once. The API server accepts some 750 a second, and more in flight don't
+ * change that.
+ */
 const MAX_IN_FLIGHT = 32;
 
-/** How long Services may be planned before the rest of the program gets a turn, for example to renew its Lease (milliseconds). */
+/**
+ * How long Services may be planned before the rest of the program gets a turn, for example to renew
+ * its Lease (milliseconds).
+ */
 const MAX_TURN_MS = 20;
 
-/** Outdated messages of waiting Services are corrected only while fewer Services than this are queued. */
+/**
+ * Outdated messages of waiting Services are corrected only while fewer Services than this are
+ * queued.
+ */
 const MAX_QUEUED_CORRECTIONS = 100;
 
-/** Another program can overwrite each status that we write. So each Service gets at most MAX_WRITES writes in WRITES_MS milliseconds. */
+/**
+ * Another program can overwrite each status that we write. So each Service gets at most MAX_WRITES
+ * writes in WRITES_MS milliseconds.
+ */
 const MAX_WRITES = 10;
 const WRITES_MS = 10_000;
 
 /**
- * Users change one object after the other, and the next one may solve a conflict. So a Service with an address isn't looked at for
- * QUIET_MS after a change, and keeps an address that it can't have any more for PATIENCE_MS (milliseconds). In a busy cluster, the
- * changes never end, so MAX_PATIENCE_MS is the longest time.
+ * Users change one object after the other, and the next one may solve a conflict. So a Service with
+ * an address isn't looked at for QUIET_MS after a change, and keeps an address that it can't have
+ * any more for PATIENCE_MS (milliseconds). In a busy cluster, the changes never end, so
+ * MAX_PATIENCE_MS is the longest time.
  */
 const QUIET_MS = 1_000;
 export const PATIENCE_MS = 30_000;
@@ -91,7 +108,10 @@ export class ServiceReconciler {
   /** When the user changed a pool or a Service. */
   #lastChange = 0;
   #quietUntil = 0;
-  /** Since the start, there has been a pool. After an installation, the first one can come some minutes later. */
+  /**
+   * Since the start, there has been a pool. After an installation, the first one can come some
+   * minutes later.
+   */
   #hadPools = false;
   /** When Services changed that haven't been processed since (the clock's `now`). */
   readonly #changedAt = new Map<string, number>();
@@ -99,7 +119,14 @@ export class ServiceReconciler {
   constructor(options: ServiceReconcilerOptions) {
     this.#options = options;
     const { clock, random, log, onResult } = options;
-    this.#queue = new WorkQueue({ name: "services", clock, random, log, onResult, maxBackoffMs: MAX_BACKOFF_MS });
+    this.#queue = new WorkQueue({
+      name: "services",
+      clock,
+      random,
+      log,
+      onResult,
+      maxBackoffMs: MAX_BACKOFF_MS,
+    });
   }
 
   /** Starts to work on the queue. Call it once, after the first `adoptAll`. */
@@ -119,25 +146,35 @@ export class ServiceReconciler {
   }
 
   /**
-   * Gives Services that hold nothing the addresses that their status shows. If two Services show the same address and can't
-   * share it, the one whose condition says so gives way, or else the younger one. Call it before any address is assigned.
+   * Gives Services that hold nothing the addresses that their status shows. If two Services show
+   * the same address and can't share it, the one whose condition says so gives way, or else the
+   * younger one. Call it before any address is assigned.
    */
   adoptAll(): void {
     const { allocator, lbClass } = this.#options;
     this.#hadPools ||= allocator.pools.size > 0;
-    const wasRefused = ({ status }: Service): boolean => conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.reason === "RequestRefused";
-    for (const service of this.#options.services.list().sort((a, b) => Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b))) {
+    const wasRefused = ({ status }: Service): boolean =>
+      conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.reason === "RequestRefused";
+    for (const service of this.#options.services
+      .list()
+      .sort((a, b) => Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b))) {
       const key = keyOf(service);
       const shown = statusAddresses(service);
       const wish = readServiceRequest(service, lbClass, {});
       if (wish.kind === "foreign") {
-        // Herald can have assigned these before its own class changed, and may get the Service back.
-        allocator.guard(key, shown.filter((address) => allocator.occupantsOf(address, 1).length === 0));
+        // Herald can have assigned these before its own class changed, and may get the Service
+        // back.
+        allocator.guard(
+          key,
+          shown.filter((address) => allocator.occupantsOf(address, 1).length === 0),
+        );
         continue;
       }
       // An outdated Service may show an address that another one has now.
       const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
-      if ("request" in wish && allocator.holding(key) === undefined) allocator.adopt(key, shown, { sharing: wish.request.sharing, pool });
+      if ("request" in wish && allocator.holding(key) === undefined) {
+        allocator.adopt(key, shown, { sharing: wish.request.sharing, pool });
+      }
       allocator.guard(key, shown);
     }
   }
@@ -149,11 +186,19 @@ export class ServiceReconciler {
     if (this.#lastChange >= this.#quietUntil) this.#quietUntil = this.#lastChange + QUIET_MS;
   }
 
-  /** Looks at all Services again, or at those of a namespace: first those that hold an address, then the others, each group by age. */
+  /**
+   * Looks at all Services again, or at those of a namespace: first those that hold an address, then
+   * the others, each group by age.
+   */
   reprocess(namespace?: string): void {
     const { allocator } = this.#options;
-    const all = this.#options.services.list().filter(({ metadata }) => metadata.namespace === (namespace ?? metadata.namespace)).sort(compareByAge);
-    for (const service of all) if (allocator.holding(keyOf(service)) !== undefined) this.#queue.add(keyOf(service));
+    const all = this.#options.services
+      .list()
+      .filter(({ metadata }) => metadata.namespace === (namespace ?? metadata.namespace))
+      .sort(compareByAge);
+    for (const service of all) {
+      if (allocator.holding(keyOf(service)) !== undefined) this.#queue.add(keyOf(service));
+    }
     for (const service of all) this.#queue.add(keyOf(service));
   }
 
@@ -166,7 +211,9 @@ export class ServiceReconciler {
   onChange({ kind, object, previous }: Change<Service>): void {
     const key = keyOf(object);
     // After a backup of etcd was restored, versions are lower than before.
-    if (kind === "deleted" || (previous !== undefined && versionOf(object) < versionOf(previous))) this.#writes.delete(key);
+    if (kind === "deleted" || (previous !== undefined && versionOf(object) < versionOf(previous))) {
+      this.#writes.delete(key);
+    }
     if (kind === "updated" && wishOf(object) !== wishOf(previous)) this.extendDisputes();
     if (kind !== "deleted") {
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
@@ -189,10 +236,15 @@ export class ServiceReconciler {
     while (this.#pause !== undefined) await this.#pause;
     const service = this.#options.services.get(key);
     const labels = namespaceLabels(service?.metadata.namespace ?? "");
-    // The cache may lag behind the last write, or behind the creation of the namespace. The next change queues the Service again.
-    if (service === undefined || labels === undefined || this.#isOutdated(key, service)) return "done";
+    // The cache may lag behind the last write, or behind the creation of the namespace. The next
+    // change queues the Service again.
+    if (service === undefined || labels === undefined || this.#isOutdated(key, service)) {
+      return "done";
+    }
     const now = clock.now();
-    if (now < this.#quietUntil && statusAddresses(service).length > 0) return { kind: "retryAfter", ms: this.#quietUntil - now };
+    if (now < this.#quietUntil && statusAddresses(service).length > 0) {
+      return { kind: "retryAfter", ms: this.#quietUntil - now };
+    }
     const plan = this.#timed(() => this.#plan(service, labels, now));
     if (plan.patch === undefined) {
       this.#changedAt.delete(key);
@@ -206,37 +258,64 @@ export class ServiceReconciler {
     }
     try {
       const { namespace = "", name } = service.metadata;
-      const updated = await client.patch(services, { namespace, name }, plan.patch, { subresource: "status" });
+      const updated = await client.patch(services, { namespace, name }, plan.patch, {
+        subresource: "status",
+      });
       const isSamePeriod = now < until;
-      this.#writes.set(key, { version: versionOf(updated), count: isSamePeriod ? count + 1 : 1, until: isSamePeriod ? until : now + WRITES_MS });
+      this.#writes.set(key, {
+        version: versionOf(updated),
+        count: isSamePeriod ? count + 1 : 1,
+        until: isSamePeriod ? until : now + WRITES_MS,
+      });
       this.#settle(key, updated);
     } catch (error) {
       const isExpected = error instanceof KubeError && (error.code === 404 || error.code === 409);
-      if (!isExpected) log.warn("serviceUpdateFailed", { msg: "Couldn't update a Service; trying again", key, error });
+      if (!isExpected) {
+        log.warn("serviceUpdateFailed", {
+          msg: "Couldn't update a Service; trying again",
+          key,
+          error,
+        });
+      }
       throw error;
     }
     const addresses = plan.patch.status.loadBalancer?.ingress?.map(({ ip }) => ip);
     const changedAt = this.#changedAt.get(key);
-    if (changedAt !== undefined && addresses !== undefined && addresses.length > 0) this.#options.onAssigned(clock.now() - changedAt);
+    if (changedAt !== undefined && addresses !== undefined && addresses.length > 0) {
+      this.#options.onAssigned(clock.now() - changedAt);
+    }
     this.#changedAt.delete(key);
-    log.info("serviceUpdated", { msg: "Updated a Service", key, pool: allocator.holding(key)?.pool, ...(addresses === undefined ? {} : { addresses }), reasons: plan.events.map(({ reason }) => reason) });
+    log.info("serviceUpdated", {
+      msg: "Updated a Service",
+      key,
+      pool: allocator.holding(key)?.pool,
+      ...(addresses === undefined ? {} : { addresses }),
+      reasons: plan.events.map(({ reason }) => reason),
+    });
     for (const event of plan.events) this.#record(service, event);
     return this.#nextLook(key, now);
   }
 
   /**
    * Looks at a dispute again after a while, which becomes longer each time, and at its end.
+   *
    * @param now when the Service was planned. The end of the dispute may have passed since then.
    */
   #nextLook(key: string, now: number): WorkResult {
     const since = this.#disputes.get(key);
     const leftMs = since === undefined ? 0 : this.#endOfDispute(since) - now;
     if (leftMs <= 0) return "done";
-    return { kind: "retryAfter", ms: leftMs > PATIENCE_MS ? PATIENCE_MS : Math.min(leftMs, QUIET_MS + PATIENCE_MS - leftMs) };
+    return {
+      kind: "retryAfter",
+      ms: leftMs > PATIENCE_MS ? PATIENCE_MS : Math.min(leftMs, QUIET_MS + PATIENCE_MS - leftMs),
+    };
   }
 
   #endOfDispute(since: number): number {
-    return Math.min(this.#hadPools ? Math.max(since, this.#lastChange) + PATIENCE_MS : Infinity, since + MAX_PATIENCE_MS);
+    return Math.min(
+      this.#hadPools ? Math.max(since, this.#lastChange) + PATIENCE_MS : Infinity,
+      since + MAX_PATIENCE_MS,
+    );
   }
 
   #plan(service: Service, namespaceLabels: Labels, now: number): ServicePlan {
@@ -244,18 +323,30 @@ export class ServiceReconciler {
     const key = keyOf(service);
     const before = allocator.holding(key);
     const since = this.#disputes.get(key) ?? now;
-    const context = { allocator, lbClass, now: rfc3339Seconds(clock.wallMs()), namespaceLabels, isPatient: now < this.#endOfDispute(since) };
+    const context = {
+      allocator,
+      lbClass,
+      now: rfc3339Seconds(clock.wallMs()),
+      namespaceLabels,
+      isPatient: now < this.#endOfDispute(since),
+    };
     let plan = planService(service, context);
-    if (plan.waiting !== undefined && this.#exchange(plan.waiting)) plan = planService(service, context);
+    if (plan.waiting !== undefined && this.#exchange(plan.waiting)) {
+      plan = planService(service, context);
+    }
     if (plan.isDisputed === true) this.#disputes.set(key, since);
     else this.#disputes.delete(key);
     if (plan.waiting === undefined) this.#waiting.delete(key);
     else this.#waiting.set(key, { ...plan.waiting, service });
     const after = allocator.holding(key);
     if (after === before) return plan;
-    for (const pool of new Set([before?.pool, after?.pool])) if (pool !== undefined) onPoolUse(pool);
+    for (const pool of new Set([before?.pool, after?.pool])) {
+      if (pool !== undefined) onPoolUse(pool);
+    }
     // Others may fit the new terms.
-    if (before !== undefined && !sameTerms(before.sharing, after?.sharing)) void this.#serveWaiting();
+    if (before !== undefined && !sameTerms(before.sharing, after?.sharing)) {
+      void this.#serveWaiting();
+    }
     return plan;
   }
 
@@ -275,12 +366,20 @@ export class ServiceReconciler {
   }
 
   #reportContest(service: Service): void {
-    this.#options.log.warn("statusContested", { msg: "Another program keeps overwriting the status of this Service. Check whether a second load balancer is active", key: keyOf(service), shown: statusAddresses(service).map(formatIpAddress) });
-    const message = "Another program keeps overwriting the status of this Service. This usually means that two load balancers are active. Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.";
+    this.#options.log.warn("statusContested", {
+      msg: "Another program keeps overwriting the status of this Service. Check whether a second load balancer is active",
+      key: keyOf(service),
+      shown: statusAddresses(service).map(formatIpAddress),
+    });
+    const message =
+      "Another program keeps overwriting the status of this Service. This usually means that two load balancers are active. Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.";
     this.#record(service, { type: "Warning", reason: "StatusContested", message });
   }
 
-  /** Frees the addresses that the Service gave up and, as the API server has it now, doesn't show any more. */
+  /**
+   * Frees the addresses that the Service gave up and, as the API server has it now, doesn't show
+   * any more.
+   */
   #settle(key: string, service: Service): void {
     this.#afterFreeing(this.#options.allocator.settle(key, statusAddresses(service)));
   }
@@ -311,12 +410,20 @@ export class ServiceReconciler {
       const result = this.#timed(() => allocator.allocate(entry.request));
       if (result.kind === "assigned") onPoolUse(result.pool);
       const isOutdated = result.kind === "refused" && result.message !== entry.refusal.message;
-      if (result.kind === "assigned" || (isOutdated && this.#queue.depth < MAX_QUEUED_CORRECTIONS)) this.#queue.add(key);
+      if (
+        result.kind === "assigned" ||
+        (isOutdated && this.#queue.depth < MAX_QUEUED_CORRECTIONS)
+      ) {
+        this.#queue.add(key);
+      }
     }
     this.#isServing = false;
   }
 
-  /** Does a piece of work, and orders a pause when there was much of it. Users may create any number of Services. */
+  /**
+   * Does a piece of work, and orders a pause when there was much of it. Users may create any number
+   * of Services.
+   */
   #timed<T>(work: () => T): T {
     const { clock } = this.#options;
     const start = clock.now();
@@ -343,7 +450,10 @@ function wishOf({ metadata, spec }: Service): string {
   return JSON.stringify([spec, metadata.labels, readServiceAnnotations(metadata)]);
 }
 
-/** Resource versions of one kind are comparable as numbers. Kubernetes guarantees this since 1.35, and etcd always did it. */
+/**
+ * Resource versions of one kind are comparable as numbers. Kubernetes guarantees this since 1.35,
+ * and etcd always did it.
+ */
 function versionOf({ metadata: { resourceVersion = "" } }: Service): bigint {
   return /^[0-9]+$/.test(resourceVersion) ? BigInt(resourceVersion) : 0n;
 }

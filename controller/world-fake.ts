@@ -1,12 +1,19 @@
+import { FakeKubeClient } from "../lib/kube/client-fake.ts";
 /** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
 import type { KubeClient } from "../lib/kube/client.ts";
 import { EventRecorder } from "../lib/kube/event-recorder.ts";
-import { FakeKubeClient } from "../lib/kube/client-fake.ts";
-import { createSharedMetrics } from "../lib/server/metrics.ts";
-import { type CoreEvent, events, ipAddressPools, namespaces, type Service, services } from "../lib/kube/objects.ts";
+import {
+  type CoreEvent,
+  events,
+  ipAddressPools,
+  namespaces,
+  type Service,
+  services,
+} from "../lib/kube/objects.ts";
 import { FakeClock } from "../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../lib/runtime/log.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
+import { createSharedMetrics } from "../lib/server/metrics.ts";
 import { Controller } from "./controller.ts";
 
 /** Herald's own namespace. */
@@ -16,7 +23,10 @@ export const ANNOTATION = "metallb.io/ip-allocated-from-pool";
 /** The condition that the controller writes on Services. */
 export const CONDITION = "metallb.io/AddressAssigned";
 
-/** An API server, a clock that only `pass` moves, and the controllers that were started. Services are in "default". */
+/**
+ * An API server, a clock that only `pass` moves, and the controllers that were started. Services
+ * are in "default".
+ */
 export class World {
   readonly client = new FakeKubeClient();
   readonly clock = new FakeClock();
@@ -35,14 +45,32 @@ export class World {
     const client = options.client ?? this.client;
     const random = seededRandom(this.#seed++);
     const metrics = this.#controllers.length === 0 ? this.metrics : createSharedMetrics();
-    const recorder = new EventRecorder({ client, clock, random, log: silentLogger, component: "metallb-controller" });
-    const controller = new Controller({ client, clock, random, log: silentLogger, recorder, metrics, namespace: NAMESPACE, lbClass: options.lbClass ?? "", podName: options.podName ?? "" });
+    const recorder = new EventRecorder({
+      client,
+      clock,
+      random,
+      log: silentLogger,
+      component: "metallb-controller",
+    });
+    const controller = new Controller({
+      client,
+      clock,
+      random,
+      log: silentLogger,
+      recorder,
+      metrics,
+      namespace: NAMESPACE,
+      lbClass: options.lbClass ?? "",
+      podName: options.podName ?? "",
+    });
     this.#controllers.push(controller);
     return controller;
   }
 
   /** Starts a controller that leads. */
-  async lead(options: { lbClass?: string; client?: KubeClient; podName?: string } = {}): Promise<Controller> {
+  async lead(
+    options: { lbClass?: string; client?: KubeClient; podName?: string } = {},
+  ): Promise<Controller> {
     const controller = this.start(options);
     void controller.lead();
     await this.settle();
@@ -58,7 +86,11 @@ export class World {
   pool(name: string, addresses: string[], spec: object = {}): void {
     const old = this.client.peek(ipAddressPools, { namespace: NAMESPACE, name });
     const generation = (old?.metadata.generation ?? 0) + 1;
-    this.client.put(ipAddressPools, { metadata: { namespace: NAMESPACE, name, generation }, spec: { addresses, ...spec }, ...(old?.status === undefined ? {} : { status: old.status }) });
+    this.client.put(ipAddressPools, {
+      metadata: { namespace: NAMESPACE, name, generation },
+      spec: { addresses, ...spec },
+      ...(old?.status === undefined ? {} : { status: old.status }),
+    });
   }
 
   /** Deletes a pool. */
@@ -67,17 +99,48 @@ export class World {
   }
 
   /** The status of a pool. */
-  poolStatus(name: string): { assignedIPv4?: number; availableIPv4?: number; conditions?: { type: string; status: string; reason: string; message: string }[] } {
+  poolStatus(name: string): {
+    assignedIPv4?: number;
+    availableIPv4?: number;
+    conditions?: { type: string; status: string; reason: string; message: string }[];
+  } {
     return this.client.peek(ipAddressPools, { namespace: NAMESPACE, name })?.status ?? {};
   }
 
   /** Creates a Service one second younger than the one before. */
-  service(name: string, rest: { spec?: Partial<Service["spec"]>; annotations?: Record<string, string>; ingress?: string[]; created?: number } = {}): void {
-    const created = new Date(Date.UTC(2026, 0, 1) + (rest.created ?? this.#age++) * 1000).toISOString().replace(".000", "");
+  service(
+    name: string,
+    rest: {
+      spec?: Partial<Service["spec"]>;
+      annotations?: Record<string, string>;
+      ingress?: string[];
+      created?: number;
+    } = {},
+  ): void {
+    const created = new Date(Date.UTC(2026, 0, 1) + (rest.created ?? this.#age++) * 1000)
+      .toISOString()
+      .replace(".000", "");
     this.client.put(services, {
-      metadata: { namespace: "default", name, uid: `uid-${name}-${this.#age}`, creationTimestamp: created, ...(rest.annotations === undefined ? {} : { annotations: rest.annotations }) },
-      spec: { type: "LoadBalancer", clusterIPs: ["10.96.0.1"], ipFamilies: ["IPv4"], ipFamilyPolicy: "SingleStack", ...rest.spec },
-      status: { loadBalancer: rest.ingress === undefined ? {} : { ingress: rest.ingress.map((ip) => ({ ip, ipMode: "VIP" as const })) } },
+      metadata: {
+        namespace: "default",
+        name,
+        uid: `uid-${name}-${this.#age}`,
+        creationTimestamp: created,
+        ...(rest.annotations === undefined ? {} : { annotations: rest.annotations }),
+      },
+      spec: {
+        type: "LoadBalancer",
+        clusterIPs: ["10.96.0.1"],
+        ipFamilies: ["IPv4"],
+        ipFamilyPolicy: "SingleStack",
+        ...rest.spec,
+      },
+      status: {
+        loadBalancer:
+          rest.ingress === undefined
+            ? {}
+            : { ingress: rest.ingress.map((ip) => ({ ip, ipMode: "VIP" as const })) },
+      },
     });
   }
 
@@ -102,7 +165,9 @@ export class World {
 
   /** Addresses that the Service shows, joined by commas; undefined without any. */
   ip(name: string): string | undefined {
-    return this.get(name).status?.loadBalancer?.ingress?.map(({ ip }) => ip).join(",");
+    return this.get(name)
+      .status?.loadBalancer?.ingress?.map(({ ip }) => ip)
+      .join(",");
   }
 
   /** Status and reason of our condition. */
@@ -113,12 +178,16 @@ export class World {
 
   /** Events about the Service, as "reason: message". */
   events(name: string): string[] {
-    return this.client.peekAll<CoreEvent>(events).filter(({ involvedObject }) => involvedObject.name === name).map(({ reason, message }) => `${reason}: ${message}`);
+    return this.client
+      .peekAll<CoreEvent>(events)
+      .filter(({ involvedObject }) => involvedObject.name === name)
+      .map(({ reason, message }) => `${reason}: ${message}`);
   }
 
   /** How many patches were sent. */
   patches(plural = "services"): number {
-    return this.client.calls.filter((call) => call.verb === "patch" && call.plural === plural).length;
+    return this.client.calls.filter((call) => call.verb === "patch" && call.plural === plural)
+      .length;
   }
 }
 

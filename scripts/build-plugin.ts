@@ -4,24 +4,43 @@ import { resolve } from "node:path";
 import { build } from "esbuild";
 import { clientNodeSlim } from "./client-node-slim.ts";
 
-const common = { absWorkingDir: resolve(import.meta.dirname, ".."), bundle: true, format: "iife", logLevel: "warning" } as const;
+const common = {
+  absWorkingDir: resolve(import.meta.dirname, ".."),
+  bundle: true,
+  format: "iife",
+  logLevel: "warning",
+} as const;
 
 /** The beginning of the script, for users' older versions. */
-const NEEDS_NODE_22 = 'if (parseInt(process.versions.node) < 22) { console.error("kubectl herald needs Node.js 22 or later, but this is " + process.version + ". Install a newer version from nodejs.org."); process.exit(2); }';
+const NEEDS_NODE_22 =
+  'if (parseInt(process.versions.node) < 22) { console.error("kubectl herald needs Node.js 22 or later, but this is " + process.version + ". Install a newer version from nodejs.org."); process.exit(2); }';
 
 /** Writes the script, which needs Node.js 22 or later. */
 export async function buildPlugin(outfile: string): Promise<void> {
-  const page = await build({ ...common, entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"], outdir: "page", minify: true, target: "es2024", write: false });
-  const pageFile = (name: string): string => page.outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
+  const page = await build({
+    ...common,
+    entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"],
+    outdir: "page",
+    minify: true,
+    target: "es2024",
+    write: false,
+  });
+  const pageFile = (name: string): string =>
+    page.outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
   await build({
     ...common,
     entryPoints: ["cli/main.ts"],
-    define: { HERALD_PAGE: JSON.stringify({ script: pageFile("page.js"), style: pageFile("page.css") }) },
+    define: {
+      HERALD_PAGE: JSON.stringify({ script: pageFile("page.js"), style: pageFile("page.css") }),
+    },
     outfile,
     platform: "node",
-    // Whether Node treats a file without an extension as CommonJS depends on the package.json above it. This works both ways.
+    // Whether Node treats a file without an extension as CommonJS depends on the package.json above
+    // it. This works both ways.
     target: "node22",
-    banner: { js: `#!/usr/bin/env node\n${NEEDS_NODE_22}\nvar require = process.getBuiltinModule("node:module").createRequire(process.execPath);` },
+    banner: {
+      js: `#!/usr/bin/env node\n${NEEDS_NODE_22}\nvar require = process.getBuiltinModule("node:module").createRequire(process.execPath);`,
+    },
     plugins: [clientNodeSlim],
   });
   chmodSync(outfile, 0o755);

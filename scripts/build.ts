@@ -1,13 +1,28 @@
 /**
- * Bundles Herald into `dist/`. You can copy this directory anywhere and start the programs with Node 24.
- *   dist/controller.mjs  dist/webhooks.mjs  dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs  dist/helm-test.mjs  dist/certificate-program.mjs
- *   dist/koffi-linux-ARCH/
- *   dist/licenses/  licenses of Herald and of all packages in the bundles
- * It also builds dist/kubectl-herald, the kubectl plugin for the user's machine, with its page from cli/page/browser/. Everything else in dist/ stays.
+ * Bundles Herald into `dist/`. You can copy this directory anywhere and start the programs with
+ * Node 24.
+ *
+ *     dist/controller.mjs  dist/webhooks.mjs  dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs  dist/helm-test.mjs  dist/certificate-program.mjs
+ *     dist/koffi-linux-ARCH/
+ *     dist/licenses/  licenses of Herald and of all packages in the bundles
+ *
+ * It also builds dist/kubectl-herald, the kubectl plugin for the user's machine, with its page from
+ * cli/page/browser/. Everything else in dist/ stays.
+ *
  * `node scripts/build.ts [--out DIR] [--arch x64|arm64] [--packages DIR]`
- *   --packages  directory of npm packages for this architecture; the default is node_modules
+ *
+ *     --packages  directory of npm packages for this architecture; the default is node_modules
  */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { build, type Metafile, type Plugin } from "esbuild";
@@ -25,11 +40,22 @@ const KOFFI_DIST_PATH = "`${import.meta.dirname}/koffi-${pkg2}`";
 const koffiBesideTheBundle: Plugin = {
   name: "koffi-beside-the-bundle",
   setup(esbuild) {
-    esbuild.onLoad({ filter: /[\\/]node_modules[\\/]koffi[\\/]src[\\/]koffi[\\/]index\.js$/ }, ({ path }) => {
-      const source = readFileSync(path, "utf8");
-      if (!source.includes(KOFFI_SOURCE_PATH)) throw new Error(`${path}: koffi finds its binary in another way than this build knows; update scripts/build.ts`);
-      return { contents: source.replace(KOFFI_SOURCE_PATH, KOFFI_DIST_PATH), loader: "js", resolveDir: dirname(path) };
-    });
+    esbuild.onLoad(
+      { filter: /[\\/]node_modules[\\/]koffi[\\/]src[\\/]koffi[\\/]index\.js$/ },
+      ({ path }) => {
+        const source = readFileSync(path, "utf8");
+        if (!source.includes(KOFFI_SOURCE_PATH)) {
+          throw new Error(
+            `${path}: koffi finds its binary in another way than this build knows; update scripts/build.ts`,
+          );
+        }
+        return {
+          contents: source.replace(KOFFI_SOURCE_PATH, KOFFI_DIST_PATH),
+          loader: "js",
+          resolveDir: dirname(path),
+        };
+      },
+    );
   },
 };
 
@@ -37,9 +63,14 @@ const koffiBesideTheBundle: Plugin = {
 const MADE_BY_OTHERS = /^(image|manifests|plugin|release|.*\.tgz)$/;
 
 const { values } = parseArgs({
-  options: { out: { type: "string", default: join(root, "dist") }, arch: { type: "string", default: process.arch }, packages: { type: "string", default: join(root, "node_modules") } },
+  options: {
+    out: { type: "string", default: join(root, "dist") },
+    arch: { type: "string", default: process.arch },
+    packages: { type: "string", default: join(root, "node_modules") },
+  },
 });
-// The build happens next to the target. It's moved into place at the end, so that nothing reads an incomplete bundle.
+// The build happens next to the target. It's moved into place at the end, so that nothing reads an
+// incomplete bundle.
 const staging = `${values.out}.new-${process.pid}`;
 rmSync(staging, { recursive: true, force: true });
 mkdirSync(staging, { recursive: true });
@@ -59,7 +90,15 @@ try {
 async function bundle(outdir: string): Promise<void> {
   const { metafile } = await build({
     absWorkingDir: root,
-    entryPoints: { controller: "controller/main.ts", webhooks: "controller/webhook/main.ts", speaker: "speaker/main.ts", "packet-thread": "speaker/packet-thread.ts", "who-has": "speaker/probes/who-has/main.ts", "helm-test": "controller/helm-test/main.ts", "certificate-program": "lib/server/certificate-program.ts" },
+    entryPoints: {
+      controller: "controller/main.ts",
+      webhooks: "controller/webhook/main.ts",
+      speaker: "speaker/main.ts",
+      "packet-thread": "speaker/packet-thread.ts",
+      "who-has": "speaker/probes/who-has/main.ts",
+      "helm-test": "controller/helm-test/main.ts",
+      "certificate-program": "lib/server/certificate-program.ts",
+    },
     outdir,
     outExtension: { ".js": ".mjs" },
     bundle: true,
@@ -70,7 +109,9 @@ async function bundle(outdir: string): Promise<void> {
     minifySyntax: true,
     legalComments: "linked",
     // Dependencies in CommonJS call require() for Node's own modules.
-    banner: { js: 'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url);' },
+    banner: {
+      js: 'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url);',
+    },
     plugins: [koffiBesideTheBundle, clientNodeSlim, slimHttp],
     logLevel: "warning",
     metafile: true,
@@ -81,12 +122,20 @@ async function bundle(outdir: string): Promise<void> {
 
 /** Also copies each package's package.json, by which scanners find the package. */
 function copyLicenses(outdir: string, { outputs }: Metafile): void {
-  const bundled = Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs).filter((path) => (inputs[path]?.bytesInOutput ?? 0) > 0));
-  const folders = new Set(bundled.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+  const bundled = Object.values(outputs).flatMap(({ inputs }) =>
+    Object.keys(inputs).filter((path) => (inputs[path]?.bytesInOutput ?? 0) > 0),
+  );
+  const folders = new Set(
+    bundled.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []),
+  );
   for (const folder of folders) {
-    const { name, version } = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8")) as { name: string; version: string };
+    const { name, version } = JSON.parse(
+      readFileSync(join(root, folder, "package.json"), "utf8"),
+    ) as { name: string; version: string };
     for (const file of readdirSync(join(root, folder))) {
-      if (/^(package\.json|licen[cs]e.*)$/i.test(file)) cpSync(join(root, folder, file), join(outdir, `licenses/${name}-${version}`, file));
+      if (/^(package\.json|licen[cs]e.*)$/i.test(file)) {
+        cpSync(join(root, folder, file), join(outdir, `licenses/${name}-${version}`, file));
+      }
     }
   }
   cpSync(join(root, "LICENSE"), join(outdir, "licenses/LICENSE"));
@@ -95,5 +144,7 @@ function copyLicenses(outdir: string, { outputs }: Metafile): void {
 function copyKoffi(outdir: string, arch: string): void {
   const name = `koffi-linux-${arch}`;
   const from = join(values.packages, "@koromix", name);
-  for (const part of ["index.js", "package.json", `linux_${arch}`]) cpSync(join(from, part), join(outdir, name, part), { recursive: true });
+  for (const part of ["index.js", "package.json", `linux_${arch}`]) {
+    cpSync(join(from, part), join(outdir, name, part), { recursive: true });
+  }
 }

@@ -25,7 +25,8 @@ export type Rendering =
 
 /** The version, which is defined in package.json. */
 export function packageVersion(): string {
-  return (JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string }).version;
+  return (JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string })
+    .version;
 }
 
 export interface HelmResult {
@@ -36,20 +37,46 @@ export interface HelmResult {
 
 /**
  * Runs helm. Doesn't throw if the command fails.
+ *
  * @throws LabUnavailable when helm is missing. The message says how to get it.
  */
-export function helm(args: readonly string[], options: { readonly input?: string; readonly env?: Readonly<Record<string, string>> } = {}): HelmResult {
+export function helm(
+  args: readonly string[],
+  options: { readonly input?: string; readonly env?: Readonly<Record<string, string>> } = {},
+): HelmResult {
   const result = spawnSync(programPath("helm"), args, {
-    encoding: "utf8", timeout: TIMEOUT_MS, maxBuffer: MAX_OUTPUT, input: options.input ?? "", env: { ...process.env, ...options.env },
+    encoding: "utf8",
+    timeout: TIMEOUT_MS,
+    maxBuffer: MAX_OUTPUT,
+    input: options.input ?? "",
+    env: { ...process.env, ...options.env },
   });
   if (result.error !== undefined) throw result.error;
   return { code: result.status ?? -1, stdout: result.stdout, stderr: result.stderr };
 }
 
 /** Renders the chart without a cluster. */
-export function renderChart({ values = "", release = "herald", namespace = "metallb-system" }: RenderOptions = {}): Rendering {
+export function renderChart({
+  values = "",
+  release = "herald",
+  namespace = "metallb-system",
+}: RenderOptions = {}): Rendering {
   // Our own build of helm doesn't know the version of Kubernetes.
-  const { code, stdout, stderr } = helm(["template", release, CHART, "--skip-tests", "--namespace", namespace, "--kube-version", kubernetesVersion(), "--values", "-"], { input: values });
+  const { code, stdout, stderr } = helm(
+    [
+      "template",
+      release,
+      CHART,
+      "--skip-tests",
+      "--namespace",
+      namespace,
+      "--kube-version",
+      kubernetesVersion(),
+      "--values",
+      "-",
+    ],
+    { input: values },
+  );
   if (code === 0) return { kind: "rendered", text: stdout };
   return { kind: "refused", message: stderr.replace(/^[\s\S]*?Error: /, "").trim() };
 }

@@ -1,23 +1,48 @@
 /**
- * Removes unused parts of `@kubernetes/client-node` from the bundles. Herald uses only KubeConfig, but its file also imports
- * the models of all Kubernetes resources, undici, and interactive logins. Measurements:
- * docs/contributing/decisions/0005-own-thin-api-client.md.
+ * Removes unused parts of `@kubernetes/client-node` from the bundles. Herald uses only KubeConfig,
+ * but its file also imports the models of all Kubernetes resources, undici, and interactive logins.
+ * Measurements: docs/contributing/decisions/0005-own-thin-api-client.md.
  */
 import type { Plugin } from "esbuild";
 
 /** Files of client-node, by the end of their import in config.js, and their replacements. */
 const replaced: readonly { readonly filter: RegExp; readonly contents: string }[] = [
   // Models for KubeConfig.makeApiClient, which Herald doesn't use.
-  { filter: /^\.\/gen\/index\.js$/, contents: unavailable(["createConfiguration", "ServerConfiguration"], "client-node's own API clients are") },
-  { filter: /^\.\/middleware\.js$/, contents: unavailable(["setHeaderMiddleware"], "client-node's own API clients are") },
+  {
+    filter: /^\.\/gen\/index\.js$/,
+    contents: unavailable(
+      ["createConfiguration", "ServerConfiguration"],
+      "client-node's own API clients are",
+    ),
+  },
+  {
+    filter: /^\.\/middleware\.js$/,
+    contents: unavailable(["setHeaderMiddleware"], "client-node's own API clients are"),
+  },
   // Dispatchers for the same clients.
-  { filter: /^undici$/, contents: unavailable(["Agent", "ProxyAgent"], "client-node's own API clients are") },
+  {
+    filter: /^undici$/,
+    contents: unavailable(["Agent", "ProxyAgent"], "client-node's own API clients are"),
+  },
   // Refreshing an OpenID token needs a browser. A valid token would work, but couldn't be renewed.
-  { filter: /^openid-client$/, contents: unavailable(["Configuration", "discovery", "refreshTokenGrant"], "OpenID Connect logins are") },
-  // The azure and gcp authenticators. kubectl 1.26 removed them in favor of exec plugins, which work.
-  { filter: /^jsonpath-plus$/, contents: unavailable(["JSONPath"], "the azure and gcp logins are") },
+  {
+    filter: /^openid-client$/,
+    contents: unavailable(
+      ["Configuration", "discovery", "refreshTokenGrant"],
+      "OpenID Connect logins are",
+    ),
+  },
+  // The azure and gcp authenticators. kubectl 1.26 removed them in favor of exec plugins, which
+  // work.
+  {
+    filter: /^jsonpath-plus$/,
+    contents: unavailable(["JSONPath"], "the azure and gcp logins are"),
+  },
   // SOCKS proxies, with a parser for addresses and a logger. HTTP proxies work.
-  { filter: /^socks(-proxy-agent)?$/, contents: unavailable(["SocksProxyAgent", "SocksClient"], "SOCKS proxies are") },
+  {
+    filter: /^socks(-proxy-agent)?$/,
+    contents: unavailable(["SocksProxyAgent", "SocksClient"], "SOCKS proxies are"),
+  },
 ];
 
 function unavailable(names: readonly string[], what: string): string {
@@ -31,7 +56,11 @@ export const clientNodeSlim: Plugin = {
   setup(build) {
     for (const [index, { filter, contents }] of replaced.entries()) {
       const namespace = `client-node-slim-${index}`;
-      build.onResolve({ filter }, ({ importer }) => (importer.includes("/@kubernetes/client-node/dist/") ? { path: namespace, namespace, sideEffects: false } : undefined));
+      build.onResolve({ filter }, ({ importer }) =>
+        importer.includes("/@kubernetes/client-node/dist/")
+          ? { path: namespace, namespace, sideEffects: false }
+          : undefined,
+      );
       build.onLoad({ filter: /.*/, namespace }, () => ({ contents, loader: "js" }));
     }
   },

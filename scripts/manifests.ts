@@ -1,6 +1,8 @@
 /**
- * Writes dist/manifests/herald.yaml: the chart with its default values as plain manifests, for installations without Helm.
- * It also contains the namespace, which `helm install --create-namespace` creates otherwise.
+ * Writes dist/manifests/herald.yaml: the chart with its default values as plain manifests, for
+ * installations without Helm. It also contains the namespace, which `helm install
+ * --create-namespace` creates otherwise.
+ *
  * `node scripts/manifests.ts [--image REPOSITORY] [FILE]`
  */
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -23,23 +25,34 @@ metadata:
 `;
 
 /** Annotations that only Helm understands. */
-const HELMS_OWN = /^ *(?:helm\.sh\/chart: .*|app\.kubernetes\.io\/managed-by: Helm|helm\.sh\/resource-policy: keep|# Source: .*)\n/gm;
+const HELMS_OWN =
+  /^ *(?:helm\.sh\/chart: .*|app\.kubernetes\.io\/managed-by: Helm|helm\.sh\/resource-policy: keep|# Source: .*)\n/gm;
 
 /**
  * The text of the manifests.
+ *
  * @param image repository of the image; the chart's default when left out.
  * @throws Error when the chart can't be rendered.
  */
 export function manifests(image?: string): string {
-  const rendering = renderChart({ namespace: NAMESPACE, values: image === undefined ? "" : JSON.stringify({ image: { repository: image } }) });
+  const rendering = renderChart({
+    namespace: NAMESPACE,
+    values: image === undefined ? "" : JSON.stringify({ image: { repository: image } }),
+  });
   if (rendering.kind === "refused") throw new Error(rendering.message);
-  const documents = rendering.text.replaceAll(HELMS_OWN, "").replaceAll(/^ {2}annotations:\n(?! {4})/gm, "");
+  const documents = rendering.text
+    .replaceAll(HELMS_OWN, "")
+    .replaceAll(/^ {2}annotations:\n(?! {4})/gm, "");
   return `# Herald ${packageVersion()}, made from charts/herald by scripts/manifests.ts.\n# kubectl apply --server-side -f herald.yaml\n---\n${NAMESPACE_DOCUMENT}${documents}`;
 }
 
 function main(): void {
-  const { values, positionals } = parseArgs({ options: { image: { type: "string" } }, allowPositionals: true });
-  const file = positionals[0] ?? join(resolve(import.meta.dirname, ".."), "dist/manifests/herald.yaml");
+  const { values, positionals } = parseArgs({
+    options: { image: { type: "string" } },
+    allowPositionals: true,
+  });
+  const file =
+    positionals[0] ?? join(resolve(import.meta.dirname, ".."), "dist/manifests/herald.yaml");
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, manifests(values.image));
   console.log(file);

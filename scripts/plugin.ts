@@ -1,6 +1,7 @@
 /**
- * Packs the kubectl plugin for this machine as one program that contains Node.js: dist/plugin/kubectl-herald_OS_ARCH.tar.gz.
- * Needs Node.js 26, which can build such programs: `make plugin`. Runs on Linux, macOS, and Windows.
+ * Packs the kubectl plugin for this machine as one program that contains Node.js:
+ * dist/plugin/kubectl-herald_OS_ARCH.tar.gz. Needs Node.js 26, which can build such programs: `make
+ * plugin`. Runs on Linux, macOS, and Windows.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -16,7 +17,10 @@ const program = isWindows ? "kubectl-herald.exe" : "kubectl-herald";
 const folder = mkdtempSync(join(tmpdir(), "herald-plugin-"));
 try {
   await buildPlugin(join(folder, "plugin.cjs"));
-  writeFileSync(join(folder, "plugin.json"), JSON.stringify({ main: "plugin.cjs", output: program, disableExperimentalSEAWarning: true }));
+  writeFileSync(
+    join(folder, "plugin.json"),
+    JSON.stringify({ main: "plugin.cjs", output: program, disableExperimentalSEAWarning: true }),
+  );
   run(process.execPath, "--build-sea", "plugin.json");
   // macOS refuses to start a program without a signature. The one without a name is enough.
   if (process.platform === "darwin") run("codesign", "--sign", "-", "--force", program);

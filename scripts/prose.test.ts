@@ -22,22 +22,46 @@ describe("the prose check refuses", () => {
   });
 
   it("the same in comments, messages, descriptions and notes", () => {
-    expect(proseFindings("a.ts", "/**\n * Waits\n * for ever.\n */\nconst quote = /\"/;\n// Tries\n// anew.\n")).toEqual([expect.stringContaining("a.ts:3: "), expect.stringContaining("a.ts:7: ")]);
+    expect(
+      proseFindings(
+        "a.ts",
+        '/**\n * Waits\n * for ever.\n */\nconst quote = /"/;\n// Tries\n// anew.\n',
+      ),
+    ).toEqual([expect.stringContaining("a.ts:3: "), expect.stringContaining("a.ts:7: ")]);
     expect(proseFindings("a.ts", 'log("the peer was told");')).toHaveLength(1);
-    expect(proseFindings("a.yaml", "spec:\n  # Waits for ever.\n  description: Names a pool.\n    Is seldom\n    set.\n  type: string\n")).toEqual([expect.stringContaining("a.yaml:2:"), expect.stringContaining("a.yaml:4:")]);
-    expect(proseFindings("charts/herald/templates/NOTES.txt", "Herald {{ .Chart.AppVersion }} waits for ever.\n")).toHaveLength(1);
-    expect(proseFindings("charts/a.tpl", '{{/* Waits for ever. */}}{{ fail "nobody has it" }}')).toHaveLength(2);
+    expect(
+      proseFindings(
+        "a.yaml",
+        "spec:\n  # Waits for ever.\n  description: Names a pool.\n    Is seldom\n    set.\n  type: string\n",
+      ),
+    ).toEqual([expect.stringContaining("a.yaml:2:"), expect.stringContaining("a.yaml:4:")]);
+    expect(
+      proseFindings(
+        "charts/herald/templates/NOTES.txt",
+        "Herald {{ .Chart.AppVersion }} waits for ever.\n",
+      ),
+    ).toHaveLength(1);
+    expect(
+      proseFindings("charts/a.tpl", '{{/* Waits for ever. */}}{{ fail "nobody has it" }}'),
+    ).toHaveLength(2);
   });
 
   it("long sentences in comments and messages, but not in lists of commands", () => {
     const long = `${"one more word ".repeat(11)}end.`;
     expect(proseFindings("a.go", `// ${long}\npackage main\n`)).toHaveLength(1);
     expect(proseFindings("a.tsx", `const text = "Done.\\n${long}";`)).toHaveLength(1);
-    expect(proseFindings("a.sh", `# Commands:\n${"#   start   starts the lab with all of its nodes\n".repeat(9)}`)).toEqual([]);
+    expect(
+      proseFindings(
+        "a.sh",
+        `# Commands:\n${"#   start   starts the lab with all of its nodes\n".repeat(9)}`,
+      ),
+    ).toEqual([]);
   });
 
   it("and names the line", () => {
-    expect(page("# Title\n\nA paragraph\nthat waits\nfor ever.\n")).toEqual([expect.stringContaining("docs/page.md:5: ")]);
+    expect(page("# Title\n\nA paragraph\nthat waits\nfor ever.\n")).toEqual([
+      expect.stringContaining("docs/page.md:5: "),
+    ]);
   });
 });
 
@@ -51,7 +75,7 @@ describe("the prose check accepts", () => {
     "- [What the speaker does](speaker.md)",
     "| Symptom | What to do |\n|---|---|",
     "What happens when a node fails? Another node takes over.",
-    "Run `echo beside` and read \"nobody is told\".",
+    'Run `echo beside` and read "nobody is told".',
     "```\nnobody is told\n```",
     "Run this:\n\n    echo nobody is told\n",
     "You don't have to be root.",

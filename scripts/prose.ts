@@ -1,7 +1,7 @@
 /**
- * The prose check. It finds wording that makes pages, messages, and comments hard to read, as far as a script can recognize
- * it. docs/contributing/writing.md has the rules.
- * `scripts/tidy.ts` runs it. `node scripts/prose.ts [PATH...]` runs it alone.
+ * The prose check. It finds wording that makes pages, messages, and comments hard to read, as far
+ * as a script can recognize it. docs/contributing/writing.md has the rules. `scripts/tidy.ts` runs
+ * it. `node scripts/prose.ts [PATH...]` runs it alone.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -27,14 +27,30 @@ const WORDING: readonly WordingRule[] = [
   { pattern: /\bseldom\b/gi, instead: "rarely" },
   { pattern: /\bbeside\b/gi, instead: "alongside, next to, with" },
   { pattern: /\bbesides\b/gi, instead: "also, except" },
-  { pattern: /\b(?:goes|go|went|going) on\b(?! (?:the|a|an|each|every|to)\b)/gi, instead: "continues, keeps" },
+  {
+    pattern: /\b(?:goes|go|went|going) on\b(?! (?:the|a|an|each|every|to)\b)/gi,
+    instead: "continues, keeps",
+  },
   { pattern: /\btold\b|\btells? (?:of|it)\b/gi, instead: "notified, reports, logs, says" },
-  { pattern: /\b(?:taken|takes?|taking|took) for\b(?! granted)/gi, instead: "treated as, mistaken for" },
+  {
+    pattern: /\b(?:taken|takes?|taking|took) for\b(?! granted)/gi,
+    instead: "treated as, mistaken for",
+  },
   { pattern: /\bmend(?:s|ed|ing)?\b|\bput right\b/gi, instead: "fix, correct" },
-  { pattern: /\b(?:nobody|somebody|whoever)\b/gi, instead: "the program, node or person that you mean" },
-  { pattern: /(?<!\b(?:there|here) )\b(?:is|are|was|were) no (?!longer\b|more\b|less\b|fewer\b|other\b|reason\b|need\b|guarantee\b)[a-z]+/gi, instead: "isn't a, aren't, has no" },
+  {
+    pattern: /\b(?:nobody|somebody|whoever)\b/gi,
+    instead: "the program, node or person that you mean",
+  },
+  {
+    pattern:
+      /(?<!\b(?:there|here) )\b(?:is|are|was|were) no (?!longer\b|more\b|less\b|fewer\b|other\b|reason\b|need\b|guarantee\b)[a-z]+/gi,
+    instead: "isn't a, aren't, has no",
+  },
   { pattern: /(?<!not |n't )\b(?:has|have|had) to be\b/gi, instead: "must be" },
-  { pattern: /\b(?:hears|heard|hearsay|deaf|asleep|slept)\b/gi, instead: "receives, received, paused: software isn't a person" },
+  {
+    pattern: /\b(?:hears|heard|hearsay|deaf|asleep|slept)\b/gi,
+    instead: "receives, received, paused: software isn't a person",
+  },
   { pattern: /\bprocessor time\b/gi, instead: "CPU time" },
   { pattern: /\bfolders?\b/gi, instead: "directory" },
   { pattern: /\bjudg(?:e|es|ed|ing)\b/gi, instead: "check, validate" },
@@ -44,14 +60,20 @@ const WORDING: readonly WordingRule[] = [
 ];
 
 /**
- * A statement with an unclear subject. Questions can begin like this, and so can titles. Headings and names of tests are
- * titles if they have no full stop. The first words of a comment are a title too ("What the command prints.").
+ * A statement with an unclear subject. Questions can begin like this, and so can titles. Headings
+ * and names of tests are titles if they have no full stop. The first words of a comment are a title
+ * too ("What the command prints.").
  */
-const RIDDLE = /^[*_("[]*(?:Who|What(?! (?:happens|to|you|if)\b)|Those (?:that|who)|One (?:that|which)|Of (?:two|these|those))\b/i;
+const RIDDLE =
+  /^[*_("[]*(?:Who|What(?! (?:happens|to|you|if)\b)|Those (?:that|who)|One (?:that|which)|Of (?:two|these|those))\b/i;
 
 /** One sentence per finding: the line, the words, and what to write instead. */
 export function proseFindings(file: string, text: string): string[] {
-  return proseOf(file, text).flatMap((prose) => [...wordingFindings(prose), ...sentenceFindings(prose)].map(({ offset, message }) => `${file}:${lineAt(prose, offset)}: ${message}`));
+  return proseOf(file, text).flatMap((prose) =>
+    [...wordingFindings(prose), ...sentenceFindings(prose)].map(
+      ({ offset, message }) => `${file}:${lineAt(prose, offset)}: ${message}`,
+    ),
+  );
 }
 
 interface Finding {
@@ -60,19 +82,37 @@ interface Finding {
 }
 
 function wordingFindings({ text }: Prose): Finding[] {
-  return WORDING.flatMap(({ pattern, instead }) => [...text.matchAll(pattern)].map((match) => ({ offset: match.index, message: `"${match[0].replace(/\s+/g, " ")}": write ${instead}` })));
+  return WORDING.flatMap(({ pattern, instead }) =>
+    [...text.matchAll(pattern)].map((match) => ({
+      offset: match.index,
+      message: `"${match[0].replace(/\s+/g, " ")}": write ${instead}`,
+    })),
+  );
 }
 
 function sentenceFindings({ text, kind }: Prose): Finding[] {
   const findings: Finding[] = [];
-  for (const { 0: sentence, index: offset } of text.matchAll(/\S[\s\S]*?(?:[.!?][)*_"]*(?=\s|$)|$)/g)) {
+  for (const { 0: sentence, index: offset } of text.matchAll(
+    /\S[\s\S]*?(?:[.!?][)*_"]*(?=\s|$)|$)/g,
+  )) {
     const words = sentence.split(/\s+/).filter((word) => /[\p{L}\p{N}]/u.test(word));
     // A message of several lines is a usage text or a picture.
-    const hasSentences = kind === "page" || kind === "comment" || (kind === "message" && !text.includes("\n"));
-    if (hasSentences && words.length > MAX_WORDS) findings.push({ offset, message: `a sentence of ${words.length} words ("${words.slice(0, 5).join(" ")} ..."): split it, ${MAX_WORDS} is the limit` });
+    const hasSentences =
+      kind === "page" || kind === "comment" || (kind === "message" && !text.includes("\n"));
+    if (hasSentences && words.length > MAX_WORDS) {
+      findings.push({
+        offset,
+        message: `a sentence of ${words.length} words ("${words.slice(0, 5).join(" ")} ..."): split it, ${MAX_WORDS} is the limit`,
+      });
+    }
     const start = RIDDLE.exec(sentence)?.[0];
-    const isTitle = kind === "page" || kind === "title" ? !/[.;:]/.test(sentence) : kind === "comment" && start === "What" && text.slice(0, offset).trim() === "";
-    if (start !== undefined && !isTitle && !sentence.endsWith("?")) findings.push({ offset, message: `a statement begins with "${start}": name the subject` });
+    const isTitle =
+      kind === "page" || kind === "title"
+        ? !/[.;:]/.test(sentence)
+        : kind === "comment" && start === "What" && text.slice(0, offset).trim() === "";
+    if (start !== undefined && !isTitle && !sentence.endsWith("?")) {
+      findings.push({ offset, message: `a statement begins with "${start}": name the subject` });
+    }
   }
   return findings;
 }
@@ -89,7 +129,10 @@ export function proseBreaches(paths: readonly string[] = [""]): string[] {
 }
 
 function proseFiles(): string[] {
-  return execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], { cwd: ROOT, encoding: "utf8" })
+  return execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
+    cwd: ROOT,
+    encoding: "utf8",
+  })
     .split("\n")
     .filter((file) => file !== "" && file !== EXAMPLES && existsSync(join(ROOT, file)));
 }

@@ -1,8 +1,9 @@
 /**
- * Pushes Herald's image and its chart to a registry: REGISTRY/herald-image and REGISTRY/herald. The chart names that image, so
- * `helm install herald oci://REGISTRY/herald` needs no values.
- * `node scripts/publish.ts REGISTRY [IMAGE-ARCHIVE...]`; without archives it builds those of both architectures
- * buildah and helm do the pushing, with the credentials that `docker login` stored.
+ * Pushes Herald's image and its chart to a registry: REGISTRY/herald-image and REGISTRY/herald. The
+ * chart names that image, so `helm install herald oci://REGISTRY/herald` needs no values.
+ *
+ * `node scripts/publish.ts REGISTRY [IMAGE-ARCHIVE...]`; without archives it builds those of both
+ * architectures buildah and helm do the pushing, with the credentials that `docker login` stored.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -15,7 +16,9 @@ const root = resolve(import.meta.dirname, "..");
 
 const [registry = "", ...archives] = process.argv.slice(2);
 if (!/^[\w.-]+(:\d+)?(\/[a-z\d._-]+)*$/.test(registry)) {
-  console.error("publish: name a registry without https:// and without a tag, for example: make publish REGISTRY=ghcr.io/your-name");
+  console.error(
+    "publish: name a registry without https:// and without a tag, for example: make publish REGISTRY=ghcr.io/your-name",
+  );
   process.exit(2);
 }
 
@@ -25,11 +28,20 @@ try {
   const image = `${registry}/herald-image`;
   run(join(root, "scripts/package"), scratch, image);
   // One name for all architectures.
-  const list = execFileSync("buildah", ["manifest", "create", `herald-publish-${process.pid}`], { encoding: "utf8" }).trim();
+  const list = execFileSync("buildah", ["manifest", "create", `herald-publish-${process.pid}`], {
+    encoding: "utf8",
+  }).trim();
   for (const archive of archives) run("buildah", "manifest", "add", list, `oci-archive:${archive}`);
   push("buildah", "manifest", "push", "--all", "--rm", list, `docker://${image}:${heraldVersion}`);
-  push(programPath("helm"), "push", join(scratch, `herald-${heraldVersion}.tgz`), `oci://${registry}`);
-  console.log(`publish: done; install it with: helm install herald oci://${registry}/herald --version ${heraldVersion} --namespace metallb-system --create-namespace`);
+  push(
+    programPath("helm"),
+    "push",
+    join(scratch, `herald-${heraldVersion}.tgz`),
+    `oci://${registry}`,
+  );
+  console.log(
+    `publish: done; install it with: helm install herald oci://${registry}/herald --version ${heraldVersion} --namespace metallb-system --create-namespace`,
+  );
 } catch (error) {
   console.error(`publish: ${error instanceof Error ? error.message : String(error)}`);
   process.exitCode = 1;
@@ -48,7 +60,9 @@ function push(program: string, ...args: string[]): void {
   try {
     run(program, ...args);
   } catch {
-    throw new Error(`${basename(program)} failed, and its message is above. If the registry denied access, run 'docker login ${registry.split("/")[0]}', and then this command again.`);
+    throw new Error(
+      `${basename(program)} failed, and its message is above. If the registry denied access, run 'docker login ${registry.split("/")[0]}', and then this command again.`,
+    );
   }
 }
 

@@ -11,9 +11,19 @@ export interface ReleaseState {
 /** One sentence per reason against the release. Empty if it can be made. */
 export function releaseRefusals({ version, changelog, changedFiles }: ReleaseState): string[] {
   const refusals: string[] = [];
-  if (changedFiles.length > 0) refusals.push(`${changedFiles.length} files differ from the commit that is checked out: commit or remove them, the first is "${changedFiles[0]}"`);
+  if (changedFiles.length > 0) {
+    refusals.push(
+      `${changedFiles.length} files differ from the commit that is checked out: commit or remove them, the first is "${changedFiles[0]}"`,
+    );
+  }
   const headings = changelog.split("\n").filter((line) => line.startsWith("## "));
-  const isTold = headings.some((line) => line === `## ${version}` || line.startsWith(`## ${version} `));
-  if (!isTold) refusals.push(`CHANGELOG.md has no heading "## ${version}": give what is under "## Unreleased" the version's name`);
+  const isTold = headings.some(
+    (line) => line === `## ${version}` || line.startsWith(`## ${version} `),
+  );
+  if (!isTold) {
+    refusals.push(
+      `CHANGELOG.md has no heading "## ${version}": give what is under "## Unreleased" the version's name`,
+    );
+  }
   return refusals;
 }

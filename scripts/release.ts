@@ -1,14 +1,27 @@
 /**
- * Prepares a release in dist/release: the chart, plain manifests, images for both architectures with their bills of materials
- * and Debian's libraries, the kubectl plugins that `make plugin` packed, and checksums. It publishes nothing.
- * The release is made from the current commit. Uncommitted changes, or a version that isn't in CHANGELOG.md, are errors.
+ * Prepares a release in dist/release: the chart, plain manifests, images for both architectures
+ * with their bills of materials and Debian's libraries, the kubectl plugins that `make plugin`
+ * packed, and checksums. It publishes nothing. The release is made from the current commit.
+ * Uncommitted changes, or a version that isn't in CHANGELOG.md, are errors.
+ *
  * `node scripts/release.ts [--image REPOSITORY] [--draft]`
- *   --image  where the chart and the manifests take the image from; without it, nodes need an imported image
- *   --draft  ignore these errors, to look at the result
+ *
+ *     --image  where the chart and the manifests take the image from; without it, nodes need an imported image
+ *     --draft  ignore these errors, to look at the result
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { heraldVersion } from "../lib/runtime/version.ts";
@@ -17,11 +30,15 @@ import { releaseRefusals } from "./release-checks.ts";
 const root = resolve(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
-const { values } = parseArgs({ options: { image: { type: "string" }, draft: { type: "boolean", default: false } } });
+const { values } = parseArgs({
+  options: { image: { type: "string" }, draft: { type: "boolean", default: false } },
+});
 const refusals = releaseRefusals({
   version: heraldVersion,
   changelog: readFileSync(join(root, "CHANGELOG.md"), "utf8"),
-  changedFiles: git("status", "--porcelain").split("\n").filter((line) => line !== ""),
+  changedFiles: git("status", "--porcelain")
+    .split("\n")
+    .filter((line) => line !== ""),
 });
 for (const refusal of refusals) console.error(`release: ${refusal}`);
 if (refusals.length > 0 && !values.draft) {
@@ -40,7 +57,9 @@ try {
 } finally {
   rmSync(staging, { recursive: true, force: true });
 }
-console.log(`release: ${heraldVersion}${values.draft ? " (draft)" : ""} is in ${join(dist, "release")}:`);
+console.log(
+  `release: ${heraldVersion}${values.draft ? " (draft)" : ""} is in ${join(dist, "release")}:`,
+);
 console.log(readFileSync(join(dist, "release/SHA256SUMS"), "utf8").trimEnd());
 
 function makeAll(folder: string): void {
@@ -50,26 +69,42 @@ function makeAll(folder: string): void {
   for (const architecture of ["amd64", "arm64"]) {
     run(join(root, "scripts/image"), architecture);
     for (const ending of ["tar", "cdx.json"]) {
-      copyFileSync(join(dist, `image/herald-${heraldVersion}-${architecture}.${ending}`), join(folder, `herald-${heraldVersion}-${architecture}.image.${ending}`));
+      copyFileSync(
+        join(dist, `image/herald-${heraldVersion}-${architecture}.${ending}`),
+        join(folder, `herald-${heraldVersion}-${architecture}.image.${ending}`),
+      );
     }
-    copyFileSync(join(dist, `image/debian-${architecture}.tar`), join(folder, `herald-${heraldVersion}-${architecture}.debian.tar`));
+    copyFileSync(
+      join(dist, `image/debian-${architecture}.tar`),
+      join(folder, `herald-${heraldVersion}-${architecture}.debian.tar`),
+    );
   }
   addPlugins(folder);
 }
 
-/** Adds the plugins, and their manifest for krew. Only GitHub's workflow knows the address of the release. */
+/**
+ * Adds the plugins, and their manifest for krew. Only GitHub's workflow knows the address of the
+ * release.
+ */
 function addPlugins(folder: string): void {
   const packed = join(dist, "plugin");
   if (!existsSync(packed)) return;
   cpSync(packed, folder, { recursive: true });
-  if (process.env["GITHUB_REPOSITORY"] !== undefined) writeFileSync(join(folder, "krew.yaml"), execFileSync(join(root, "scripts/krew")));
+  if (process.env["GITHUB_REPOSITORY"] !== undefined) {
+    writeFileSync(join(folder, "krew.yaml"), execFileSync(join(root, "scripts/krew")));
+  }
 }
 
 /** In the format of sha256sum(1), sorted by name. */
 function checksums(folder: string): string {
   return readdirSync(folder)
     .toSorted()
-    .map((name) => `${createHash("sha256").update(readFileSync(join(folder, name))).digest("hex")}  ${name}\n`)
+    .map(
+      (name) =>
+        `${createHash("sha256")
+          .update(readFileSync(join(folder, name)))
+          .digest("hex")}  ${name}\n`,
+    )
     .join("");
 }
 

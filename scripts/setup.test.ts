@@ -1,7 +1,18 @@
-/** `scripts/setup` gets Kubernetes and helm from a server on loopback that stands for their publishers. A script stands for micromamba. */
+/**
+ * `scripts/setup` gets Kubernetes and helm from a server on loopback that stands for their
+ * publishers. A script stands for micromamba.
+ */
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -51,15 +62,22 @@ afterEach(async () => {
 test("programs are downloaded and are executable", async () => {
   expect(await setup("kubernetes", "helm")).toMatchObject({ code: 0 });
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map((name) => `published ${name}`));
-  expect(execFileSync("find", [join(folder, "cache/bin"), "-name", "helm", "-perm", "755"], { encoding: "utf8" })).toMatch(/\/bin\/helm-v3[^/]+\/helm\n$/);
-  expect(requests).toContain(`/dl.k8s.io/release/${kubernetesVersion()}/bin/linux/${ARCHITECTURE}/kubectl.sha256`);
+  expect(
+    execFileSync("find", [join(folder, "cache/bin"), "-name", "helm", "-perm", "755"], {
+      encoding: "utf8",
+    }),
+  ).toMatch(/\/bin\/helm-v3[^/]+\/helm\n$/);
+  expect(requests).toContain(
+    `/dl.k8s.io/release/${kubernetesVersion()}/bin/linux/${ARCHITECTURE}/kubectl.sha256`,
+  );
   const before = requests.length;
   expect(await setup("kubernetes", "helm")).toMatchObject({ code: 0 });
   expect(requests.length, "requests when all is there").toBe(before);
 });
 
 test("a program with a wrong checksum is deleted, and all come from conda-forge", async () => {
-  answer = (response, content) => response.end(content.toString().replace("published kube-proxy", "something else"));
+  answer = (response, content) =>
+    response.end(content.toString().replace("published kube-proxy", "something else"));
   const { code, said } = await setup("kubernetes");
   expect(said).toContain("kube-proxy: FAILED");
   expect(said).toContain("differs from its publisher's checksum and was deleted");
@@ -84,7 +102,9 @@ test("without a connection all come from conda-forge, and the second publisher i
   expect(said).toContain(`port ${port}`);
   expect(said.match(/can't be reached/g)).toHaveLength(1);
   expect(code).toBe(0);
-  expect([...PROGRAMS, "helm"].map(installed)).toEqual([...PROGRAMS, "helm"].map(() => "from conda-forge\n"));
+  expect([...PROGRAMS, "helm"].map(installed)).toEqual(
+    [...PROGRAMS, "helm"].map(() => "from conda-forge\n"),
+  );
 });
 
 /** A program, or helm's archive, as the address names it. */
@@ -100,13 +120,26 @@ function published(url: string): Buffer {
 }
 
 function installed(name: string): string {
-  const [path = ""] = execFileSync("find", [join(folder, "cache/bin"), "-name", name, "-type", "f"], { encoding: "utf8" }).split("\n");
+  const [path = ""] = execFileSync(
+    "find",
+    [join(folder, "cache/bin"), "-name", name, "-type", "f"],
+    { encoding: "utf8" },
+  ).split("\n");
   return readFileSync(path, "utf8");
 }
 
-function setup(...parts: string[]): Promise<{ readonly code: number | null; readonly said: string }> {
-  const env = { PATH: `${join(folder, "bin")}:${process.env["PATH"] ?? ""}`, HERALD_CACHE: join(folder, "cache"), HERALD_DOWNLOADS: `http://127.0.0.1:${port}` };
-  const child = spawn(resolve(import.meta.dirname, "setup"), parts, { env, stdio: ["ignore", "ignore", "pipe"] });
+function setup(
+  ...parts: string[]
+): Promise<{ readonly code: number | null; readonly said: string }> {
+  const env = {
+    PATH: `${join(folder, "bin")}:${process.env["PATH"] ?? ""}`,
+    HERALD_CACHE: join(folder, "cache"),
+    HERALD_DOWNLOADS: `http://127.0.0.1:${port}`,
+  };
+  const child = spawn(resolve(import.meta.dirname, "setup"), parts, {
+    env,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   let said = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
   return new Promise((done) => child.on("close", (code) => done({ code, said })));

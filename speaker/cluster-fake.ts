@@ -1,20 +1,28 @@
 /** Speakers with an in-memory API server, for tests. Their packet threads elect but send nothing. */
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
-import { createSharedMetrics } from "../lib/server/metrics.ts";
-import { endpointSlices, events, ipAddressPools, l2Advertisements, nodes, pods, serviceL2Statuses, services } from "../lib/kube/objects.ts";
-import type { Service } from "../lib/kube/objects.ts";
-import { FakeClock } from "../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../lib/runtime/log.ts";
-import { FakeSegment } from "./linux/sockets/packet-socket-fake.ts";
-import type { LogFields } from "../lib/runtime/log.ts";
-import { seededRandom } from "../lib/runtime/random.ts";
-import type { DefaultGateway } from "./linux/network/routes.ts";
+import {
+  endpointSlices,
+  events,
+  ipAddressPools,
+  l2Advertisements,
+  nodes,
+  pods,
+  type Service,
+  serviceL2Statuses,
+  services,
+} from "../lib/kube/objects.ts";
 import { rank } from "../lib/placement/rank.ts";
+import { FakeClock } from "../lib/runtime/clock-fake.ts";
+import { type LogFields, silentLogger } from "../lib/runtime/log.ts";
+import { seededRandom } from "../lib/runtime/random.ts";
+import { createSharedMetrics } from "../lib/server/metrics.ts";
 import type { BfdPeer } from "./bfd/bfd-peer.ts";
 import type { AddressRow } from "./election/claims/claims-protocol.ts";
-import { ForwardingWait } from "./probes/forwarding-wait.ts";
-import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
 import { FakeRouter } from "./io/bgp/router-fake.ts";
+import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
+import type { DefaultGateway } from "./linux/network/routes.ts";
+import { FakeSegment } from "./linux/sockets/packet-socket-fake.ts";
+import { ForwardingWait } from "./probes/forwarding-wait.ts";
 import { Speaker } from "./speaker.ts";
 
 /** Namespace of Herald. */
@@ -41,17 +49,34 @@ export class FakePacketThread {
 
   send(message: ToPacketThread): void {
     if (message.kind === "collect") {
-      const addresses = [...this.led].map((address) => ({ address, requestsReceived: 3, responsesSent: 2, gratuitousSent: 5 }));
-      queueMicrotask(() => this.#onFact({ kind: "counters", addresses, dropped: { notOwner: 7 }, loopLagMaxMs: 12, bfd: [] }));
+      const addresses = [...this.led].map((address) => ({
+        address,
+        requestsReceived: 3,
+        responsesSent: 2,
+        gratuitousSent: 5,
+      }));
+      queueMicrotask(() =>
+        this.#onFact({
+          kind: "counters",
+          addresses,
+          dropped: { notOwner: 7 },
+          loopLagMaxMs: 12,
+          bfd: [],
+        }),
+      );
     }
     if (message.kind === "bfdPeers") this.watched = message.peers;
-    if (message.kind === "peers" || message.kind === "fresh" || message.kind === "notReady") this.told.push(message);
+    if (message.kind === "peers" || message.kind === "fresh" || message.kind === "notReady") {
+      this.told.push(message);
+    }
     if (message.kind !== "table") return;
     this.tables.push(message);
     for (const address of message.remove) this.rows.delete(address);
     for (const row of message.upsert) this.rows.set(row.address, row);
     queueMicrotask(() => {
-      for (const address of [...message.remove, ...message.upsert.map((row) => row.address)]) this.#elect(address);
+      for (const address of [...message.remove, ...message.upsert.map((row) => row.address)]) {
+        this.#elect(address);
+      }
       this.#onFact({ kind: "tableApplied" });
     });
   }
@@ -64,9 +89,19 @@ export class FakePacketThread {
     } else if (mine && !this.led.has(address)) {
       this.led.add(address);
       const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
-      this.#onFact({ kind: "leads", address, sinceUnixMs: Date.UTC(2026, 0, 1), reason: "FirstInRank", interfaces });
+      this.#onFact({
+        kind: "leads",
+        address,
+        sinceUnixMs: Date.UTC(2026, 0, 1),
+        reason: "FirstInRank",
+        interfaces,
+      });
     } else if (!mine && this.led.delete(address)) {
-      this.#onFact({ kind: "lost", address, reason: row === undefined ? "Removed" : "NotFirstInRank" });
+      this.#onFact({
+        kind: "lost",
+        address,
+        reason: row === undefined ? "Removed" : "NotFirstInRank",
+      });
     }
   }
 
@@ -85,14 +120,23 @@ export class FakePacketThread {
 }
 
 /** A Service with an address and one endpoint, on node2. */
-export function addService(api: FakeKubeClient, name: string, ip: string, spec: Partial<Service["spec"]> = {}): void {
+export function addService(
+  api: FakeKubeClient,
+  name: string,
+  ip: string,
+  spec: Partial<Service["spec"]> = {},
+): void {
   api.put(services, {
     metadata: { name, namespace: "default" },
     spec: { type: "LoadBalancer", externalTrafficPolicy: "Cluster", ...spec },
     status: { loadBalancer: { ingress: [{ ip, ipMode: "VIP" }] } },
   });
   api.put(endpointSlices, {
-    metadata: { name: `${name}-1`, namespace: "default", labels: { "kubernetes.io/service-name": name } },
+    metadata: {
+      name: `${name}-1`,
+      namespace: "default",
+      labels: { "kubernetes.io/service-name": name },
+    },
     addressType: "IPv4",
     endpoints: [{ addresses: ["10.1.1.1"], nodeName: "node2", conditions: { ready: true } }],
   });
@@ -126,15 +170,26 @@ export class Cluster {
   constructor() {
     for (const name of ["node1", "node2", "node3"]) {
       this.api.put(nodes, { metadata: { name } });
-      const labels = { "app.kubernetes.io/name": "metallb", "app.kubernetes.io/component": "speaker" };
-      this.api.put(pods, { metadata: { name: `speaker-${name}`, namespace, labels }, spec: { nodeName: name }, status: { podIP: `172.20.0.1${name.slice(-1)}` } });
+      const labels = {
+        "app.kubernetes.io/name": "metallb",
+        "app.kubernetes.io/component": "speaker",
+      };
+      this.api.put(pods, {
+        metadata: { name: `speaker-${name}`, namespace, labels },
+        spec: { nodeName: name },
+        status: { podIP: `172.20.0.1${name.slice(-1)}` },
+      });
     }
     setPool(this.api, ["172.20.255.200-172.20.255.250"]);
-    this.api.put(l2Advertisements, { metadata: { name: "my-l2-advertise", namespace }, spec: { ipAddressPools: ["my-ippool"] } });
+    this.api.put(l2Advertisements, {
+      metadata: { name: "my-l2-advertise", namespace },
+      spec: { ipAddressPools: ["my-ippool"] },
+    });
   }
 
   async start(...names: string[]): Promise<void> {
-    const note = (event: string, fields?: LogFields): void => void this.logged.push({ event, fields });
+    const note = (event: string, fields?: LogFields): void =>
+      void this.logged.push({ event, fields });
     for (const node of names) {
       const metrics = createSharedMetrics();
       const speaker = new Speaker({
@@ -143,18 +198,26 @@ export class Cluster {
         podName: `speaker-${node}`,
         loadBalancerClass: undefined,
         ignoreExcludeLb: false,
-        membership: this.membership ? { labels: "app.kubernetes.io/component=speaker", family: "IPv4" } : undefined,
+        membership: this.membership
+          ? { labels: "app.kubernetes.io/component=speaker", family: "IPv4" }
+          : undefined,
         client: this.api,
         clock: this.clock,
         // The seed makes the speakers different: it is part of the names of events.
         random: seededRandom(this.threads.size + 1),
         log: { ...silentLogger, info: note, warn: note, error: note },
         metrics,
-        defaultGateways: (family) => this.defaultGateways(node).filter(({ address }) => address.includes(":") === (family === "IPv6")),
+        defaultGateways: (family) =>
+          this.defaultGateways(node).filter(
+            ({ address }) => address.includes(":") === (family === "IPv6"),
+          ),
         ownNetworks: () => [],
         connectToRouter: this.router.connect,
         probeKubelet: async (host) => this.frozen.has(host),
-        forwarding: new ForwardingWait({ isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`), apiServer: { address: "10.96.0.1", port: 443 } }),
+        forwarding: new ForwardingWait({
+          isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`),
+          apiServer: { address: "10.96.0.1", port: 443 },
+        }),
         // The threads report no networks, so there are no tests.
         openTestSockets: () => [new FakeSegment().open(), new FakeSegment().open()],
         listeners: [],
@@ -178,16 +241,23 @@ export class Cluster {
 
   theLeader(address: string): string {
     const [leader, ...others] = this.leaders(address);
-    if (others.length > 0) throw new Error(`${address} is announced by ${others.join(", ")} as well as ${leader}`);
+    if (others.length > 0) {
+      throw new Error(`${address} is announced by ${others.join(", ")} as well as ${leader}`);
+    }
     if (leader === undefined) throw new Error(`no node announces ${address}`);
     return leader;
   }
 
   statusNodes(): unknown[] {
-    return this.api.peekAll(serviceL2Statuses).map((object) => (object.status as { node?: string } | undefined)?.node);
+    return this.api
+      .peekAll(serviceL2Statuses)
+      .map((object) => (object.status as { node?: string } | undefined)?.node);
   }
 
   eventsOf(reason: string): { name: string; message: string }[] {
-    return this.api.peekAll(events).filter((event) => event.reason === reason).map((event) => ({ name: event.involvedObject.name, message: event.message }));
+    return this.api
+      .peekAll(events)
+      .filter((event) => event.reason === reason)
+      .map((event) => ({ name: event.involvedObject.name, message: event.message }));
   }
 }

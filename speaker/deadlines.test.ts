@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
 import { Deadlines } from "./deadlines.ts";
 
 describe("Deadlines", () => {
@@ -26,7 +25,11 @@ describe("Deadlines", () => {
   });
 
   test("comes out as a sorted map would, whatever is set, moved and cancelled", () => {
-    const step = fc.record({ key: fc.integer({ min: 0, max: 30 }).map(String), at: fc.integer({ min: 0, max: 50 }), kind: fc.constantFrom("set", "set", "set", "clear", "take") });
+    const step = fc.record({
+      key: fc.integer({ min: 0, max: 30 }).map(String),
+      at: fc.integer({ min: 0, max: 50 }),
+      kind: fc.constantFrom("set", "set", "set", "clear", "take"),
+    });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
         const deadlines = new Deadlines();

@@ -1,9 +1,9 @@
 /**
- * Named deadlines, with quick access to the earliest one. Moved and cancelled deadlines are skipped when they reach the top of the
- * queue, so thousands of groups never need a search through all of them.
+ * Named deadlines, with quick access to the earliest one. Moved and cancelled deadlines are skipped
+ * when they reach the top of the queue, so thousands of groups never need a search through all of
+ * them.
  */
 import TinyQueue from "tinyqueue";
-
 import type { Instant } from "./machine.ts";
 
 interface Entry<Key> {
@@ -28,7 +28,9 @@ export class Deadlines<Key extends string = string> {
     const entry = { at, key, order: this.#order };
     this.#live.set(key, entry);
     this.#queue.push(entry);
-    if (this.#queue.length > 2 * this.#live.size + STALE_SLACK) this.#queue = new TinyQueue([...this.#live.values()], compare);
+    if (this.#queue.length > 2 * this.#live.size + STALE_SLACK) {
+      this.#queue = new TinyQueue([...this.#live.values()], compare);
+    }
   }
 
   /** Sets the deadline unless an earlier one with that name exists. */

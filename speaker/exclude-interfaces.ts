@@ -1,6 +1,6 @@
 /**
- * The list of interfaces that never announce addresses: MetalLB's file `excludel2.yaml`. Pure: text in, expressions out.
- * `interface-pattern.ts` compiles them.
+ * The list of interfaces that never announce addresses: MetalLB's file `excludel2.yaml`. Pure: text
+ * in, expressions out. `interface-pattern.ts` compiles them.
  */
 
 import { loadAll } from "js-yaml";
@@ -13,7 +13,9 @@ export const MAX_EXCLUDE_LENGTH = 1_000;
 const FIELD = "announcedInterfacesToExclude";
 
 /**
- * Reads the text of the file. Returns the expressions in order, or none if the list is empty or missing.
+ * Reads the text of the file. Returns the expressions in order, or none if the list is empty or
+ * missing.
+ *
  * @throws Error when the file isn't a list of expressions. The message names the entry.
  */
 export function parseExcludeInterfaces(text: string): string[] {
@@ -22,17 +24,27 @@ export function parseExcludeInterfaces(text: string): string[] {
     // A file with only comments contains no document.
     document = loadAll(text)[0];
   } catch (error) {
-    throw new Error(`not YAML: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new Error(`not YAML: ${error instanceof Error ? error.message : String(error)}`, {
+      cause: error,
+    });
   }
   if (document === null || document === undefined) return [];
-  if (typeof document !== "object" || Array.isArray(document)) throw new Error(`write a mapping with the key ${FIELD}`);
+  if (typeof document !== "object" || Array.isArray(document)) {
+    throw new Error(`write a mapping with the key ${FIELD}`);
+  }
   const list: unknown = (document as Readonly<Record<string, unknown>>)[FIELD];
   if (list === null || list === undefined) return [];
   if (!Array.isArray(list)) throw new Error(`${FIELD} is not a list`);
-  if (list.length > MAX_EXCLUDE_ENTRIES) throw new Error(`${FIELD} has ${list.length} entries, more than ${MAX_EXCLUDE_ENTRIES}`);
+  if (list.length > MAX_EXCLUDE_ENTRIES) {
+    throw new Error(`${FIELD} has ${list.length} entries, more than ${MAX_EXCLUDE_ENTRIES}`);
+  }
   return list.map((entry: unknown, index) => {
     if (typeof entry !== "string") throw new Error(`${FIELD}[${index}] is not a string`);
-    if (entry.length > MAX_EXCLUDE_LENGTH) throw new Error(`${FIELD}[${index}] has ${entry.length} characters, more than ${MAX_EXCLUDE_LENGTH}`);
+    if (entry.length > MAX_EXCLUDE_LENGTH) {
+      throw new Error(
+        `${FIELD}[${index}] has ${entry.length} characters, more than ${MAX_EXCLUDE_LENGTH}`,
+      );
+    }
     return entry;
   });
 }

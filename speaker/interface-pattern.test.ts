@@ -24,9 +24,14 @@ test.each<[string, string, boolean]>([
 
 test("an expression costs little time, whatever it says", async () => {
   // A backtracking engine tries 2^30 ways, and would exceed the time limit of this test.
-  expect((await compileInterfacePattern(`^(${"a?".repeat(60)})b$`)).test("a".repeat(15))).toBe(false);
+  expect((await compileInterfacePattern(`^(${"a?".repeat(60)})b$`)).test("a".repeat(15))).toBe(
+    false,
+  );
 });
 
-test.each(["(", "a(?=b)", "(a)\\1"])("%s is refused with its text, as Go does", async (expression) => {
-  await expect(compileInterfacePattern(expression)).rejects.toThrow(JSON.stringify(expression));
-});
+test.each(["(", "a(?=b)", "(a)\\1"])(
+  "%s is refused with its text, as Go does",
+  async (expression) => {
+    await expect(compileInterfacePattern(expression)).rejects.toThrow(JSON.stringify(expression));
+  },
+);

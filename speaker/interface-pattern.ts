@@ -1,13 +1,18 @@
-/** Patterns of interface names in Go's syntax for regular expressions, which MetalLB's exclude file uses. */
+/**
+ * Patterns of interface names in Go's syntax for regular expressions, which MetalLB's exclude file
+ * uses.
+ */
 
 /**
- * Expressions such as `^veth.*`, which mean the same in JavaScript. Most lists contain only these, and `re2js` would need 7
- * MB of memory on every node.
+ * Expressions such as `^veth.*`, which mean the same in JavaScript. Most lists contain only these,
+ * and `re2js` would need 7 MB of memory on every node.
  */
 const SAME_IN_JAVASCRIPT = /^\^?[\w-]*(?:\.\*)?\$?$/;
 
 /**
- * `test` returns whether the expression matches anywhere in a name. @throws Error that names the expression, if it's invalid
+ * `test` returns whether the expression matches anywhere in a name.
+ *
+ * @throws Error that names the expression, if it's invalid
  * in Go too.
  */
 export async function compileInterfacePattern(expression: string): Promise<Pick<RegExp, "test">> {
@@ -16,6 +21,9 @@ export async function compileInterfacePattern(expression: string): Promise<Pick<
   try {
     return RE2JS.compile(expression);
   } catch (error) {
-    throw new Error(`the file of excluded interfaces has an invalid expression ${JSON.stringify(expression)}: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new Error(
+      `the file of excluded interfaces has an invalid expression ${JSON.stringify(expression)}: ${error instanceof Error ? error.message : String(error)}`,
+      { cause: error },
+    );
   }
 }

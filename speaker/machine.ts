@@ -1,6 +1,7 @@
 /**
- * The interface of every protocol. A machine gets inputs, such as packets and the time, and returns outputs, such as packets to
- * send. It does no I/O, so a test of ninety seconds runs in microseconds.
+ * The interface of every protocol. A machine gets inputs, such as packets and the time, and returns
+ * outputs, such as packets to send. It does no I/O, so a test of ninety seconds runs in
+ * microseconds.
  */
 
 /** Milliseconds of a clock that never goes back. Can have fractions. */
@@ -9,7 +10,10 @@ export type Instant = number;
 export interface Machine<Input, Output> {
   /** Processes an input at once. Never throws because of what a peer sent. */
   handle(input: Input, now: Instant): Output[];
-  /** When to call `handle` with a timeout input if nothing else happens first. The call can come late, and then several things are due. */
+  /**
+   * When to call `handle` with a timeout input if nothing else happens first. The call can come
+   * late, and then several things are due.
+   */
   nextTimeout(): Instant | undefined;
 }
 

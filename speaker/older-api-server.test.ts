@@ -25,6 +25,8 @@ test("announces a Service whose address has no ipMode, as before Kubernetes 1.29
   await clock.advance(60_000);
   expect(cluster.theLeader("172.20.255.200")).toBe(leader);
   expect(api.peekAll(serviceL2Statuses)[0]?.metadata.resourceVersion).toBe(version);
-  const written = api.calls.slice(calls).filter(({ verb }) => verb === "create" || verb === "patch" || verb === "delete");
+  const written = api.calls
+    .slice(calls)
+    .filter(({ verb }) => verb === "create" || verb === "patch" || verb === "delete");
   expect(written).toEqual([]);
 });

@@ -1,13 +1,21 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KubeError } from "../lib/kube/client.ts";
 import { bgpPeers } from "../lib/kube/objects.ts";
-import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
+import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 
 let cluster = new Cluster();
 beforeEach(() => {
   cluster = new Cluster();
-  cluster.api.failNext({ plural: "servicel2statuses", times: Infinity, error: new KubeError({ code: 404, reason: "NotFound", message: "the server could not find the requested resource" }) });
+  cluster.api.failNext({
+    plural: "servicel2statuses",
+    times: Infinity,
+    error: new KubeError({
+      code: 404,
+      reason: "NotFound",
+      message: "the server could not find the requested resource",
+    }),
+  });
 });
 afterEach(async () => {
   const stops = [...cluster.speakers.values()].map((speaker) => speaker.stop());
@@ -25,7 +33,10 @@ test("announces Services in a cluster with the custom resource definitions of Me
 
 test("is only ready there when its BGP sessions are established, although BGP starts late", async () => {
   const { api, clock, router, speakers } = cluster;
-  api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" } });
+  api.put(bgpPeers, {
+    metadata: { name: "router", namespace },
+    spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" },
+  });
   await cluster.start("node1");
   await clock.advance(READY_WITHIN_MS);
   expect(router.connections).toHaveLength(1);

@@ -1,10 +1,23 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, bgpSessionStates, configurationStates, endpointSlices, l2Advertisements, nodes, pods, secrets, serviceBgpStatuses, services } from "../lib/kube/objects.ts";
-import type { Endpoint } from "../lib/kube/objects.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  bgpSessionStates,
+  configurationStates,
+  type Endpoint,
+  endpointSlices,
+  l2Advertisements,
+  nodes,
+  pods,
+  secrets,
+  serviceBgpStatuses,
+  services,
+} from "../lib/kube/objects.ts";
 import { parseIpAddress } from "../lib/net/ip-address.ts";
+import { addService, Cluster, type FakePacketThread, namespace } from "./cluster-fake.ts";
 import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 import { REPLACE_AFTER_MS } from "./io/bgp/bgp-sessions.ts";
-import { addService, Cluster, type FakePacketThread, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
 const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" };
@@ -25,22 +38,47 @@ afterEach(async () => {
   await Promise.all(stops);
 });
 
-const states = (): unknown[] => cluster.api.peekAll(bgpSessionStates).map(({ status }) => status).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+const states = (): unknown[] =>
+  cluster.api
+    .peekAll(bgpSessionStates)
+    .map(({ status }) => status)
+    .sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 
 describe("a speaker with a BGP peer", () => {
   it("announces Services from every node, and reports it", async () => {
-    expect(cluster.router.connections.map(({ routes }) => [...routes])).toEqual([["172.20.255.200/32"], ["172.20.255.200/32"]]);
-    expect(states()).toMatchObject(["node1", "node2"].map((node) => ({ node, peer: "172.20.0.1", bgpStatus: "Established", bfdStatus: "N/A", prefixesSent: 1, lastError: "" })));
-    expect(cluster.api.peekAll(serviceBgpStatuses).map(({ status }) => status)).toContainEqual({ node: "node1", serviceName: "svc1", serviceNamespace: "default", peers: ["router"] });
+    expect(cluster.router.connections.map(({ routes }) => [...routes])).toEqual([
+      ["172.20.255.200/32"],
+      ["172.20.255.200/32"],
+    ]);
+    expect(states()).toMatchObject(
+      ["node1", "node2"].map((node) => ({
+        node,
+        peer: "172.20.0.1",
+        bgpStatus: "Established",
+        bfdStatus: "N/A",
+        prefixesSent: 1,
+        lastError: "",
+      })),
+    );
+    expect(cluster.api.peekAll(serviceBgpStatuses).map(({ status }) => status)).toContainEqual({
+      node: "node1",
+      serviceName: "svc1",
+      serviceNamespace: "default",
+      peers: ["router"],
+    });
     const text = await cluster.metrics.get("node1")?.registry.metrics();
     expect(text).toContain('metallb_bgp_session_up{peer="172.20.0.1:179",vrf=""} 1');
-    expect(text).toContain('metallb_speaker_announced{service="default/svc1",protocol="bgp",node="node1",ip="172.20.255.200"} 1');
+    expect(text).toContain(
+      'metallb_speaker_announced{service="default/svc1",protocol="bgp",node="node1",ip="172.20.255.200"} 1',
+    );
   });
 
   it("withdraws a Service that is deleted, and one without endpoints on a node that needs them", async () => {
     addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     await cluster.clock.advance(3_000);
-    expect(cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"))).toEqual([false, true]);
+    expect(cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"))).toEqual(
+      [false, true],
+    );
     cluster.api.remove(services, { namespace: "default", name: "svc1" });
     await cluster.clock.advance(3_000);
     expect(cluster.router.routes()).toEqual(["172.20.255.201/32"]);
@@ -49,17 +87,29 @@ describe("a speaker with a BGP peer", () => {
 
   it("keeps its sessions when the configuration becomes invalid, and says why", async () => {
     const before = [...cluster.router.connections];
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, peerAddress: "nonsense" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, peerAddress: "nonsense" },
+    });
     await cluster.clock.advance(3_000);
     expect(cluster.router.connections).toEqual(before);
-    expect(cluster.api.peekAll(configurationStates)[0]?.status).toMatchObject({ result: "Invalid", errorSummary: expect.stringContaining('invalid BGPPeer address "nonsense"') });
+    expect(cluster.api.peekAll(configurationStates)[0]?.status).toMatchObject({
+      result: "Invalid",
+      errorSummary: expect.stringContaining('invalid BGPPeer address "nonsense"'),
+    });
   });
 
   it("changes one session and leaves the others alone", async () => {
     const [first] = cluster.router.connections;
-    cluster.api.put(bgpPeers, { metadata: { name: "second", namespace }, spec: { ...spec, peerAddress: "172.20.0.2" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "second", namespace },
+      spec: { ...spec, peerAddress: "172.20.0.2" },
+    });
     await cluster.clock.advance(3_000);
-    cluster.api.put(bgpPeers, { metadata: { name: "second", namespace }, spec: { ...spec, peerAddress: "172.20.0.3" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "second", namespace },
+      spec: { ...spec, peerAddress: "172.20.0.3" },
+    });
     await cluster.clock.advance(12_000);
     expect(cluster.router.connections).toHaveLength(4);
     expect(cluster.router.connections).toContain(first);
@@ -67,14 +117,25 @@ describe("a speaker with a BGP peer", () => {
 
   it("keeps the session when its timers change, and replaces it on one node after the other when it must", async () => {
     const before = [...cluster.router.connections];
-    const kept = (): boolean[] => before.map((connection) => cluster.router.connections.includes(connection));
+    const kept = (): boolean[] =>
+      before.map((connection) => cluster.router.connections.includes(connection));
     const timers = { holdTime: "30s", keepaliveTime: "1s", connectTime: "1s" };
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, ...timers } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, ...timers },
+    });
     await cluster.clock.advance(60_000);
     expect(kept()).toEqual([true, true]);
-    const sent = Number(/^metallb_bgp_keepalives_sent\{.*\} (\d+)$/m.exec(await cluster.metrics.get("node1")?.registry.metrics() ?? "")?.[1]);
+    const sent = Number(
+      /^metallb_bgp_keepalives_sent\{.*\} (\d+)$/m.exec(
+        (await cluster.metrics.get("node1")?.registry.metrics()) ?? "",
+      )?.[1],
+    );
     expect(sent).toBeGreaterThanOrEqual(25);
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, ...timers, routerID: "1.1.1.1" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, ...timers, routerID: "1.1.1.1" },
+    });
     await cluster.clock.advance(4_000);
     expect([kept(), cluster.router.connections.length]).toEqual([[false, true], 2]);
     await cluster.clock.advance(8_000);
@@ -88,16 +149,34 @@ describe("a speaker with a BGP peer", () => {
     await cluster.clock.advance(3_000);
     cluster.api.remove(bgpPeers, { namespace, name: "router" });
     await cluster.clock.advance(3_000);
-    expect([cluster.router.connections, cluster.router.routes()]).toEqual([before, ["172.20.255.200/32"]]);
-    expect(states()).toMatchObject(["node1", "node2"].map((node) => ({ node, bgpStatus: "Established", lastError: "" })));
+    expect([cluster.router.connections, cluster.router.routes()]).toEqual([
+      before,
+      ["172.20.255.200/32"],
+    ]);
+    expect(states()).toMatchObject(
+      ["node1", "node2"].map((node) => ({ node, bgpStatus: "Established", lastError: "" })),
+    );
   });
 
   it("uses the newest timers when it connects again", async () => {
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, holdTime: "9s" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, holdTime: "9s" },
+    });
     await cluster.clock.advance(60_000);
-    for (const connection of cluster.router.connections.splice(0)) connection.events.onEnd("connection reset");
+    for (const connection of cluster.router.connections.splice(0)) {
+      connection.events.onEnd("connection reset");
+    }
     await cluster.clock.advance(10_000);
-    expect(cluster.router.connections.map(({ target, open }) => [target.maxSilenceMs, open?.holdTimeSeconds])).toEqual([[18_000, 9], [18_000, 9]]);
+    expect(
+      cluster.router.connections.map(({ target, open }) => [
+        target.maxSilenceMs,
+        open?.holdTimeSeconds,
+      ]),
+    ).toEqual([
+      [18_000, 9],
+      [18_000, 9],
+    ]);
   });
 
   it("survives an error while it looks for new addresses of the node", async () => {
@@ -111,9 +190,19 @@ describe("a speaker with a BGP peer", () => {
   });
 
   it("keeps the session while the Secret with the password is replaced, and then the nodes follow one after the other", async () => {
-    const put = (name: string, password: string): void => void cluster.api.put(secrets, { metadata: { name, namespace }, type: "kubernetes.io/basic-auth", data: { password: btoa(password) } });
-    const use = (name: string): void => void cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, passwordSecret: { name } } });
-    const passwords = (): unknown[] => cluster.router.connections.map(({ target }) => target.password).sort();
+    const put = (name: string, password: string): void =>
+      void cluster.api.put(secrets, {
+        metadata: { name, namespace },
+        type: "kubernetes.io/basic-auth",
+        data: { password: btoa(password) },
+      });
+    const use = (name: string): void =>
+      void cluster.api.put(bgpPeers, {
+        metadata: { name: "router", namespace },
+        spec: { ...spec, passwordSecret: { name } },
+      });
+    const passwords = (): unknown[] =>
+      cluster.router.connections.map(({ target }) => target.password).sort();
     put("first", "one");
     use("first");
     await cluster.clock.advance(60_000);
@@ -135,7 +224,12 @@ describe("a speaker with a BGP peer", () => {
     first?.events.onReceived(undefined as unknown as Uint8Array);
     await cluster.clock.advance(2_000);
     expect(cluster.router.connections).toEqual([second]);
-    expect(states()[0]).toMatchObject({ bgpStatus: "Idle", lastError: expect.stringMatching(/^Herald ended the session because of an unexpected error: /) });
+    expect(states()[0]).toMatchObject({
+      bgpStatus: "Idle",
+      lastError: expect.stringMatching(
+        /^Herald ended the session because of an unexpected error: /,
+      ),
+    });
     expect(cluster.logged.map(({ event }) => event)).toContain("bgpSessionFailed");
     await cluster.clock.advance(10_000);
     expect(cluster.router.connections).toHaveLength(2);
@@ -143,7 +237,8 @@ describe("a speaker with a BGP peer", () => {
 
   it("is ready when its sessions are established, so that a rolling update never takes away the routes of two nodes", async () => {
     const { clock, speakers, router } = cluster;
-    const missing = (): (string | undefined)[] => [...speakers.values()].map((speaker) => speaker.readiness());
+    const missing = (): (string | undefined)[] =>
+      [...speakers.values()].map((speaker) => speaker.readiness());
     expect(missing()).toEqual([undefined, undefined]);
     for (const { events } of router.connections.splice(0)) events.onEnd("connection reset");
     expect(missing()[0]).toMatch(/BGP session/);
@@ -170,48 +265,87 @@ describe("a speaker with a BGP peer", () => {
 
   it("keeps the sessions when the Node loses its address for a moment", async () => {
     const setAddresses = async (...addresses: string[]): Promise<void> => {
-      cluster.api.put(nodes, { metadata: { name: "node1", labels: { moment: String(addresses.length) } }, status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) } });
+      cluster.api.put(nodes, {
+        metadata: { name: "node1", labels: { moment: String(addresses.length) } },
+        status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) },
+      });
       await cluster.clock.advance(20_000);
     };
     const before = [...cluster.router.connections];
-    for (const addresses of [["172.20.0.11"], [], ["172.20.0.11"]]) await setAddresses(...addresses);
+    for (const addresses of [["172.20.0.11"], [], ["172.20.0.11"]]) {
+      await setAddresses(...addresses);
+    }
     expect(cluster.router.connections).toEqual(before);
   });
 
   it("notices a new address of the node also without a hold timer", async () => {
-    cluster.api.put(bgpPeers, { metadata: { name: "second", namespace }, spec: { ...spec, peerAddress: "172.20.0.2", holdTime: "0s" } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "second", namespace },
+      spec: { ...spec, peerAddress: "172.20.0.2", holdTime: "0s" },
+    });
     await cluster.clock.advance(3_000);
-    const connections = cluster.router.connections.filter(({ target }) => target.address === "172.20.0.2");
+    const connections = cluster.router.connections.filter(
+      ({ target }) => target.address === "172.20.0.2",
+    );
     for (const { routes } of connections) routes.clear();
-    cluster.router.localEnd = () => ({ family: "IPv4", addresses: { IPv4: parseIpAddress("172.20.0.99") } });
+    cluster.router.localEnd = () => ({
+      family: "IPv4",
+      addresses: { IPv4: parseIpAddress("172.20.0.99") },
+    });
     addService(cluster.api, "svc2", "172.20.255.201");
     await cluster.clock.advance(3_000);
     expect(connections.map(({ routes }) => routes.size)).toEqual([2, 2]);
   });
 
   it("announces a route when the node forwards the traffic, and after three seconds in any case", async () => {
-    const routes = (address: string): boolean[] => cluster.router.connections.map((connection) => connection.routes.has(`${address}/32`));
-    for (const address of ["172.20.255.201", "172.20.255.202"]) cluster.unforwarded.add(`node1 ${address}`);
+    const routes = (address: string): boolean[] =>
+      cluster.router.connections.map((connection) => connection.routes.has(`${address}/32`));
+    for (const address of ["172.20.255.201", "172.20.255.202"]) {
+      cluster.unforwarded.add(`node1 ${address}`);
+    }
     addService(cluster.api, "svc2", "172.20.255.201", { ports: [{ port: 80 }] });
     addService(cluster.api, "svc3", "172.20.255.202", { ports: [{ port: 80 }] });
     await cluster.clock.advance(1_000);
-    expect([routes("172.20.255.201"), routes("172.20.255.202")]).toEqual([[false, true], [false, true]]);
+    expect([routes("172.20.255.201"), routes("172.20.255.202")]).toEqual([
+      [false, true],
+      [false, true],
+    ]);
     cluster.unforwarded.delete("node1 172.20.255.201");
     await cluster.clock.advance(100);
-    expect([routes("172.20.255.201"), routes("172.20.255.202")]).toEqual([[true, true], [false, true]]);
+    expect([routes("172.20.255.201"), routes("172.20.255.202")]).toEqual([
+      [true, true],
+      [false, true],
+    ]);
     await cluster.clock.advance(2_500);
     expect(routes("172.20.255.202")).toEqual([true, true]);
-    expect(cluster.logged.filter(({ event }) => event === "notForwarded").map(({ fields }) => fields?.["address"])).toEqual(["172.20.255.202"]);
+    expect(
+      cluster.logged
+        .filter(({ event }) => event === "notForwarded")
+        .map(({ fields }) => fields?.["address"]),
+    ).toEqual(["172.20.255.202"]);
   });
 
   it("keeps the route to a pod that ends until another node could take over", async () => {
-    const pod = (nodeName: string, ready: boolean): Endpoint => ({ addresses: ["10.1.1.1"], nodeName, conditions: { ready, serving: true, terminating: !ready } });
+    const pod = (nodeName: string, ready: boolean): Endpoint => ({
+      addresses: ["10.1.1.1"],
+      nodeName,
+      conditions: { ready, serving: true, terminating: !ready },
+    });
     const move = async (...endpoints: Endpoint[]): Promise<boolean[]> => {
-      cluster.api.put(endpointSlices, { metadata: { name: "svc2-1", namespace: "default", labels: { "kubernetes.io/service-name": "svc2" } }, addressType: "IPv4", endpoints });
+      cluster.api.put(endpointSlices, {
+        metadata: {
+          name: "svc2-1",
+          namespace: "default",
+          labels: { "kubernetes.io/service-name": "svc2" },
+        },
+        addressType: "IPv4",
+        endpoints,
+      });
       await cluster.clock.advance(200);
       return announcing();
     };
-    const announcing = (): boolean[] => cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"));
+    const announcing = (): boolean[] =>
+      cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"));
     addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     expect(await move(pod("node1", true))).toEqual([true, false]);
     expect(await move(pod("node1", false))).toEqual([true, false]);
@@ -226,24 +360,55 @@ describe("a speaker with a BGP peer", () => {
 
   it("ignores errors in the peers of other nodes", async () => {
     const { api, clock, metrics } = cluster;
-    const stateOf = (node: string): unknown => api.peek(configurationStates, { namespace, name: `speaker-${node}` })?.status;
-    for (const name of ["node1", "node2"]) api.put(nodes, { metadata: { name, labels: { rack: name } } });
+    const stateOf = (node: string): unknown =>
+      api.peek(configurationStates, { namespace, name: `speaker-${node}` })?.status;
+    for (const name of ["node1", "node2"]) {
+      api.put(nodes, { metadata: { name, labels: { rack: name } } });
+    }
     const ofRack = (rack: string): object => ({ nodeSelectors: [{ matchLabels: { rack } }] });
-    api.put(bgpPeers, { metadata: { name: "broken", namespace }, spec: { ...spec, ...ofRack("node2"), peerAddress: "172.20.0.2", bfdProfile: "missing" } });
-    api.put(bgpPeers, { metadata: { name: "far", namespace }, spec: { ...ofRack("node1"), myASN: 64_512, dynamicASN: "internal", ebgpMultiHop: true, peerAddress: "172.20.0.3" } });
+    api.put(bgpPeers, {
+      metadata: { name: "broken", namespace },
+      spec: { ...spec, ...ofRack("node2"), peerAddress: "172.20.0.2", bfdProfile: "missing" },
+    });
+    api.put(bgpPeers, {
+      metadata: { name: "far", namespace },
+      spec: {
+        ...ofRack("node1"),
+        myASN: 64_512,
+        dynamicASN: "internal",
+        ebgpMultiHop: true,
+        peerAddress: "172.20.0.3",
+      },
+    });
     await clock.advance(3_000);
-    expect([stateOf("node1"), stateOf("node2")]).toMatchObject([{ result: "Valid" }, { result: "Invalid" }]);
-    const stale = await Promise.all(["node1", "node2"].map(async (name) => /config_stale_bool (\d)$/m.exec(await metrics.get(name)?.registry.metrics() ?? "")?.[1]));
+    expect([stateOf("node1"), stateOf("node2")]).toMatchObject([
+      { result: "Valid" },
+      { result: "Invalid" },
+    ]);
+    const stale = await Promise.all(
+      ["node1", "node2"].map(
+        async (name) =>
+          /config_stale_bool (\d)$/m.exec((await metrics.get(name)?.registry.metrics()) ?? "")?.[1],
+      ),
+    );
     expect(stale).toEqual(["0", "1"]);
     // The Service is meant for both peers of node1, whatever their sessions do.
-    expect(api.peekAll(serviceBgpStatuses).map(({ status }) => status)).toContainEqual({ node: "node1", serviceName: "svc1", serviceNamespace: "default", peers: ["far", "router"] });
+    expect(api.peekAll(serviceBgpStatuses).map(({ status }) => status)).toContainEqual({
+      node: "node1",
+      serviceName: "svc1",
+      serviceNamespace: "default",
+      peers: ["far", "router"],
+    });
   });
 
   it("connects again a second after the router has closed the old connection", async () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     cluster.router.closing = promise;
     for (const routerID of ["1.1.1.1", "2.2.2.2"]) {
-      cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, routerID } });
+      cluster.api.put(bgpPeers, {
+        metadata: { name: "router", namespace },
+        spec: { ...spec, routerID },
+      });
       await cluster.clock.advance(30_000);
       expect(cluster.router.connections).toEqual([]);
     }
@@ -265,16 +430,49 @@ describe("a speaker with a BGP peer", () => {
   });
 
   it("follows every setting of the BGPPeer", async () => {
-    const settings = { localASN: 65_000, peerPort: 1790, sourceAddress: "172.20.0.99", holdTime: "30s", keepaliveTime: "2s", connectTime: "20s", routerID: "1.1.1.1", vrf: "red", password: "s3cret", enableGracefulRestart: true, dualStackAddressFamily: true };
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, ...settings, nodeSelectors: [{ matchLabels: { rack: "a" } }] } });
+    const settings = {
+      localASN: 65_000,
+      peerPort: 1790,
+      sourceAddress: "172.20.0.99",
+      holdTime: "30s",
+      keepaliveTime: "2s",
+      connectTime: "20s",
+      routerID: "1.1.1.1",
+      vrf: "red",
+      password: "s3cret",
+      enableGracefulRestart: true,
+      dualStackAddressFamily: true,
+    };
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, ...settings, nodeSelectors: [{ matchLabels: { rack: "a" } }] },
+    });
     cluster.api.put(nodes, { metadata: { name: "node1", labels: { rack: "a" } } });
     await cluster.clock.advance(3_000);
-    expect(cluster.router.connections).toMatchObject([{
-      target: { address: "172.20.0.1", port: 1790, sourceAddress: "172.20.0.99", device: "red", password: "s3cret" },
-      open: { asn: 65_000, holdTimeSeconds: 30, identifier: 0x0101_0101, families: ["IPv4", "IPv6"], gracefulRestart: { seconds: 120 } },
-    }]);
+    expect(cluster.router.connections).toMatchObject([
+      {
+        target: {
+          address: "172.20.0.1",
+          port: 1790,
+          sourceAddress: "172.20.0.99",
+          device: "red",
+          password: "s3cret",
+        },
+        open: {
+          asn: 65_000,
+          holdTimeSeconds: 30,
+          identifier: 0x0101_0101,
+          families: ["IPv4", "IPv6"],
+          gracefulRestart: { seconds: 120 },
+        },
+      },
+    ]);
     await cluster.clock.advance(20_000);
-    const sent = Number(/^metallb_bgp_keepalives_sent\{.*\} (\d+)$/m.exec(await cluster.metrics.get("node1")?.registry.metrics() ?? "")?.[1]);
+    const sent = Number(
+      /^metallb_bgp_keepalives_sent\{.*\} (\d+)$/m.exec(
+        (await cluster.metrics.get("node1")?.registry.metrics()) ?? "",
+      )?.[1],
+    );
     expect(sent).toBeGreaterThanOrEqual(10);
     cluster.router.connections.pop()?.events.onEnd("connection reset");
     // Twice the time, because the session was short.
@@ -288,34 +486,82 @@ describe("a speaker with a BGP peer", () => {
     const name = { name: "password", namespace };
     cluster.api.remove(bgpPeers, { name: "router", namespace });
     await cluster.clock.advance(3_000);
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, passwordSecret: { name: "password" } } });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, passwordSecret: { name: "password" } },
+    });
     await cluster.clock.advance(3_000);
     expect(cluster.router.connections).toEqual([]);
-    expect(states()[0]).toMatchObject({ bgpStatus: "Idle", lastError: "There is no Secret password of type kubernetes.io/basic-auth with a password." });
+    expect(states()[0]).toMatchObject({
+      bgpStatus: "Idle",
+      lastError: "There is no Secret password of type kubernetes.io/basic-auth with a password.",
+    });
     // A file often ends with a line break.
-    cluster.api.put(secrets, { metadata: name, type: "kubernetes.io/basic-auth", data: { password: btoa("s3cret\n") } });
+    cluster.api.put(secrets, {
+      metadata: name,
+      type: "kubernetes.io/basic-auth",
+      data: { password: btoa("s3cret\n") },
+    });
     await cluster.clock.advance(3_000);
-    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual(["s3cret", "s3cret"]);
+    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual([
+      "s3cret",
+      "s3cret",
+    ]);
     expect(JSON.stringify(cluster.logged)).not.toContain("s3cret");
-    cluster.api.put(secrets, { metadata: name, type: "kubernetes.io/basic-auth", data: { password: "" } });
+    cluster.api.put(secrets, {
+      metadata: name,
+      type: "kubernetes.io/basic-auth",
+      data: { password: "" },
+    });
     await cluster.clock.advance(12_000);
-    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual([undefined, undefined]);
-    cluster.api.put(secrets, { metadata: name, type: "kubernetes.io/basic-auth", data: { password: btoa("x".repeat(81)) } });
+    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual([
+      undefined,
+      undefined,
+    ]);
+    cluster.api.put(secrets, {
+      metadata: name,
+      type: "kubernetes.io/basic-auth",
+      data: { password: btoa("x".repeat(81)) },
+    });
     await cluster.clock.advance(3_000);
-    expect(states()[0]).toMatchObject({ bgpStatus: "Established", lastError: "The password in Secret password is longer than 80 bytes." });
+    expect(states()[0]).toMatchObject({
+      bgpStatus: "Established",
+      lastError: "The password in Secret password is longer than 80 bytes.",
+    });
   });
 
   it("logs when the session comes up and when it goes down, and not the attempts in between", async () => {
-    const lines = (): unknown[] => cluster.logged.splice(0).filter(({ event }) => event.startsWith("bgpSession")).map(({ event, fields }) => [event, fields?.["reason"]]);
-    expect(lines()).toEqual([["bgpSessionUp", undefined], ["bgpSessionUp", undefined]]);
+    const lines = (): unknown[] =>
+      cluster.logged
+        .splice(0)
+        .filter(({ event }) => event.startsWith("bgpSession"))
+        .map(({ event, fields }) => [event, fields?.["reason"]]);
+    expect(lines()).toEqual([
+      ["bgpSessionUp", undefined],
+      ["bgpSessionUp", undefined],
+    ]);
     const [first] = cluster.router.connections;
     first?.events.onEnd("connection reset");
     await cluster.clock.advance(10_000);
-    expect(lines()).toEqual([["bgpSessionDown", "The connection ended: connection reset."], ["bgpSessionUp", undefined]]);
-    cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, peerASN: 64_999 } });
+    expect(lines()).toEqual([
+      ["bgpSessionDown", "The connection ended: connection reset."],
+      ["bgpSessionUp", undefined],
+    ]);
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, peerASN: 64_999 },
+    });
     await cluster.clock.advance(60_000);
-    const refused = ["bgpSessionDown", "This node ended the session: the router's ASN is 64513, but the BGPPeer expects 64999."];
-    expect(lines()).toEqual([["bgpSessionDown", undefined], refused, ["bgpSessionDown", undefined], refused]);
+    const refused = [
+      "bgpSessionDown",
+      "This node ended the session: the router's ASN is 64513, but the BGPPeer expects 64999.",
+    ];
+    expect(lines()).toEqual([
+      ["bgpSessionDown", undefined],
+      refused,
+      ["bgpSessionDown", undefined],
+      refused,
+    ]);
     cluster.api.remove(bgpPeers, { name: "router", namespace });
     await cluster.clock.advance(3_000);
     expect(lines()).toEqual([]);
@@ -329,33 +575,60 @@ describe("a speaker with a BGP peer", () => {
       return found;
     };
     beforeEach(async () => {
-      cluster.api.put(bfdProfiles, { metadata: { name: "fast", namespace }, spec: { receiveInterval: 50, transmitInterval: 50 } });
-      cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, bfdProfile: "fast" } });
+      cluster.api.put(bfdProfiles, {
+        metadata: { name: "fast", namespace },
+        spec: { receiveInterval: 50, transmitInterval: 50 },
+      });
+      cluster.api.put(bgpPeers, {
+        metadata: { name: "router", namespace },
+        spec: { ...spec, bfdProfile: "fast" },
+      });
       await cluster.clock.advance(3_000);
     });
 
     it("watches the router, and reports what BFD says", async () => {
-      expect(thread().watched).toMatchObject([{ ...session, hops: "one", profile: { name: "fast", receiveIntervalMs: 50 } }]);
-      expect(states()).toMatchObject([{ bfdStatus: "Down", bgpStatus: "Established", lastError: "" }, { bfdStatus: "Down" }]);
+      expect(thread().watched).toMatchObject([
+        { ...session, hops: "one", profile: { name: "fast", receiveIntervalMs: 50 } },
+      ]);
+      expect(states()).toMatchObject([
+        { bfdStatus: "Down", bgpStatus: "Established", lastError: "" },
+        { bfdStatus: "Down" },
+      ]);
       await cluster.clock.advance(12_000);
-      expect(states()).toMatchObject([{ lastError: expect.stringMatching(/^The router doesn't answer BFD packets/) }, {}]);
+      expect(states()).toMatchObject([
+        { lastError: expect.stringMatching(/^The router doesn't answer BFD packets/) },
+        {},
+      ]);
       thread().tell({ kind: "bfd", session: { ...session, state: "Up" }, isFailure: false });
       await cluster.clock.advance(3_000);
-      expect(states()).toMatchObject([{ node: "node1", bfdStatus: "Up", lastError: "" }, { bfdStatus: "Down" }]);
+      expect(states()).toMatchObject([
+        { node: "node1", bfdStatus: "Up", lastError: "" },
+        { bfdStatus: "Down" },
+      ]);
     });
 
     it("ends the BGP session at once when the path fails, and connects again", async () => {
       thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
       expect(cluster.router.connections).toHaveLength(1);
       await cluster.clock.advance(1_000);
-      expect(states()[0]).toMatchObject({ bgpStatus: "Idle", bfdStatus: "Down", lastError: "BFD reports that the path to the router is down." });
+      expect(states()[0]).toMatchObject({
+        bgpStatus: "Idle",
+        bfdStatus: "Down",
+        lastError: "BFD reports that the path to the router is down.",
+      });
       await cluster.clock.advance(10_000);
       expect(cluster.router.connections).toHaveLength(2);
     });
 
     it("watches the former router until the node has replaced its session", async () => {
-      cluster.api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { ...spec, bfdProfile: "fast", peerAddress: "172.20.0.2" } });
-      const watched = (): unknown[] => [...cluster.threads.values()].map(({ watched: routers }) => routers.map(({ address }) => address));
+      cluster.api.put(bgpPeers, {
+        metadata: { name: "router", namespace },
+        spec: { ...spec, bfdProfile: "fast", peerAddress: "172.20.0.2" },
+      });
+      const watched = (): unknown[] =>
+        [...cluster.threads.values()].map(({ watched: routers }) =>
+          routers.map(({ address }) => address),
+        );
       await cluster.clock.advance(4_000);
       expect(watched()).toEqual([["172.20.0.2"], ["172.20.0.1"]]);
       await cluster.clock.advance(8_000);
@@ -368,25 +641,49 @@ describe("a speaker with a BGP peer", () => {
     });
 
     it("says what BFD can't do", async () => {
-      cluster.api.put(bfdProfiles, { metadata: { name: "fast", namespace }, spec: { echoMode: true } });
+      cluster.api.put(bfdProfiles, {
+        metadata: { name: "fast", namespace },
+        spec: { echoMode: true },
+      });
       thread().tell({ kind: "bfd", session: { ...session, state: "Up" }, isFailure: false });
       await cluster.clock.advance(3_000);
-      expect(states()[0]).toMatchObject({ bfdStatus: "Up", lastError: "BFD works, but without echo packets. Remove echoMode from BFDProfile fast, and choose the speed with receiveInterval and transmitInterval." });
+      expect(states()[0]).toMatchObject({
+        bfdStatus: "Up",
+        lastError:
+          "BFD works, but without echo packets. Remove echoMode from BFDProfile fast, and choose the speed with receiveInterval and transmitInterval.",
+      });
     });
 
     it("watches the router on an interface as soon as it has answered", async () => {
-      cluster.api.put(bgpPeers, { metadata: { name: "cable", namespace }, spec: { myASN: 64_512, peerASN: 64_513, interface: "eth1", bfdProfile: "fast" } });
+      cluster.api.put(bgpPeers, {
+        metadata: { name: "cable", namespace },
+        spec: { myASN: 64_512, peerASN: 64_513, interface: "eth1", bfdProfile: "fast" },
+      });
       await cluster.clock.advance(3_000);
       expect(thread().watched).toMatchObject([{ address: "fe80::1%eth1", hops: "one" }, session]);
-      thread().tell({ kind: "bfd", session: { address: "fe80::1%eth1", vrf: undefined, state: "Down" }, isFailure: true });
-      expect(cluster.router.connections.map(({ target }) => target.device)).toEqual([undefined, undefined, "eth1"]);
+      thread().tell({
+        kind: "bfd",
+        session: { address: "fe80::1%eth1", vrf: undefined, state: "Down" },
+        isFailure: true,
+      });
+      expect(cluster.router.connections.map(({ target }) => target.device)).toEqual([
+        undefined,
+        undefined,
+        "eth1",
+      ]);
     });
 
     it("ends BFD after the connections when the speaker restarts, so that routers keep the routes", async () => {
-      cluster.api.put(pods, { metadata: { name: "speaker-node1", namespace, deletionTimestamp: "2026-01-01T00:00:00Z" } });
+      cluster.api.put(pods, {
+        metadata: { name: "speaker-node1", namespace, deletionTimestamp: "2026-01-01T00:00:00Z" },
+      });
       const stopped = cluster.speakers.get("node1")?.stop();
       await cluster.clock.advance(50);
-      expect([cluster.router.connections.length, thread().watched.length, thread().stopped]).toEqual([1, 1, false]);
+      expect([
+        cluster.router.connections.length,
+        thread().watched.length,
+        thread().stopped,
+      ]).toEqual([1, 1, false]);
       await cluster.clock.advance(2_000);
       await stopped;
       expect([thread().watched, thread().stopped]).toEqual([[], true]);

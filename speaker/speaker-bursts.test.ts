@@ -21,7 +21,9 @@ afterEach(async () => {
 
 /** The addresses in each delta that the packet thread of node1 received. */
 function deltas(): string[][] {
-  return (cluster.threads.get("node1")?.tables ?? []).map(({ upsert }) => upsert.map(({ address }) => address));
+  return (cluster.threads.get("node1")?.tables ?? []).map(({ upsert }) =>
+    upsert.map(({ address }) => address),
+  );
 }
 
 describe("Speaker, when many Services change", () => {
@@ -53,15 +55,22 @@ describe("Speaker, when many Services change", () => {
 
 it("a few speakers delete the BGP session states of dead nodes, because a thousand would keep the API server busy", async () => {
   const { api, clock, threads } = await started();
-  api.put(bgpPeers, { metadata: { name: "router", namespace }, spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" } });
+  api.put(bgpPeers, {
+    metadata: { name: "router", namespace },
+    spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" },
+  });
   const dead = Array.from({ length: 100 }, (_, index) => `dead${index}`);
   await clock.advance(3_000);
   for (const thread of threads.values()) {
-    for (const node of dead) thread.tell({ kind: "member", node, state: "alive", before: undefined });
+    for (const node of dead) {
+      thread.tell({ kind: "member", node, state: "alive", before: undefined });
+    }
     for (const node of dead) thread.tell({ kind: "nodeDead", node, silentForMs: 1_000 });
   }
   await clock.advance(3_000);
-  const deletions = api.calls.filter(({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates").length;
+  const deletions = api.calls.filter(
+    ({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates",
+  ).length;
   assert.ok(deletions > 0 && deletions < 60, `${deletions} of ${dead.length * threads.size}`);
 });
 
@@ -69,10 +78,22 @@ it("deletes nothing for the BGPPeers of other nodes when a node dies, because so
   const { api, clock, threads } = await started();
   for (const node of ["node1", "node2", "dead"]) {
     api.put(nodes, { metadata: { name: node, labels: { name: node } } });
-    api.put(bgpPeers, { metadata: { name: `router-${node}`, namespace }, spec: { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1", nodeSelectors: [{ matchLabels: { name: node } }] } });
+    api.put(bgpPeers, {
+      metadata: { name: `router-${node}`, namespace },
+      spec: {
+        myASN: 64_512,
+        peerASN: 64_513,
+        peerAddress: "172.20.0.1",
+        nodeSelectors: [{ matchLabels: { name: node } }],
+      },
+    });
   }
   await clock.advance(3_000);
   threads.get("node1")?.tell({ kind: "nodeDead", node: "dead", silentForMs: 1_000 });
   await clock.advance(3_000);
-  assert.equal(api.calls.filter(({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates").length, 1);
+  assert.equal(
+    api.calls.filter(({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates")
+      .length,
+    1,
+  );
 });

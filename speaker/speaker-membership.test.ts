@@ -1,5 +1,11 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { type Endpoint, endpointSlices, nodes, pods, serviceL2Statuses } from "../lib/kube/objects.ts";
+import {
+  type Endpoint,
+  endpointSlices,
+  nodes,
+  pods,
+  serviceL2Statuses,
+} from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -25,7 +31,13 @@ async function metricLines(node: string, name: string): Promise<string[]> {
 describe("Speaker with membership", () => {
   it("tells the packet thread who the others are, and that what it knows is true now", async () => {
     const { threads } = await started({ membership: true });
-    expect(threads.get("node1")?.told).toContainEqual({ kind: "peers", peers: [{ node: "node2", address: "172.20.0.12" }, { node: "node3", address: "172.20.0.13" }] });
+    expect(threads.get("node1")?.told).toContainEqual({
+      kind: "peers",
+      peers: [
+        { node: "node2", address: "172.20.0.12" },
+        { node: "node3", address: "172.20.0.13" },
+      ],
+    });
     expect(threads.get("node1")?.told).toContainEqual({ kind: "fresh", fresh: true });
     expect(threads.get("node1")?.told).toHaveLength(2);
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
@@ -41,15 +53,29 @@ describe("Speaker with membership", () => {
   it("reports a new speaker, and watches that hang and start again", async () => {
     const { api, clock, threads } = await started({ membership: true });
     const told = threads.get("node1")?.told;
-    api.put(pods, { metadata: { name: "speaker-4", namespace, labels: { "app.kubernetes.io/component": "speaker" } }, spec: { nodeName: "node4" }, status: { podIP: "172.20.0.14" } });
+    api.put(pods, {
+      metadata: {
+        name: "speaker-4",
+        namespace,
+        labels: { "app.kubernetes.io/component": "speaker" },
+      },
+      spec: { nodeName: "node4" },
+      status: { podIP: "172.20.0.14" },
+    });
     await clock.advance(100);
-    expect(told?.at(-1)).toMatchObject({ kind: "peers", peers: [{ node: "node2" }, { node: "node3" }, { node: "node4" }] });
+    expect(told?.at(-1)).toMatchObject({
+      kind: "peers",
+      peers: [{ node: "node2" }, { node: "node3" }, { node: "node4" }],
+    });
     api.hang(true);
     await clock.advance(3_000);
     expect(told?.at(-1)).toEqual({ kind: "fresh", fresh: false });
     // The speaker receives changes from the meantime as soon as the server answers again.
     const leader = cluster.theLeader("172.20.255.200");
-    api.put(nodes, { metadata: { name: leader }, status: { conditions: [{ type: "NetworkUnavailable", status: "True" }] } });
+    api.put(nodes, {
+      metadata: { name: leader },
+      status: { conditions: [{ type: "NetworkUnavailable", status: "True" }] },
+    });
     await clock.advance(600_000);
     expect(cluster.leaders("172.20.255.200")).toEqual([leader]);
     api.hang(false);
@@ -61,8 +87,14 @@ describe("Speaker with membership", () => {
   it("tells which nodes are not ready", async () => {
     const { api, clock, threads } = await started({ membership: true });
     const told = threads.get("node1")?.told;
-    for (const [status, names] of [["Unknown", ["node2"]], ["True", []]] as const) {
-      api.put(nodes, { metadata: { name: "node2" }, status: { conditions: [{ type: "Ready", status }] } });
+    for (const [status, names] of [
+      ["Unknown", ["node2"]],
+      ["True", []],
+    ] as const) {
+      api.put(nodes, {
+        metadata: { name: "node2" },
+        status: { conditions: [{ type: "Ready", status }] },
+      });
       await clock.advance(100);
       expect(told?.at(-1)).toEqual({ kind: "notReady", nodes: names });
     }
@@ -75,13 +107,31 @@ describe("Speaker with membership", () => {
       await clock.advance(60_000);
       return thread?.rows.get("172.20.255.201")?.candidates.map(({ node }) => node);
     };
-    api.put(nodes, { metadata: { name: "node2" }, status: { addresses: [{ type: "InternalIP", address: "172.20.0.12" }], daemonEndpoints: { kubeletEndpoint: { Port: 10250 } } } });
+    api.put(nodes, {
+      metadata: { name: "node2" },
+      status: {
+        addresses: [{ type: "InternalIP", address: "172.20.0.12" }],
+        daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
+      },
+    });
     addService(api, "local", "172.20.255.201", { externalTrafficPolicy: "Local" });
     frozen.add("172.20.0.12");
     thread?.tell({ kind: "member", node: "node2", state: "away", before: "alive" });
     expect(await candidates()).toEqual(["node2"]);
-    const endpoint = (nodeName: string): Endpoint => ({ addresses: ["10.1.1.1"], nodeName, conditions: { ready: true } });
-    api.put(endpointSlices, { metadata: { name: "local-1", namespace: "default", labels: { "kubernetes.io/service-name": "local" } }, addressType: "IPv4", endpoints: [endpoint("node2"), endpoint("node3")] });
+    const endpoint = (nodeName: string): Endpoint => ({
+      addresses: ["10.1.1.1"],
+      nodeName,
+      conditions: { ready: true },
+    });
+    api.put(endpointSlices, {
+      metadata: {
+        name: "local-1",
+        namespace: "default",
+        labels: { "kubernetes.io/service-name": "local" },
+      },
+      addressType: "IPv4",
+      endpoints: [endpoint("node2"), endpoint("node3")],
+    });
     expect(await candidates()).toEqual(["node3"]);
     frozen.clear();
     expect(await candidates()).toEqual(["node2", "node3"]);
@@ -89,9 +139,16 @@ describe("Speaker with membership", () => {
 
   it("leaves an address to the node that MetalLB has chosen, until MetalLB stops", async () => {
     const { api, clock, threads } = await started({ membership: true });
-    const candidates = (): string[] | undefined => threads.get("node1")?.rows.get("172.20.255.200")?.candidates.map(({ node }) => node);
+    const candidates = (): string[] | undefined =>
+      threads
+        .get("node1")
+        ?.rows.get("172.20.255.200")
+        ?.candidates.map(({ node }) => node);
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
-    api.put(serviceL2Statuses, { metadata: { name: "l2-abcde", namespace, labels }, status: { node: "node3", serviceName: "svc1", serviceNamespace: "default" } });
+    api.put(serviceL2Statuses, {
+      metadata: { name: "l2-abcde", namespace, labels },
+      status: { node: "node3", serviceName: "svc1", serviceNamespace: "default" },
+    });
     await clock.advance(30);
     expect(candidates()).toEqual(["node3"]);
     api.remove(serviceL2Statuses, { namespace, name: "l2-abcde" });
@@ -106,9 +163,16 @@ describe("Speaker with membership", () => {
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
     let written = 0;
     for (let step = 0; step < 600; step++) {
-      if (api.peekAll(serviceL2Statuses).every(({ metadata }) => !metadata.name.startsWith("l2-metallb"))) {
+      if (
+        api
+          .peekAll(serviceL2Statuses)
+          .every(({ metadata }) => !metadata.name.startsWith("l2-metallb"))
+      ) {
         written += 1;
-        api.put(serviceL2Statuses, { metadata: { name: `l2-metallb${written}`, namespace, labels }, status: { node, serviceName: "svc1", serviceNamespace: "default" } });
+        api.put(serviceL2Statuses, {
+          metadata: { name: `l2-metallb${written}`, namespace, labels },
+          status: { node, serviceName: "svc1", serviceNamespace: "default" },
+        });
       }
       await clock.advance(100);
     }
@@ -119,7 +183,9 @@ describe("Speaker with membership", () => {
     const { api, clock, threads } = await started({ membership: false });
     await clock.advance(60_000);
     expect(threads.get("node1")?.told).toEqual([]);
-    expect(api.calls.filter(({ verb, plural }) => verb === "list" && plural === "pods")).toEqual([]);
+    expect(api.calls.filter(({ verb, plural }) => verb === "list" && plural === "pods")).toEqual(
+      [],
+    );
   });
 
   it("logs and counts members, dead nodes, and why addresses move", async () => {
@@ -131,41 +197,94 @@ describe("Speaker with membership", () => {
     thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 203.4 });
     thread?.tell({ kind: "member", node: "node2", state: "dead", before: "away" });
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
-    thread?.tell({ kind: "leads", address: "172.20.255.209", sinceUnixMs: 0, reason: "LeaderDead", interfaces });
-    thread?.tell({ kind: "leads", address: "172.20.255.209", sinceUnixMs: 0, reason: "InterfacesChanged", interfaces });
+    thread?.tell({
+      kind: "leads",
+      address: "172.20.255.209",
+      sinceUnixMs: 0,
+      reason: "LeaderDead",
+      interfaces,
+    });
+    thread?.tell({
+      kind: "leads",
+      address: "172.20.255.209",
+      sinceUnixMs: 0,
+      reason: "InterfacesChanged",
+      interfaces,
+    });
     thread?.tell({ kind: "handingOver", address: "172.20.255.209", to: "node3" });
     thread?.tell({ kind: "lost", address: "172.20.255.209", reason: "HandedOver" });
-    const lines = cluster.logged.filter(({ event }) => event.startsWith("member") || ["nodeDead", "addressHandingOver"].includes(event));
+    const lines = cluster.logged.filter(
+      ({ event }) =>
+        event.startsWith("member") || ["nodeDead", "addressHandingOver"].includes(event),
+    );
     expect(lines).toEqual([
-      { event: "memberAlive", fields: expect.objectContaining({ node: "node2", before: "unknown" }) },
-      { event: "memberAlive", fields: expect.objectContaining({ node: "node3", before: "unknown" }) },
+      {
+        event: "memberAlive",
+        fields: expect.objectContaining({ node: "node2", before: "unknown" }),
+      },
+      {
+        event: "memberAlive",
+        fields: expect.objectContaining({ node: "node3", before: "unknown" }),
+      },
       { event: "memberAway", fields: expect.objectContaining({ node: "node2", before: "alive" }) },
       { event: "nodeDead", fields: expect.objectContaining({ node: "node2", silentForMs: 203 }) },
       { event: "memberDead", fields: expect.objectContaining({ node: "node2", before: "away" }) },
-      { event: "addressHandingOver", fields: expect.objectContaining({ address: "172.20.255.209", to: "node3" }) },
+      {
+        event: "addressHandingOver",
+        fields: expect.objectContaining({ address: "172.20.255.209", to: "node3" }),
+      },
     ]);
-    expect(await metricLines("node1", "herald_members{")).toEqual(['herald_members{state="alive"} 1', 'herald_members{state="away"} 0', 'herald_members{state="dead"} 1']);
-    expect(await metricLines("node1", "herald_member_changes_total{")).toContain('herald_member_changes_total{state="alive"} 2');
-    expect(await metricLines("node1", "herald_node_deaths_total ")).toEqual(["herald_node_deaths_total 1"]);
+    expect(await metricLines("node1", "herald_members{")).toEqual([
+      'herald_members{state="alive"} 1',
+      'herald_members{state="away"} 0',
+      'herald_members{state="dead"} 1',
+    ]);
+    expect(await metricLines("node1", "herald_member_changes_total{")).toContain(
+      'herald_member_changes_total{state="alive"} 2',
+    );
+    expect(await metricLines("node1", "herald_node_deaths_total ")).toEqual([
+      "herald_node_deaths_total 1",
+    ]);
     thread?.tell({ kind: "unreachable", node: "node3", isUnreachable: true });
-    expect(await metricLines("node1", "herald_speakers_unreachable ")).toEqual(["herald_speakers_unreachable 1"]);
+    expect(await metricLines("node1", "herald_speakers_unreachable ")).toEqual([
+      "herald_speakers_unreachable 1",
+    ]);
     thread?.tell({ kind: "unreachable", node: "node3", isUnreachable: false });
-    expect(await metricLines("node1", "herald_speakers_unreachable ")).toEqual(["herald_speakers_unreachable 0"]);
-    expect(cluster.logged.filter(({ event }) => event.startsWith("speaker")).map(({ event }) => event)).toEqual(["speakerUnreachable", "speakerReachable"]);
-    expect(await metricLines("node1", "herald_addresses_taken_total{")).toContain('herald_addresses_taken_total{reason="LeaderDead"} 1');
-    expect(await metricLines("node1", "herald_addresses_lost_total{")).toEqual(['herald_addresses_lost_total{reason="HandedOver"} 1']);
+    expect(await metricLines("node1", "herald_speakers_unreachable ")).toEqual([
+      "herald_speakers_unreachable 0",
+    ]);
+    expect(
+      cluster.logged.filter(({ event }) => event.startsWith("speaker")).map(({ event }) => event),
+    ).toEqual(["speakerUnreachable", "speakerReachable"]);
+    expect(await metricLines("node1", "herald_addresses_taken_total{")).toContain(
+      'herald_addresses_taken_total{reason="LeaderDead"} 1',
+    );
+    expect(await metricLines("node1", "herald_addresses_lost_total{")).toEqual([
+      'herald_addresses_lost_total{reason="HandedOver"} 1',
+    ]);
   });
 
   it("hands nothing over if its pod is being replaced, even if the API server hangs then", async () => {
     const { api, clock, speakers } = await started({ membership: true });
     const labels = { "app.kubernetes.io/component": "speaker" };
-    api.put(pods, { metadata: { name: "speaker-node1", namespace, labels, deletionTimestamp: "2026-01-01T00:00:00Z" }, spec: { nodeName: "node1" } });
+    api.put(pods, {
+      metadata: {
+        name: "speaker-node1",
+        namespace,
+        labels,
+        deletionTimestamp: "2026-01-01T00:00:00Z",
+      },
+      spec: { nodeName: "node1" },
+    });
     await clock.advance(100);
     api.hang(true);
     const stopping = speakers.get("node1")?.stop();
     await clock.advance(3_000);
     await stopping;
-    expect(cluster.logged).toContainEqual({ event: "leaving", fields: expect.objectContaining({ handsOver: false }) });
+    expect(cluster.logged).toContainEqual({
+      event: "leaving",
+      fields: expect.objectContaining({ handsOver: false }),
+    });
   });
 
   it("a clean stop leaves status objects to the next leader", async () => {

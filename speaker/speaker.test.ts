@@ -1,5 +1,13 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { configurationStates, endpointSlices, events, l2Advertisements, nodes, serviceL2Statuses, services } from "../lib/kube/objects.ts";
+import {
+  configurationStates,
+  endpointSlices,
+  events,
+  l2Advertisements,
+  nodes,
+  serviceL2Statuses,
+  services,
+} from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace, setPool } from "./cluster-fake.ts";
 import { stuckThreadMs } from "./speaker.ts";
 import { LOOK_MS } from "./status/pool-warnings.ts";
@@ -23,13 +31,17 @@ describe("Speaker", () => {
     const { api, clock } = await started();
     const leader = cluster.theLeader("172.20.255.200");
     expect(cluster.statusNodes()).toEqual([leader]);
-    const said = [{ name: "svc1", message: `announcing from node "${leader}" with protocol "layer2"` }];
+    const said = [
+      { name: "svc1", message: `announcing from node "${leader}" with protocol "layer2"` },
+    ];
     expect(cluster.eventsOf("nodeAssigned")).toEqual(said);
     api.put(nodes, { metadata: { name: "node2", labels: { unrelated: "label" } } });
     await clock.advance(3_000);
     expect(cluster.eventsOf("nodeAssigned")).toEqual(said);
     expect(api.peekAll(events).every((event) => event.count === 1)).toBe(true);
-    expect(api.peekAll(serviceL2Statuses)[0]?.metadata.ownerReferences).toMatchObject([{ kind: "Pod", name: `speaker-${leader}` }]);
+    expect(api.peekAll(serviceL2Statuses)[0]?.metadata.ownerReferences).toMatchObject([
+      { kind: "Pod", name: `speaker-${leader}` },
+    ]);
   });
 
   it("hands over what changed and nothing else", async () => {
@@ -37,9 +49,14 @@ describe("Speaker", () => {
     const thread = cluster.threads.get("node1");
     addService(api, "svc2", "172.20.255.201");
     await clock.advance(100);
-    expect(thread?.tables.at(-1)).toMatchObject({ upsert: [{ address: "172.20.255.201" }], remove: [] });
+    expect(thread?.tables.at(-1)).toMatchObject({
+      upsert: [{ address: "172.20.255.201" }],
+      remove: [],
+    });
     const tables = thread?.tables.length;
-    for (const name of ["node1", "node2", "node3"]) api.put(nodes, { metadata: { name, annotations: { heartbeat: name } } });
+    for (const name of ["node1", "node2", "node3"]) {
+      api.put(nodes, { metadata: { name, annotations: { heartbeat: name } } });
+    }
     await clock.advance(100);
     expect(thread?.tables).toHaveLength(tables ?? -1);
   });
@@ -50,7 +67,9 @@ describe("Speaker", () => {
     addService(api, "svc3", "172.20.255.202");
     addService(api, "svc4", "172.20.255.203");
     await clock.advance(100);
-    for (const name of ["svc2", "svc3", "svc4"]) api.remove(endpointSlices, { namespace: "default", name: `${name}-1` });
+    for (const name of ["svc2", "svc3", "svc4"]) {
+      api.remove(endpointSlices, { namespace: "default", name: `${name}-1` });
+    }
     await clock.advance(100);
     const soFar = cluster.eventsOf("nodeAssigned").length;
     await clock.advance(3_000);
@@ -60,15 +79,33 @@ describe("Speaker", () => {
 
   it("counts the endpoints of all slices, whatever their address type, and follows a slice from Service to Service", async () => {
     const { api, clock } = await started();
-    const endpoints = [{ addresses: ["fd00::9"], nodeName: "node3", conditions: { ready: false, serving: true, terminating: true } }];
+    const endpoints = [
+      {
+        addresses: ["fd00::9"],
+        nodeName: "node3",
+        conditions: { ready: false, serving: true, terminating: true },
+      },
+    ];
     const labels = { "kubernetes.io/service-name": "svc1" };
-    api.put(endpointSlices, { metadata: { name: "svc1-6", namespace: "default", labels }, addressType: "IPv6", endpoints });
+    api.put(endpointSlices, {
+      metadata: { name: "svc1-6", namespace: "default", labels },
+      addressType: "IPv6",
+      endpoints,
+    });
     addService(api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     await clock.advance(100);
     api.remove(endpointSlices, { namespace: "default", name: "svc1-1" });
     await clock.advance(100);
     expect(cluster.leaders("172.20.255.200")).toHaveLength(1);
-    api.put(endpointSlices, { metadata: { name: "svc1-6", namespace: "default", labels: { "kubernetes.io/service-name": "svc2" } }, addressType: "IPv6", endpoints });
+    api.put(endpointSlices, {
+      metadata: {
+        name: "svc1-6",
+        namespace: "default",
+        labels: { "kubernetes.io/service-name": "svc2" },
+      },
+      addressType: "IPv6",
+      endpoints,
+    });
     api.remove(endpointSlices, { namespace: "default", name: "svc2-1" });
     await clock.advance(100);
     expect(cluster.leaders("172.20.255.200")).toEqual([]);
@@ -79,29 +116,48 @@ describe("Speaker", () => {
     const { api, clock } = await started();
     const service = api.peek(services, { namespace: "default", name: "svc1" });
     if (service === undefined) throw new Error("no Service");
-    api.put(services, { ...service, status: { loadBalancer: { ingress: [{ ip: "172.20.255.209" }] } } });
+    api.put(services, {
+      ...service,
+      status: { loadBalancer: { ingress: [{ ip: "172.20.255.209" }] } },
+    });
     await clock.advance(3_000);
     expect(cluster.leaders("172.20.255.200")).toEqual([]);
     expect(cluster.statusNodes()).toEqual([cluster.theLeader("172.20.255.209")]);
-    api.put(services, { ...service, status: { loadBalancer: { ingress: [{ hostname: "lb.example" }] } } });
+    api.put(services, {
+      ...service,
+      status: { loadBalancer: { ingress: [{ hostname: "lb.example" }] } },
+    });
     await clock.advance(3_000);
     expect(cluster.leaders("172.20.255.209")).toEqual([]);
     expect(cluster.statusNodes()).toEqual([]);
-    expect(cluster.logged).toContainEqual({ event: "serviceWithdrawn", fields: expect.objectContaining({ key: "default/svc1", reason: "invalidIP" }) });
+    expect(cluster.logged).toContainEqual({
+      event: "serviceWithdrawn",
+      fields: expect.objectContaining({ key: "default/svc1", reason: "invalidIP" }),
+    });
   });
 
   it("says in its log why a Service that has an address is not announced, once for each reason", async () => {
     const { api, clock } = await started();
-    const lines = (): unknown[] => cluster.logged.filter(({ event }) => event === "serviceNotAnnounced").map(({ fields }) => fields);
+    const lines = (): unknown[] =>
+      cluster.logged
+        .filter(({ event }) => event === "serviceNotAnnounced")
+        .map(({ fields }) => fields);
     api.remove(l2Advertisements, { namespace, name: "my-l2-advertise" });
     await clock.advance(1_000);
     addService(api, "svc2", "172.20.255.201");
     await clock.advance(1_000);
     addService(api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     await clock.advance(1_000);
-    const said = [1, 2, 3].map(() => ({ msg: "No L2Advertisement includes the pool and the labels of this Service. Create one", key: "default/svc2", reason: "noMatchingAdvertisement" }));
+    const said = [1, 2, 3].map(() => ({
+      msg: "No L2Advertisement includes the pool and the labels of this Service. Create one",
+      key: "default/svc2",
+      reason: "noMatchingAdvertisement",
+    }));
     expect(lines()).toEqual(said);
-    api.put(services, { metadata: { name: "svc3", namespace: "default" }, spec: { type: "LoadBalancer" } });
+    api.put(services, {
+      metadata: { name: "svc3", namespace: "default" },
+      spec: { type: "LoadBalancer" },
+    });
     await clock.advance(1_000);
     expect(lines(), "one that waits for its address is the controller's business").toEqual(said);
   });
@@ -115,7 +171,9 @@ describe("Speaker", () => {
     expect(cluster.speakers.get("node1")?.readiness()).toMatch(/table/);
     cluster.api.outage(false);
     await cluster.clock.advance(15_000);
-    expect(cluster.threads.get("node1")?.tables[0]).toMatchObject({ upsert: [{ address: "172.20.255.200" }] });
+    expect(cluster.threads.get("node1")?.tables[0]).toMatchObject({
+      upsert: [{ address: "172.20.255.200" }],
+    });
     expect(cluster.speakers.get("node1")?.readiness()).toBeUndefined();
   });
 
@@ -124,15 +182,21 @@ describe("Speaker", () => {
     setPool(api, ["172.20.255.200-banana"]);
     await clock.advance(3_000);
     expect(cluster.leaders("172.20.255.200")).toHaveLength(1);
-    expect(api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status).toMatchObject({
+    expect(
+      api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status,
+    ).toMatchObject({
       result: "Invalid",
       errorSummary: expect.stringMatching(/^configuration error: IPAddressPool "my-ippool": /),
-      conditions: [{ type: "configReconcilerValid", status: "False", reason: "ConfigurationError" }],
+      conditions: [
+        { type: "configReconcilerValid", status: "False", reason: "ConfigurationError" },
+      ],
     });
     expect(await cluster.metrics.get("node1")?.registry.metrics()).toMatch(/config_stale_bool 1\n/);
     setPool(api, ["172.20.255.200-172.20.255.250"]);
     await clock.advance(3_000);
-    expect(api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status).toMatchObject({ result: "Valid", errorSummary: "" });
+    expect(
+      api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status,
+    ).toMatchObject({ result: "Valid", errorSummary: "" });
     const text = await cluster.metrics.get("node1")?.registry.metrics();
     expect(text).toMatch(/config_stale_bool 0\n/);
     expect(text).toMatch(/config_loaded_bool 1\n/);
@@ -143,19 +207,28 @@ describe("Speaker", () => {
     setPool(api, ["172.20.255.210-172.20.255.250"]);
     await clock.advance(3_000);
     expect(cluster.leaders("172.20.255.200")).toHaveLength(1);
-    expect(api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status).toMatchObject({ result: "Invalid", errorSummary: expect.stringContaining("default/svc1") });
+    expect(
+      api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status,
+    ).toMatchObject({ result: "Invalid", errorSummary: expect.stringContaining("default/svc1") });
     addService(api, "svc1", "172.20.255.210");
     await clock.advance(3_000);
     expect(cluster.leaders("172.20.255.200")).toEqual([]);
     expect(cluster.leaders("172.20.255.210")).toHaveLength(1);
-    expect(api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status).toMatchObject({ result: "Valid" });
+    expect(
+      api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status,
+    ).toMatchObject({ result: "Valid" });
   });
 
   it("says announceFailed when the elected node lacks the interfaces, and writes no status", async () => {
     const { api, clock } = await started();
-    api.put(l2Advertisements, { metadata: { name: "my-l2-advertise", namespace }, spec: { interfaces: ["eth9"] } });
+    api.put(l2Advertisements, {
+      metadata: { name: "my-l2-advertise", namespace },
+      spec: { interfaces: ["eth9"] },
+    });
     await clock.advance(3_000);
-    expect(cluster.eventsOf("announceFailed")).toEqual([{ name: "svc1", message: expect.stringContaining('["eth9"]') }]);
+    expect(cluster.eventsOf("announceFailed")).toEqual([
+      { name: "svc1", message: expect.stringContaining('["eth9"]') },
+    ]);
     expect(cluster.statusNodes()).toEqual([]);
   });
 
@@ -166,7 +239,9 @@ describe("Speaker", () => {
       const text = await registry.metrics();
       const line = `metallb_speaker_announced{service="default/svc1",protocol="layer2",node="${node}",ip="172.20.255.200"} 1`;
       expect(text.includes(line)).toBe(node === leader);
-      expect(text.includes('metallb_layer2_gratuitous_sent{ip="172.20.255.200"} 5')).toBe(node === leader);
+      expect(text.includes('metallb_layer2_gratuitous_sent{ip="172.20.255.200"} 5')).toBe(
+        node === leader,
+      );
       expect(text).toContain('herald_packets_dropped_total{reason="notOwner"} 7');
       expect(text).toContain("herald_layer2_addresses 1");
     }
@@ -175,13 +250,24 @@ describe("Speaker", () => {
   it("logs the interfaces when those that announce change, not for each that comes with a pod", async () => {
     await started();
     const eth0 = { name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true };
-    const pod = { name: "veth9", index: 9, mac: "02:00:00:00:00:09", usable: false, reason: "enslaved" } as const;
+    const pod = {
+      name: "veth9",
+      index: 9,
+      mac: "02:00:00:00:00:09",
+      usable: false,
+      reason: "enslaved",
+    } as const;
     const thread = cluster.threads.get("node1");
     thread?.tell({ kind: "started", interfaces: [eth0] });
     thread?.tell({ kind: "interfaces", interfaces: [eth0, pod] });
     thread?.tell({ kind: "interfaces", interfaces: [eth0] });
-    thread?.tell({ kind: "interfaces", interfaces: [{ ...eth0, usable: false, reason: "noCarrier" }] });
-    const lines = cluster.logged.filter(({ event }) => event === "interfaces").map(({ fields }) => fields?.["interfaces"]);
+    thread?.tell({
+      kind: "interfaces",
+      interfaces: [{ ...eth0, usable: false, reason: "noCarrier" }],
+    });
+    const lines = cluster.logged
+      .filter(({ event }) => event === "interfaces")
+      .map(({ fields }) => fields?.["interfaces"]);
     expect(lines).toEqual([["eth0"], ["eth0 (noCarrier)"]]);
   });
 
@@ -192,10 +278,21 @@ describe("Speaker", () => {
     addService(api, "svc1", "172.20.255.200");
     const service = api.peek(services, { namespace: "default", name: "svc1" });
     if (service === undefined) throw new Error("no Service");
-    api.put(services, { ...service, status: { loadBalancer: { ingress: [{ ip: "172.20.255.200" }, { ip: "fd00::1" }] } } });
-    api.put(l2Advertisements, { metadata: { name: "my-l2-advertise", namespace }, spec: { interfaces: ["eth9"] } });
+    api.put(services, {
+      ...service,
+      status: { loadBalancer: { ingress: [{ ip: "172.20.255.200" }, { ip: "fd00::1" }] } },
+    });
+    api.put(l2Advertisements, {
+      metadata: { name: "my-l2-advertise", namespace },
+      spec: { interfaces: ["eth9"] },
+    });
     await cluster.start("node1", "node2", "node3");
-    expect(api.peekAll(events).filter(({ reason }) => reason === "announceFailed").map(({ count }) => count)).toEqual([1]);
+    expect(
+      api
+        .peekAll(events)
+        .filter(({ reason }) => reason === "announceFailed")
+        .map(({ count }) => count),
+    ).toEqual([1]);
   });
 
   it("writes its ConfigurationState again after it was deleted or edited", async () => {
@@ -203,28 +300,52 @@ describe("Speaker", () => {
     const name = { namespace, name: "speaker-node1" };
     api.remove(configurationStates, name);
     await clock.advance(5_000);
-    expect(api.peek(configurationStates, name)?.status).toMatchObject({ result: "Valid", errorSummary: "" });
+    expect(api.peek(configurationStates, name)?.status).toMatchObject({
+      result: "Valid",
+      errorSummary: "",
+    });
     setPool(api, ["172.20.255.200-banana"]);
     await clock.advance(3_000);
     const before = api.peek(configurationStates, name)?.status;
     api.remove(configurationStates, name);
     await clock.advance(5_000);
     expect(api.peek(configurationStates, name)?.status).toEqual(before);
-    await api.patch(configurationStates, name, { status: { result: "Valid", errorSummary: "" } }, { subresource: "status" });
+    await api.patch(
+      configurationStates,
+      name,
+      { status: { result: "Valid", errorSummary: "" } },
+      { subresource: "status" },
+    );
     await clock.advance(5_000);
     expect(api.peek(configurationStates, name)?.status).toEqual(before);
     const calls = api.calls.length;
     await clock.advance(60_000);
-    expect(api.calls.slice(calls).filter(({ verb, plural }) => verb === "patch" && plural === "configurationstates")).toEqual([]);
+    expect(
+      api.calls
+        .slice(calls)
+        .filter(({ verb, plural }) => verb === "patch" && plural === "configurationstates"),
+    ).toEqual([]);
   });
 
   it("warns on a pool that contains the node's default gateway, as long as it is true", async () => {
     cluster = new Cluster();
     const { api, clock } = cluster;
     const gateways = ["172.20.0.1", "fe80::1"];
-    cluster.defaultGateways = (node) => (node === "node1" ? gateways : []).map((address) => ({ address, interfaceName: "eth0", metric: 0 }));
+    cluster.defaultGateways = (node) =>
+      (node === "node1" ? gateways : []).map((address) => ({
+        address,
+        interfaceName: "eth0",
+        metric: 0,
+      }));
     await cluster.start("node1", "node2");
-    const warnings = (): (number | undefined)[] => api.peekAll(events).filter(({ reason, involvedObject }) => reason === "GatewayInPool" && involvedObject.name === "my-ippool").map(({ count }) => count);
+    const warnings = (): (number | undefined)[] =>
+      api
+        .peekAll(events)
+        .filter(
+          ({ reason, involvedObject }) =>
+            reason === "GatewayInPool" && involvedObject.name === "my-ippool",
+        )
+        .map(({ count }) => count);
     expect(warnings()).toEqual([]);
     setPool(api, ["172.20.255.200-172.20.255.250", "172.20.0.0/24"]);
     await clock.advance(3_000);
@@ -240,21 +361,34 @@ describe("Speaker", () => {
     const { api, clock } = await started();
     const thread = cluster.threads.get(cluster.theLeader("172.20.255.200"));
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:77", usable: true }];
-    const fact = { kind: "leads", address: "172.20.255.200", reason: "InterfacesChanged", interfaces } as const;
+    const fact = {
+      kind: "leads",
+      address: "172.20.255.200",
+      reason: "InterfacesChanged",
+      interfaces,
+    } as const;
     thread?.tell({ ...fact, sinceUnixMs: Date.UTC(2026, 0, 1) });
     await clock.advance(3_000);
-    expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({ reason: "FirstInRank", since: "2026-01-01T00:00:00Z", mac: "02:00:00:00:00:77" });
+    expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+      reason: "FirstInRank",
+      since: "2026-01-01T00:00:00Z",
+      mac: "02:00:00:00:00:77",
+    });
     thread?.tell({ kind: "lost", address: fact.address, reason: "NoUsableInterface" });
     thread?.tell({ ...fact, sinceUnixMs: Date.UTC(2026, 0, 2) });
     await clock.advance(3_000);
-    expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({ reason: "InterfacesChanged", since: "2026-01-02T00:00:00Z" });
+    expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+      reason: "InterfacesChanged",
+      since: "2026-01-02T00:00:00Z",
+    });
   });
 
   it("labels its ConfigurationState with what a label may hold, however long the Node's name is", async () => {
     cluster = new Cluster();
     const node = `${"n".repeat(80)}.example`;
     await cluster.start(node);
-    const { labels } = cluster.api.peek(configurationStates, { namespace, name: `speaker-${node}` })?.metadata ?? {};
+    const { labels } =
+      cluster.api.peek(configurationStates, { namespace, name: `speaker-${node}` })?.metadata ?? {};
     expect(labels?.["metallb.io/node-name"]).toMatch(/^n{54}-[0-9a-f]{8}$/);
   });
 
@@ -275,6 +409,8 @@ describe("Speaker", () => {
     await stopping;
     expect(cluster.threads.get(leader)?.stopped).toBe(true);
     await cluster.start(leader);
-    expect(api.peekAll(serviceL2Statuses).map((object) => object.metadata.name)).toEqual([before?.metadata.name]);
+    expect(api.peekAll(serviceL2Statuses).map((object) => object.metadata.name)).toEqual([
+      before?.metadata.name,
+    ]);
   });
 });

@@ -1,6 +1,7 @@
 /**
- * Longest times for the steps of a clean stop, in their order (milliseconds). A step that takes longer is cut off. Kubernetes ends
- * the speaker after the `terminationGracePeriodSeconds` of its pod.
+ * Longest times for the steps of a clean stop, in their order (milliseconds). A step that takes
+ * longer is cut off. Kubernetes ends the speaker after the `terminationGracePeriodSeconds` of its
+ * pod.
  */
 export const STOP_STEPS_MS = {
   /** The API server says whether another speaker follows on this node. */

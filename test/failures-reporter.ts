@@ -4,7 +4,12 @@ import type { Reporter, TestModule } from "vitest/node";
 class FailuresReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
-    const lines = tests.flatMap((test) => (test.result().errors ?? []).map(({ message }, index) => `${test.fullName}, try ${index + 1}: ${message.replaceAll(/\s+/g, " ").slice(0, 300)}`));
+    const lines = tests.flatMap((test) =>
+      (test.result().errors ?? []).map(
+        ({ message }, index) =>
+          `${test.fullName}, try ${index + 1}: ${message.replaceAll(/\s+/g, " ").slice(0, 300)}`,
+      ),
+    );
     // The default reporter prints its sum after this call.
     process.once("exit", () => lines.forEach((line) => console.log(line)));
   }

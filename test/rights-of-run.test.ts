@@ -1,36 +1,62 @@
 /**
- * Compares the permissions in the chart with the requests that Herald sent on kind, which are in test-results/audit. Runs
- * after the tests on kind. Afterwards, `vitest run --project rights` repeats only this.
+ * Compares the permissions in the chart with the requests that Herald sent on kind, which are in
+ * test-results/audit. Runs after the tests on kind. Afterwards, `vitest run --project rights`
+ * repeats only this.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { renderedObjects } from "./chart/objects.ts";
+import { compareRights, distinct, type Excuse, rightsOf } from "./chart/rights.ts";
 import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
 import { HERALD_NAMESPACE } from "./lab/pods.ts";
-import { compareRights, distinct, type Excuse, rightsOf } from "./chart/rights.ts";
-import { renderedObjects } from "./chart/objects.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
 const EXCUSES: readonly Excuse[] = [];
 
 test("the chart has the permissions that Herald needs, and no others", ({ skip }) => {
-  const ran = existsSync(TRAIL_FOLDER) ? readdirSync(TRAIL_FOLDER).map((file) => file.replace(/\.jsonl$/, "")) : [];
-  const absent = namesOfGroups(join(import.meta.dirname, "kind")).filter((name) => !ran.includes(name));
+  const ran = existsSync(TRAIL_FOLDER)
+    ? readdirSync(TRAIL_FOLDER).map((file) => file.replace(/\.jsonl$/, ""))
+    : [];
+  const absent = namesOfGroups(join(import.meta.dirname, "kind")).filter(
+    (name) => !ran.includes(name),
+  );
   if (absent.length > 0) skip(`these groups of tests didn't run: ${absent.join(", ")}`);
   const lines = ran.flatMap(linesOf);
   const requests = lines.filter((line): line is AuditedRequest => !("values" in line));
   const used = lines.flatMap((line) => ("values" in line ? [line.values] : []));
   const variants = [...new Set([{}, ...used].map((values) => JSON.stringify(values)))];
-  const rights = distinct(variants.flatMap((values) => rightsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE }))));
-  expect(compareRights({ rights, requests, home: HERALD_NAMESPACE, excuses: EXCUSES })).toEqual({ missing: [], surplus: [], idleExcuses: [] });
+  const rights = distinct(
+    variants.flatMap((values) =>
+      rightsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE })),
+    ),
+  );
+  expect(compareRights({ rights, requests, home: HERALD_NAMESPACE, excuses: EXCUSES })).toEqual({
+    missing: [],
+    surplus: [],
+    idleExcuses: [],
+  });
 });
 
 function linesOf(name: string): TrailLine[] {
-  return readFileSync(join(TRAIL_FOLDER, `${name}.jsonl`), "utf8").split("\n").filter((line) => line !== "").map((line) => JSON.parse(line) as TrailLine);
+  return readFileSync(join(TRAIL_FOLDER, `${name}.jsonl`), "utf8")
+    .split("\n")
+    .filter((line) => line !== "")
+    .map((line) => JSON.parse(line) as TrailLine);
 }
 
 /** Names of the groups that save their requests, from the tests in a directory. */
 function namesOfGroups(folder: string): string[] {
-  const tests = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".test.ts"));
-  return tests.flatMap((file) => [...readFileSync(join(folder, file), "utf8").matchAll(/^\s*describeOnKind\(.*?\bname: "([a-z0-9-]+)"/gms)].map((match) => match[1] ?? "")).toSorted();
+  const tests = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) =>
+    file.endsWith(".test.ts"),
+  );
+  return tests
+    .flatMap((file) =>
+      [
+        ...readFileSync(join(folder, file), "utf8").matchAll(
+          /^\s*describeOnKind\(.*?\bname: "([a-z0-9-]+)"/gms,
+        ),
+      ].map((match) => match[1] ?? ""),
+    )
+    .toSorted();
 }

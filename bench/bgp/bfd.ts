@@ -1,7 +1,8 @@
 /**
- * BFD with packets every 50 ms, between Herald and FRR, and between FRR and FRR in the same lab. Measures the time until a
- * router stops using a node without power. Then counts false alarms while a core is busy and the speaker's main thread is stalled.
- * `--runs=N` changes the number of power failures, and `--bfd-minutes=N` the time of the second part.
+ * BFD with packets every 50 ms, between Herald and FRR, and between FRR and FRR in the same lab.
+ * Measures the time until a router stops using a node without power. Then counts false alarms while
+ * a core is busy and the speaker's main thread is stalled. `--runs=N` changes the number of power
+ * failures, and `--bfd-minutes=N` the time of the second part.
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -40,7 +41,8 @@ const ANNOUNCERS: readonly Announcer[] = [
   { speaker: "FRR", host: BACKEND_HOST, hostAddress: "172.20.0.200", address: "192.168.10.99" },
 ];
 
-const fast = (configuration: string): string => configuration.replace(/interval 100/g, `interval ${INTERVAL_MS}`);
+const fast = (configuration: string): string =>
+  configuration.replace(/interval 100/g, `interval ${INTERVAL_MS}`);
 const NODE_WITH_FRR = `router bgp 64512
  no bgp ebgp-requires-policy
  no bgp network import-check
@@ -54,7 +56,11 @@ exit
 `;
 
 checkHeraldBuilt();
-const stalled = { env: { NODE_OPTIONS: `--import=${join(import.meta.dirname, "../failover/stall-main-thread.ts")}` } };
+const stalled = {
+  env: {
+    NODE_OPTIONS: `--import=${join(import.meta.dirname, "../failover/stall-main-thread.ts")}`,
+  },
+};
 const lab = await Lab.up({ name: "bench-bfd", nodes: 1 });
 const [router, node] = [new Frr(lab, CLIENT), new Frr(lab, BACKEND_HOST)];
 const watch = new RouteWatch(lab.namespace(CLIENT));
@@ -63,22 +69,58 @@ try {
   await lab.startHerald({ controllers: 1, speakerOverrides: { node1: stalled } });
   await router.start(fileOfGuide("frr.conf") + fast(fileOfGuide("frr-bfd.conf")));
   await node.start(NODE_WITH_FRR + fast(fileOfGuide("frr-bfd.conf")).replace("64513", "64512"));
-  const profile = { apiVersion: "metallb.io/v1beta1", kind: "BFDProfile", metadata: { name: "fast", namespace: "metallb-system" }, spec: { detectMultiplier: 3, receiveInterval: INTERVAL_MS, transmitInterval: INTERVAL_MS } };
-  await lab.apply([fileOfGuide("bgp.yaml"), JSON.stringify(profile), app({ name: "bench" })].join("\n---\n"));
-  await lab.kubectl(["patch", "bgppeer", "router", "-n", "metallb-system", "--type=merge", "-p", JSON.stringify({ spec: { bfdProfile: "fast", nodeSelectors: [nodeNamed("node1")] } })]);
+  const profile = {
+    apiVersion: "metallb.io/v1beta1",
+    kind: "BFDProfile",
+    metadata: { name: "fast", namespace: "metallb-system" },
+    spec: { detectMultiplier: 3, receiveInterval: INTERVAL_MS, transmitInterval: INTERVAL_MS },
+  };
+  await lab.apply(
+    [fileOfGuide("bgp.yaml"), JSON.stringify(profile), app({ name: "bench" })].join("\n---\n"),
+  );
+  await lab.kubectl([
+    "patch",
+    "bgppeer",
+    "router",
+    "-n",
+    "metallb-system",
+    "--type=merge",
+    "-p",
+    JSON.stringify({ spec: { bfdProfile: "fast", nodeSelectors: [nodeNamed("node1")] } }),
+  ]);
   const times = new Map(ANNOUNCERS.map(({ speaker }) => [speaker, [] as number[]]));
-  for (let run = 0; run < wantedRuns(RUNS); run++) for (const announcer of ANNOUNCERS) times.get(announcer.speaker)?.push(await powerFailure(announcer));
+  for (let run = 0; run < wantedRuns(RUNS); run++) {
+    for (const announcer of ANNOUNCERS) {
+      times.get(announcer.speaker)?.push(await powerFailure(announcer));
+    }
+  }
   const detected = (speaker: Announcer["speaker"]): number => median(times.get(speaker) ?? []);
   for (const { speaker } of ANNOUNCERS) {
     printFigure({
-      bench: "bfd", case: `a node with ${speaker} loses power`, metric: "router has no route any more, median", value: detected(speaker), unit: "ms", samples: wantedRuns(RUNS),
-      ...(speaker === "Herald" ? { goal: `< ${Math.round(detected("FRR") + TOLERANCE_MS)} ms (FRR's, and ${TOLERANCE_MS} ms)` } : {}),
+      bench: "bfd",
+      case: `a node with ${speaker} loses power`,
+      metric: "router has no route any more, median",
+      value: detected(speaker),
+      unit: "ms",
+      samples: wantedRuns(RUNS),
+      ...(speaker === "Herald"
+        ? {
+            goal: `< ${Math.round(detected("FRR") + TOLERANCE_MS)} ms (FRR's, and ${TOLERANCE_MS} ms)`,
+          }
+        : {}),
     });
   }
   const minutes = numberOption("bfd-minutes", 1);
   const alarms = await falseAlarms(minutes);
   for (const { speaker } of ANNOUNCERS) {
-    printFigure({ bench: "bfd", case: `busy core and stalled main thread, ${minutes} min, ${speaker}`, metric: "false alarms", value: alarms.get(speaker) ?? NaN, unit: "", ...(speaker === "Herald" ? { goal: `<= ${alarms.get("FRR")} (FRR's)` } : {}) });
+    printFigure({
+      bench: "bfd",
+      case: `busy core and stalled main thread, ${minutes} min, ${speaker}`,
+      metric: "false alarms",
+      value: alarms.get(speaker) ?? NaN,
+      unit: "",
+      ...(speaker === "Herald" ? { goal: `<= ${alarms.get("FRR")} (FRR's)` } : {}),
+    });
   }
   failed = false;
 } finally {
@@ -90,13 +132,17 @@ try {
 
 /** Cuts the node off, and returns the time until the router has deleted its route (ms). */
 async function powerFailure({ host, hostAddress, address }: Announcer): Promise<number> {
-  await eventually(async () => {
-    assert.deepEqual(await nextHops(lab, CLIENT, address), [hostAddress]);
-    assert.equal((await bfdPeer(hostAddress)).status, "up");
-  }, { ...WITHIN, what: `a route over ${host}, with BFD` });
+  await eventually(
+    async () => {
+      assert.deepEqual(await nextHops(lab, CLIENT, address), [hostAddress]);
+      assert.equal((await bfdPeer(hostAddress)).status, "up");
+    },
+    { ...WITHIN, what: `a route over ${host}, with BFD` },
+  );
   await sleep(Math.random() * PHASE_MS);
   const deleted = watch.until("deleted", [address]);
-  const cable = (state: string): void => void execFileSync("ip", ["-n", lab.namespace("switch"), "link", "set", host, state]);
+  const cable = (state: string): void =>
+    void execFileSync("ip", ["-n", lab.namespace("switch"), "link", "set", host, state]);
   cable("down");
   const start = performance.now();
   const at = await deleted;
@@ -106,14 +152,29 @@ async function powerFailure({ host, hostAddress, address }: Announcer): Promise<
 
 /** How often the router reports a failure of each node, although none fails. */
 async function falseAlarms(minutes: number): Promise<Map<string, number>> {
-  const counts = async (): Promise<number[]> => Promise.all(ANNOUNCERS.map(async ({ hostAddress }) => (await bfdPeer(hostAddress, "counters"))["session-down"]));
-  for (const { hostAddress } of ANNOUNCERS) await eventually(async () => assert.equal((await bfdPeer(hostAddress)).status, "up"), { ...WITHIN, what: `BFD with ${hostAddress}` });
+  const counts = async (): Promise<number[]> =>
+    Promise.all(
+      ANNOUNCERS.map(
+        async ({ hostAddress }) => (await bfdPeer(hostAddress, "counters"))["session-down"],
+      ),
+    );
+  for (const { hostAddress } of ANNOUNCERS) {
+    await eventually(async () => assert.equal((await bfdPeer(hostAddress)).status, "up"), {
+      ...WITHIN,
+      what: `BFD with ${hostAddress}`,
+    });
+  }
   const before = await counts();
   const busy = spawn(process.execPath, ["-e", "for (;;);"], { stdio: "ignore" });
   await sleep(minutes * 60_000);
   busy.kill("SIGKILL");
   const after = await counts();
-  return new Map(ANNOUNCERS.map(({ speaker }, index) => [speaker, (after[index] ?? NaN) - (before[index] ?? NaN)]));
+  return new Map(
+    ANNOUNCERS.map(({ speaker }, index) => [
+      speaker,
+      (after[index] ?? NaN) - (before[index] ?? NaN),
+    ]),
+  );
 }
 
 interface BfdPeerOfFrr {
@@ -123,7 +184,9 @@ interface BfdPeerOfFrr {
 }
 
 async function bfdPeer(address: string, what: "" | "counters" = ""): Promise<BfdPeerOfFrr> {
-  const found = (JSON.parse(await router.show(`bfd peers ${what} json`)) as BfdPeerOfFrr[]).find(({ peer }) => peer === address);
+  const found = (JSON.parse(await router.show(`bfd peers ${what} json`)) as BfdPeerOfFrr[]).find(
+    ({ peer }) => peer === address,
+  );
   assert.ok(found !== undefined, `the router has no BFD session with ${address}`);
   return found;
 }

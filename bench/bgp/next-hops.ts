@@ -1,4 +1,7 @@
-/** Connections over healthy nodes that break when another node loses its power and returns: with next hops, and with BGP to FRR. */
+/**
+ * Connections over healthy nodes that break when another node loses its power and returns: with
+ * next hops, and with BGP to FRR.
+ */
 import assert from "node:assert/strict";
 import type { NextHop } from "../../lib/diagnosis/next-hops.ts";
 import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
@@ -6,7 +9,15 @@ import { eventually } from "../../test/lab/eventually.ts";
 import { checkHeraldBuilt } from "../../test/lab/herald.ts";
 import { BACKEND_HOST } from "../../test/lab/hosts.ts";
 import { CLIENT, Lab } from "../../test/lab/lab.ts";
-import { addOutside, addressOf, brokenOf, connectFromOutside, HASH_POLICY, restoreNode, sumOf } from "../../test/lab/leadership/outside.ts";
+import {
+  addOutside,
+  addressOf,
+  brokenOf,
+  connectFromOutside,
+  HASH_POLICY,
+  restoreNode,
+  sumOf,
+} from "../../test/lab/leadership/outside.ts";
 import { expectMembers } from "../../test/lab/leadership/scene.ts";
 import { advertisement, pool } from "../../test/lab/resources.ts";
 import { deployment, service } from "../../test/lab/walkthrough/manifests.ts";
@@ -27,21 +38,49 @@ try {
   await lab.waitForNode(BACKEND_HOST, "True");
   await expectMembers(lab);
   await router.start(fileOfGuide("frr.conf") + fileOfGuide("frr-bfd.conf"));
-  const services = [["hops", OVER_HOPS], ["bgp", OVER_BGP]].map(([name = "", address]) => service({ name, backend: "web", annotations: { "metallb.io/loadBalancerIPs": address ?? "" } }));
-  await lab.apply([
-    fileOfGuide("bgp.yaml"), fileOfGuide("bfd.yaml"), ...services,
-    `${pool("hops", ["10.97.99.0/24"])}${advertisement("hops", { ipAddressPools: ["hops"], nextHops: ["172.20.9.1-172.20.9.16"] })}`,
-  ].join("\n---\n"));
+  const services = [
+    ["hops", OVER_HOPS],
+    ["bgp", OVER_BGP],
+  ].map(([name = "", address]) =>
+    service({ name, backend: "web", annotations: { "metallb.io/loadBalancerIPs": address ?? "" } }),
+  );
+  await lab.apply(
+    [
+      fileOfGuide("bgp.yaml"),
+      fileOfGuide("bfd.yaml"),
+      ...services,
+      `${pool("hops", ["10.97.99.0/24"])}${advertisement("hops", { ipAddressPools: ["hops"], nextHops: ["172.20.9.1-172.20.9.16"] })}`,
+    ].join("\n---\n"),
+  );
   await addOutside(lab);
-  const commands = await eventually(async () => {
-    const told = JSON.parse((await lab.herald(["next-hops", "--output", "json"])).stdout) as { readonly nextHops: readonly NextHop[]; readonly commands: readonly string[] };
-    assert.ok(told.nextHops.length > 0 && told.nextHops.every(({ node }) => node !== undefined));
-    return told.commands;
-  }, { ...WITHIN, what: "a node answers for every next hop" });
-  const { code, stderr } = await lab.exec(CLIENT, ["sh", "-e", "-c", [...commands, HASH_POLICY].join("\n")]);
+  const commands = await eventually(
+    async () => {
+      const told = JSON.parse((await lab.herald(["next-hops", "--output", "json"])).stdout) as {
+        readonly nextHops: readonly NextHop[];
+        readonly commands: readonly string[];
+      };
+      assert.ok(told.nextHops.length > 0 && told.nextHops.every(({ node }) => node !== undefined));
+      return told.commands;
+    },
+    { ...WITHIN, what: "a node answers for every next hop" },
+  );
+  const { code, stderr } = await lab.exec(CLIENT, [
+    "sh",
+    "-e",
+    "-c",
+    [...commands, HASH_POLICY].join("\n"),
+  ]);
   assert.equal(code, 0, stderr);
-  await eventually(async () => assert.equal((await nextHops(lab, CLIENT, OVER_BGP)).length, lab.nodes.length), { ...WITHIN, what: "FRR's route over all nodes" });
-  for (const [name, address] of [["next hops", OVER_HOPS], ["BGP", OVER_BGP]] as const) await measure(name, address);
+  await eventually(
+    async () => assert.equal((await nextHops(lab, CLIENT, OVER_BGP)).length, lab.nodes.length),
+    { ...WITHIN, what: "FRR's route over all nodes" },
+  );
+  for (const [name, address] of [
+    ["next hops", OVER_HOPS],
+    ["BGP", OVER_BGP],
+  ] as const) {
+    await measure(name, address);
+  }
   failed = false;
 } finally {
   await router.stop();
@@ -55,7 +94,15 @@ async function measure(name: string, address: string): Promise<void> {
     await open.stop();
     return sumOf(all) - (all[own] ?? 0);
   };
-  const print = (what: string, value: number): void => printFigure({ bench: "next-hops", case: `${name}: ${what}`, metric: `of ${CONNECTIONS} connections, broken over the other nodes`, value, unit: "", ...(name === "BGP" ? {} : { goal: "0" }) });
+  const print = (what: string, value: number): void =>
+    printFigure({
+      bench: "next-hops",
+      case: `${name}: ${what}`,
+      metric: `of ${CONNECTIONS} connections, broken over the other nodes`,
+      value,
+      unit: "",
+      ...(name === "BGP" ? {} : { goal: "0" }),
+    });
   const before = await connectFromOutside(lab, address, CONNECTIONS);
   await lab.powerOff(VICTIM);
   print("a node loses power", await broken(before));

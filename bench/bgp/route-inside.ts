@@ -1,17 +1,21 @@
 /**
- * Measures the time until a route is in the kernel of FRR and BIRD. First it begins when the address appears in the status of a
- * Service, and then when a plain session of this process sends the same route. The difference is Herald's part.
- * Usage: node route-inside.ts NAMESPACE_OF_FRR NAMESPACE_OF_BIRD
+ * Measures the time until a route is in the kernel of FRR and BIRD. First it begins when the
+ * address appears in the status of a Service, and then when a plain session of this process sends
+ * the same route. The difference is Herald's part. Usage: node route-inside.ts NAMESPACE_OF_FRR
+ * NAMESPACE_OF_BIRD
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { services } from "../../lib/kube/objects.ts";
-import { BgpSessions } from "../../speaker/io/bgp/bgp-sessions.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { systemRandom } from "../../lib/runtime/random.ts";
-import { connectToRouter, type RouterConnection } from "../../speaker/linux/sockets/router-connection.ts";
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { BgpSessions } from "../../speaker/io/bgp/bgp-sessions.ts";
+import {
+  connectToRouter,
+  type RouterConnection,
+} from "../../speaker/linux/sockets/router-connection.ts";
 import { connect, median } from "../cluster-load.ts";
 import { type Figure, printFigure } from "../figure.ts";
 import { wantedRuns } from "../samples.ts";
@@ -41,7 +45,10 @@ interface Router {
 
 const [frrNamespace = "", birdNamespace = ""] = process.argv.slice(2);
 const client = connect();
-const routers = [await openRouter("FRR", "172.20.0.100", frrNamespace), await openRouter("BIRD", "172.20.0.200", birdNamespace)];
+const routers = [
+  await openRouter("FRR", "172.20.0.100", frrNamespace),
+  await openRouter("BIRD", "172.20.0.200", birdNamespace),
+];
 await client.patch(services, SERVICE, { spec: { type: "ClusterIP" } });
 await sleep(SETTLE_MS);
 await measureService(wantedRuns(RUNS));
@@ -65,30 +72,69 @@ async function openRouter(name: string, address: string, namespace: string): Pro
       return { ...opened, send: (bytes) => (sent.push(bytes), opened.send(bytes)) };
     },
   });
-  const announce = (routes: Routes): void => sessions.replace(new Map([[name, {
-    target: { address, port: 179, sourceAddress: undefined, device: undefined, password: undefined, maxSilenceMs: 0 },
-    settings: { asn: 64_512, peerAsn: 64_513, identifier: 1, holdTimeSeconds: 90, keepaliveTimeSeconds: 30, connectTimeSeconds: 1, families: ["IPv4"], gracefulRestart: false },
-    routes,
-  }]]));
+  const announce = (routes: Routes): void =>
+    sessions.replace(
+      new Map([
+        [
+          name,
+          {
+            target: {
+              address,
+              port: 179,
+              sourceAddress: undefined,
+              device: undefined,
+              password: undefined,
+              maxSilenceMs: 0,
+            },
+            settings: {
+              asn: 64_512,
+              peerAsn: 64_513,
+              identifier: 1,
+              holdTimeSeconds: 90,
+              keepaliveTimeSeconds: 30,
+              connectTimeSeconds: 1,
+              families: ["IPv4"],
+              gracefulRestart: false,
+            },
+            routes,
+          },
+        ],
+      ]),
+    );
   announce(new Map());
   while (sessions.status(name)?.state !== "Established") await sleep(50);
-  return { name, watch: new RouteWatch(namespace), sent, announce, write: (bytes) => connection?.send(bytes) };
+  return {
+    name,
+    watch: new RouteWatch(namespace),
+    sent,
+    announce,
+    write: (bytes) => connection?.send(bytes),
+  };
 }
 
 /** The Service gets and loses its address. After each time, the plain sessions announce another one. */
 async function measureService(runs: number): Promise<void> {
   const times = routers.map(() => ({ service: [] as number[], plain: [] as number[] }));
   for (let run = 0; run < runs; run++) {
-    const [assigned, ...added] = [untilAssigned(), ...routers.map(({ watch }) => watch.until("added", [SERVICE_ADDRESS]))];
+    const [assigned, ...added] = [
+      untilAssigned(),
+      ...routers.map(({ watch }) => watch.until("added", [SERVICE_ADDRESS])),
+    ];
     await client.patch(services, SERVICE, { spec: { type: "LoadBalancer" } });
     const start = await assigned;
-    for (const [index, at] of (await Promise.all(added)).entries()) times[index]?.service.push(at - start);
+    for (const [index, at] of (await Promise.all(added)).entries()) {
+      times[index]?.service.push(at - start);
+    }
     const deleted = routers.map(({ watch }) => watch.until("deleted", [SERVICE_ADDRESS]));
     await client.patch(services, SERVICE, { spec: { type: "ClusterIP" } });
     await Promise.all(deleted);
     for (const [index, router] of routers.entries()) {
       await sleep(BETWEEN_MS);
-      times[index]?.plain.push(await timeOf(router, "added", [PLAIN_ADDRESS], () => router.announce(routesTo([PLAIN_ADDRESS]))));
+      times[index]?.plain.push(
+        await timeOf(router, "added", [PLAIN_ADDRESS], () =>
+          router.announce(routesTo([PLAIN_ADDRESS])),
+        ),
+      );
       await timeOf(router, "deleted", [PLAIN_ADDRESS], () => router.announce(new Map()));
     }
     await sleep(BETWEEN_MS);
@@ -96,18 +142,25 @@ async function measureService(runs: number): Promise<void> {
   for (const [index, { name }] of routers.entries()) {
     const [whole, plain] = [median(times[index]?.service ?? []), median(times[index]?.plain ?? [])];
     const common = { case: `one address, ${name}`, unit: "ms", samples: runs };
-    print({ ...common, metric: "Service has the address -> router's kernel has the route, median", value: whole });
+    print({
+      ...common,
+      metric: "Service has the address -> router's kernel has the route, median",
+      value: whole,
+    });
     print({ ...common, metric: "the router's own time, median", value: plain });
     print({ ...common, metric: "the difference", value: whole - plain, goal: "< 10 ms" });
   }
 }
 
 /**
- * Compares a session that gets 10,000 new routes with one that only writes the same bytes. The addresses aren't those of Services,
- * because 10,000 Services would mostly measure the API server.
+ * Compares a session that gets 10,000 new routes with one that only writes the same bytes. The
+ * addresses aren't those of Services, because 10,000 Services would mostly measure the API server.
  */
 async function measureMany(router: Router, runs: number): Promise<void> {
-  const addresses = Array.from({ length: MANY }, (_, index) => `10.128.${Math.floor(index / 250)}.${index % 250}`);
+  const addresses = Array.from(
+    { length: MANY },
+    (_, index) => `10.128.${Math.floor(index / 250)}.${index % 250}`,
+  );
   const routes = routesTo(addresses);
   const bytesFor = async (change: "added" | "deleted", next: Routes): Promise<Uint8Array> => {
     router.sent.length = 0;
@@ -115,27 +168,52 @@ async function measureMany(router: Router, runs: number): Promise<void> {
     return Buffer.concat(router.sent);
   };
   // The first time isn't counted, because the router allocates its memory then.
-  const [announcement, withdrawal] = [await bytesFor("added", routes), await bytesFor("deleted", new Map())];
+  const [announcement, withdrawal] = [
+    await bytesFor("added", routes),
+    await bytesFor("deleted", new Map()),
+  ];
   const [whole, plain]: [number[], number[]] = [[], []];
   for (let run = 0; run < 2 * runs; run++) {
     // Whole, plain, plain, whole, and so on, so that neither always follows the other one.
     const isPlain = run % 4 === 1 || run % 4 === 2;
     await sleep(BETWEEN_MS);
-    (isPlain ? plain : whole).push(await timeOf(router, "added", addresses, () => (isPlain ? router.write(announcement) : router.announce(routes))));
-    await timeOf(router, "deleted", addresses, () => (isPlain ? router.write(withdrawal) : router.announce(new Map())));
+    (isPlain ? plain : whole).push(
+      await timeOf(router, "added", addresses, () =>
+        isPlain ? router.write(announcement) : router.announce(routes),
+      ),
+    );
+    await timeOf(router, "deleted", addresses, () =>
+      isPlain ? router.write(withdrawal) : router.announce(new Map()),
+    );
   }
   const common = { case: `10,000 addresses, ${router.name}`, samples: runs };
-  print({ ...common, metric: "routes known -> router's kernel has all, median", value: median(whole), unit: "ms" });
+  print({
+    ...common,
+    metric: "routes known -> router's kernel has all, median",
+    value: median(whole),
+    unit: "ms",
+  });
   print({ ...common, metric: "the router's own time, median", value: median(plain), unit: "ms" });
-  print({ ...common, metric: "ratio", value: median(whole) / median(plain), unit: "", goal: "< 1.3" });
+  print({
+    ...common,
+    metric: "ratio",
+    value: median(whole) / median(plain),
+    unit: "",
+    goal: "< 1.3",
+  });
 }
 
 /** The time from this action until the router's kernel has changed. */
-async function timeOf({ watch }: Router, change: "added" | "deleted", addresses: readonly string[], action: () => void): Promise<number> {
+async function timeOf(
+  { watch }: Router,
+  change: "added" | "deleted",
+  addresses: readonly string[],
+  action: () => void,
+): Promise<number> {
   const changed = watch.until(change, addresses);
   const start = performance.now();
   action();
-  return await changed - start;
+  return (await changed) - start;
 }
 
 /** Resolves with the time when the Service has its address. */
@@ -143,7 +221,9 @@ async function untilAssigned(): Promise<number> {
   const { resourceVersion } = await client.list(services);
   const abort = new AbortController();
   for await (const event of client.watch(services, { resourceVersion, signal: abort.signal })) {
-    if (event.type === "BOOKMARK" || event.object.status?.loadBalancer?.ingress === undefined) continue;
+    if (event.type === "BOOKMARK" || event.object.status?.loadBalancer?.ingress === undefined) {
+      continue;
+    }
     abort.abort();
     return performance.now();
   }
@@ -151,7 +231,13 @@ async function untilAssigned(): Promise<number> {
 }
 
 function routesTo(addresses: readonly string[]): Routes {
-  const routes = addresses.map((address): Route => ({ ...parseIpAddress(address), length: 32, localPref: 0, asPathPrepend: 0, communities: [] }));
+  const routes = addresses.map((address): Route => ({
+    ...parseIpAddress(address),
+    length: 32,
+    localPref: 0,
+    asPathPrepend: 0,
+    communities: [],
+  }));
   return new Map(routes.map((route) => [formatPrefix(route), route]));
 }
 

@@ -16,7 +16,11 @@ export class RouteWatch {
 
   /** @param namespace the full name of the host's network namespace */
   constructor(namespace: string) {
-    this.#child = spawn("nsenter", [`--net=/run/netns/${namespace}`, "ip", "-rcvbuf", String(QUEUE_BYTES), "monitor", "route"], { stdio: ["ignore", "pipe", "inherit"] });
+    this.#child = spawn(
+      "nsenter",
+      [`--net=/run/netns/${namespace}`, "ip", "-rcvbuf", String(QUEUE_BYTES), "monitor", "route"],
+      { stdio: ["ignore", "pipe", "inherit"] },
+    );
     const { stdout } = this.#child;
     if (stdout === null) throw new Error("ip monitor has no output");
     createInterface(stdout).on("line", (line) => {
@@ -29,7 +33,11 @@ export class RouteWatch {
     });
   }
 
-  /** Resolves with the time when the kernel gets (or loses) the routes to these addresses. @throws Error after 30 s */
+  /**
+   * Resolves with the time when the kernel gets (or loses) the routes to these addresses.
+   *
+   * @throws Error after 30 s
+   */
   until(change: "added" | "deleted", addresses: readonly string[]): Promise<number> {
     const missing = new Set(addresses);
     return new Promise((resolve, reject) => {
@@ -45,7 +53,15 @@ export class RouteWatch {
           resolve(at);
         },
       };
-      const limit = setTimeout(() => reject(new Error(`${missing.size} of ${addresses.length} routes weren't ${change} within 30 s`)), 30_000);
+      const limit = setTimeout(
+        () =>
+          reject(
+            new Error(
+              `${missing.size} of ${addresses.length} routes weren't ${change} within 30 s`,
+            ),
+          ),
+        30_000,
+      );
       this.#waiting.add(waiting);
     });
   }

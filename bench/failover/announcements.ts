@@ -11,7 +11,9 @@ export function announcementsIn(lines: readonly string[]): Announcement[] {
   return lines.flatMap((line) => {
     const [, seconds = "", mac = "", rest = ""] = /^(\S+) (\S+) > (.*)$/.exec(line) ?? [];
     const [, asked, asker] = /Request who-has (\S+)(?: \(\S+\))? tell ([^,\s]+)/.exec(rest) ?? [];
-    return asked === undefined || asked !== asker ? [] : [{ atMs: Number(seconds) * 1000, mac, address: asked }];
+    return asked === undefined || asked !== asker
+      ? []
+      : [{ atMs: Number(seconds) * 1000, mac, address: asked }];
   });
 }
 

@@ -1,13 +1,14 @@
 /**
- * Sends ARP requests for an address on the client's eth0. Prints `[begun]` at the start, and then `[answered, mac]` per
- * answer, in Unix ms. Usage: node arp-program.ts ADDRESS OWN_ADDRESS INTERVAL_MS
+ * Sends ARP requests for an address on the client's eth0. Prints `[begun]` at the start, and then
+ * `[answered, mac]` per answer, in Unix ms. Usage: node arp-program.ts ADDRESS OWN_ADDRESS
+ * INTERVAL_MS
  */
 import { setPriority } from "node:os";
-import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
-import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
-import { PollSet } from "../../speaker/linux/libc.ts";
-import { acceptAllFilter, openArpSocket } from "../../speaker/linux/sockets/packet-socket.ts";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
+import { PollSet } from "../../speaker/linux/libc.ts";
+import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
+import { acceptAllFilter, openArpSocket } from "../../speaker/linux/sockets/packet-socket.ts";
 import { BROADCAST_MAC, ZERO_MAC, parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import type { ArpLine } from "./arp-watch.ts";
 
@@ -37,7 +38,12 @@ const print = (line: ArpLine): void => void process.stdout.write(`${JSON.stringi
 function readAll(): void {
   for (let length = socket.receive(buffer); length !== undefined; length = socket.receive(buffer)) {
     const packet = decodeArpPacket(buffer.subarray(0, length));
-    if (packet.operation !== ArpOperation.reply || formatIpAddress(packet.senderProtocolAddress) !== address) continue;
+    if (
+      packet.operation !== ArpOperation.reply ||
+      formatIpAddress(packet.senderProtocolAddress) !== address
+    ) {
+      continue;
+    }
     print([now(), packet.senderHardwareAddress]);
   }
 }
@@ -46,7 +52,9 @@ let next = now();
 function turn(): void {
   socket.send(question);
   next += intervalMs;
-  for (let left = next - now(); left > 0; left = next - now()) if (waiting.wait(Math.ceil(left)).length > 0) readAll();
+  for (let left = next - now(); left > 0; left = next - now()) {
+    if (waiting.wait(Math.ceil(left)).length > 0) readAll();
+  }
   setImmediate(turn);
 }
 process.stdin.resume().on("end", () => process.exit(0));

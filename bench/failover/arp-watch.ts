@@ -7,8 +7,16 @@ import type { Lab } from "../../test/lab/lab.ts";
 export type ArpLine = readonly [begun: number] | readonly [answered: number, mac: string];
 
 /** Sends ARP requests for the address from the client at this interval. Returns when it has started. */
-export function startArpWatch(lab: Lab, address: string, intervalMs: number): Promise<ClientProgram<ArpLine>> {
+export function startArpWatch(
+  lab: Lab,
+  address: string,
+  intervalMs: number,
+): Promise<ClientProgram<ArpLine>> {
   // The client has the same address in both labs.
   const own = hostsOf(lab.nodes.length).find(({ name }) => name === UPSTREAM_HOST)?.ipv4 ?? "";
-  return ClientProgram.start(lab, join(import.meta.dirname, "arp-program.ts"), [address, own, String(intervalMs)]);
+  return ClientProgram.start(lab, join(import.meta.dirname, "arp-program.ts"), [
+    address,
+    own,
+    String(intervalMs),
+  ]);
 }

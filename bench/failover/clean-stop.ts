@@ -1,11 +1,11 @@
 /**
- * Sends SIGTERM to the leader's speaker while its node continues to run. Counts lost requests, failed connections, and
- * closed connections out of 50 open ones.
+ * Sends SIGTERM to the leader's speaker while its node continues to run. Counts lost requests,
+ * failed connections, and closed connections out of 50 open ones.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Samples, wantedRuns } from "../samples.ts";
 import { CONNECTIONS, Connections } from "../../test/lab/connections.ts";
 import { Prober } from "../../test/lab/prober.ts";
+import { Samples, wantedRuns } from "../samples.ts";
 import { type Scene, onScene } from "./scene.ts";
 
 const RUNS = 10;

@@ -7,22 +7,42 @@ import type { Scene } from "./scene.ts";
 
 const NAMESPACE = "metallb-system";
 const LABELS = { app: "metallb", component: "speaker" } as const;
-/** MetalLB has no metric for its members. Within this time, all know each other again, and the address is back on its first node. */
+/**
+ * MetalLB has no metric for its members. Within this time, all know each other again, and the
+ * address is back on its first node.
+ */
 const SETTLE_MS = 15_000;
 
 /**
- * Replaces Herald's speakers with those of the real MetalLB. The Service keeps its address. `scripts/setup peers` builds
- * MetalLB. @returns the scene to use from now on
+ * Replaces Herald's speakers with those of the real MetalLB. The Service keeps its address.
+ * `scripts/setup peers` builds MetalLB.
+ *
+ * @returns the scene to use from now on
  */
 export async function switchToMetalLb(scene: Scene): Promise<Scene> {
   const { lab } = scene;
-  await lab.kubectl(["delete", "daemonset/speaker", "-n", NAMESPACE, "--cascade=foreground", "--wait=true"]);
+  await lab.kubectl([
+    "delete",
+    "daemonset/speaker",
+    "-n",
+    NAMESPACE,
+    "--cascade=foreground",
+    "--wait=true",
+  ]);
   await lab.apply(JSON.stringify(daemonSet()));
   const whole = async (): Promise<void> => {
-    await eventually(async () => {
-      const ready = await lab.kubectl(["get", "nodes", "-o", `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`]);
-      assert.doesNotMatch(ready, /False|Unknown/);
-    }, { timeoutMs: 90_000, what: "all nodes to be Ready" });
+    await eventually(
+      async () => {
+        const ready = await lab.kubectl([
+          "get",
+          "nodes",
+          "-o",
+          `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
+        ]);
+        assert.doesNotMatch(ready, /False|Unknown/);
+      },
+      { timeoutMs: 90_000, what: "all nodes to be Ready" },
+    );
     await sleep(SETTLE_MS);
     await scene.leader();
   };
@@ -31,7 +51,10 @@ export async function switchToMetalLb(scene: Scene): Promise<Scene> {
 }
 
 function daemonSet(): object {
-  const field = (name: string, fieldPath: string): object => ({ name, valueFrom: { fieldRef: { fieldPath } } });
+  const field = (name: string, fieldPath: string): object => ({
+    name,
+    valueFrom: { fieldRef: { fieldPath } },
+  });
   return {
     apiVersion: "apps/v1",
     kind: "DaemonSet",
@@ -39,21 +62,31 @@ function daemonSet(): object {
     spec: {
       selector: { matchLabels: LABELS },
       template: {
-        metadata: { labels: LABELS, annotations: { [PROGRAM_ANNOTATION]: join(import.meta.dirname, "metallb-program.ts") } },
+        metadata: {
+          labels: LABELS,
+          annotations: { [PROGRAM_ANNOTATION]: join(import.meta.dirname, "metallb-program.ts") },
+        },
         spec: {
           hostNetwork: true,
           tolerations: [{ operator: "Exists" }],
-          containers: [{
-            name: "speaker",
-            image: "metallb:lab",
-            args: ["--port=7472"],
-            env: [
-              field("METALLB_ML_BIND_ADDR", "status.podIP"),
-              { name: "METALLB_ML_LABELS", value: Object.entries(LABELS).map(([key, value]) => `${key}=${value}`).join(",") },
-              { name: "METALLB_ML_SECRET_KEY_PATH", value: "/etc/ml_secret_key" },
-            ],
-            volumeMounts: [{ name: "memberlist", mountPath: "/etc/ml_secret_key" }],
-          }],
+          containers: [
+            {
+              name: "speaker",
+              image: "metallb:lab",
+              args: ["--port=7472"],
+              env: [
+                field("METALLB_ML_BIND_ADDR", "status.podIP"),
+                {
+                  name: "METALLB_ML_LABELS",
+                  value: Object.entries(LABELS)
+                    .map(([key, value]) => `${key}=${value}`)
+                    .join(","),
+                },
+                { name: "METALLB_ML_SECRET_KEY_PATH", value: "/etc/ml_secret_key" },
+              ],
+              volumeMounts: [{ name: "memberlist", mountPath: "/etc/ml_secret_key" }],
+            },
+          ],
           volumes: [{ name: "memberlist", secret: { secretName: "memberlist" } }],
         },
       },

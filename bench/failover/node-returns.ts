@@ -1,10 +1,13 @@
-/** A node returns while 50 connections are open. No address should move, and no connection should close. */
+/**
+ * A node returns while 50 connections are open. No address should move, and no connection should
+ * close.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
+import { CONNECTIONS, Connections } from "../../test/lab/connections.ts";
 import { CLIENT } from "../../test/lab/lab.ts";
+import { Prober } from "../../test/lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { announcementsIn, movesIn } from "./announcements.ts";
-import { CONNECTIONS, Connections } from "../../test/lab/connections.ts";
-import { Prober } from "../../test/lab/prober.ts";
 import { type Scene, onScene } from "./scene.ts";
 
 const RUNS = 3;
@@ -21,7 +24,10 @@ if (samples.count < runs) {
 samples.printSum("moves", { what: "moves of the address", goal: "0" });
 samples.printSum("udpLost", { what: "UDP requests lost", goal: "0" });
 samples.printSum("tcpFailed", { what: "new TCP connections failed", goal: "0" });
-samples.printSum("closed", { what: `established connections closed, ${CONNECTIONS} in each run`, goal: "0" });
+samples.printSum("closed", {
+  what: `established connections closed, ${CONNECTIONS} in each run`,
+  goal: "0",
+});
 
 async function comeBack(scene: Scene): Promise<Record<string, number>> {
   const { lab, address } = scene;
@@ -40,5 +46,10 @@ async function comeBack(scene: Scene): Promise<Record<string, number>> {
   await sleep(AFTER_MS);
   const attempts = await again.stop();
   const closed = (await connections.stop()).length;
-  return { moves: movesIn(announcementsIn(await capture.stop())), udpLost: attempts.failed("udp"), tcpFailed: attempts.failed("tcp"), closed };
+  return {
+    moves: movesIn(announcementsIn(await capture.stop())),
+    udpLost: attempts.failed("udp"),
+    tcpFailed: attempts.failed("tcp"),
+    closed,
+  };
 }

@@ -1,10 +1,10 @@
 /**
- * The leader's node loses power repeatedly: what is the longest gap for a client? Uses the default profile, and fewer runs
- * with the fast one and with MetalLB.
+ * The leader's node loses power repeatedly: what is the longest gap for a client? Uses the default
+ * profile, and fewer runs with the fast one and with MetalLB.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Samples, wantedRuns } from "../samples.ts";
 import { Prober } from "../../test/lab/prober.ts";
+import { Samples, wantedRuns } from "../samples.ts";
 import { switchToMetalLb } from "./metallb.ts";
 import { type Scene, onScene } from "./scene.ts";
 
@@ -18,14 +18,26 @@ const GOALS = {
   fast: { p50: "< 350 ms", p95: "< 500 ms", max: "< 1000 ms" },
 };
 
-for (const [profile, runs] of [["default", wantedRuns(RUNS)], ["fast", Math.ceil(wantedRuns(RUNS) * (RUNS_FAST / RUNS))]] as const) {
+for (const [profile, runs] of [
+  ["default", wantedRuns(RUNS)],
+  ["fast", Math.ceil(wantedRuns(RUNS) * (RUNS_FAST / RUNS))],
+] as const) {
   const samples = new Samples("failover-power-off", `profile ${profile}`);
   if (samples.count < runs) {
-    await onScene({ name: "bench-power", herald: { speakerArgs: [`--profile=${profile}`] } }, async (scene) => {
-      while (samples.count < runs) samples.add(await cut(scene));
+    await onScene(
+      { name: "bench-power", herald: { speakerArgs: [`--profile=${profile}`] } },
+      async (scene) => {
+        while (samples.count < runs) samples.add(await cut(scene));
+      },
+    );
+  }
+  for (const protocol of ["udp", "tcp"] as const) {
+    samples.printQuantiles(protocol, {
+      what: `longest gap, ${protocol.toUpperCase()}`,
+      unit: "ms",
+      goals: GOALS[profile],
     });
   }
-  for (const protocol of ["udp", "tcp"] as const) samples.printQuantiles(protocol, { what: `longest gap, ${protocol.toUpperCase()}`, unit: "ms", goals: GOALS[profile] });
 }
 
 const metallb = new Samples("failover-power-off", "MetalLB");
@@ -36,7 +48,13 @@ if (metallb.count < metallbRuns) {
     while (metallb.count < metallbRuns) metallb.add(await cut(other));
   });
 }
-for (const protocol of ["udp", "tcp"] as const) metallb.printQuantiles(protocol, { what: `longest gap, ${protocol.toUpperCase()}`, unit: "ms", goals: { p50: "to compare", max: "to compare" } });
+for (const protocol of ["udp", "tcp"] as const) {
+  metallb.printQuantiles(protocol, {
+    what: `longest gap, ${protocol.toUpperCase()}`,
+    unit: "ms",
+    goals: { p50: "to compare", max: "to compare" },
+  });
+}
 
 async function cut(scene: Scene): Promise<{ udp: number; tcp: number }> {
   const { lab } = scene;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { eventually } from "../../test/lab/eventually.ts";
 import { type HeraldOptions, checkHeraldBuilt } from "../../test/lab/herald.ts";
+import { BACKEND_HOST } from "../../test/lab/hosts.ts";
 import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
 import { metricOf } from "../../test/lab/metrics.ts";
-import { BACKEND_HOST } from "../../test/lab/hosts.ts";
 
 /**
- * The scene of the failover benchmarks: three nodes, and a Service. Its pods run on a separate host, so that they survive
- * the failure of a node.
+ * The scene of the failover benchmarks: three nodes, and a Service. Its pods run on a separate
+ * host, so that they survive the failure of a node.
  */
 export interface Scene {
   readonly lab: Lab;
@@ -49,10 +49,13 @@ spec: {}
 `;
 
 /**
- * Starts a new lab with the scene, runs `play`, and stops the lab in any case. An error is printed, and becomes the exit
- * code.
+ * Starts a new lab with the scene, runs `play`, and stops the lab in any case. An error is printed,
+ * and becomes the exit code.
  */
-export async function onScene({ name, herald = {}, replicas = 2 }: SceneOptions, play: (scene: Scene) => Promise<void>): Promise<void> {
+export async function onScene(
+  { name, herald = {}, replicas = 2 }: SceneOptions,
+  play: (scene: Scene) => Promise<void>,
+): Promise<void> {
   const reason = whyNoLab();
   if (reason !== undefined) throw new Error(reason);
   checkHeraldBuilt();
@@ -74,7 +77,9 @@ export async function onScene({ name, herald = {}, replicas = 2 }: SceneOptions,
 function sceneOf(lab: Lab): Scene {
   const answering = async (count: number): Promise<string> => {
     const macs = new Set(await lab.arping(CLIENT, ADDRESS, { count }));
-    for (const node of lab.nodes) if (macs.size === 1 && macs.has(await lab.nodeMac(node))) return node;
+    for (const node of lab.nodes) {
+      if (macs.size === 1 && macs.has(await lab.nodeMac(node))) return node;
+    }
     throw new Error(`answers for ${ADDRESS} come from [${[...macs].join(" ")}]`);
   };
   return {
@@ -82,19 +87,54 @@ function sceneOf(lab: Lab): Scene {
     address: ADDRESS,
     tcpPort: TCP_PORT,
     udpPort: UDP_PORT,
-    leader: () => eventually(() => answering(1), { timeoutMs: 20_000, what: "an answer for the address" }),
+    leader: () =>
+      eventually(() => answering(1), { timeoutMs: 20_000, what: "an answer for the address" }),
     async whole() {
-      await eventually(async () => {
-        // The host of the pods is also a Node. It's excluded from load balancers, so its speaker never leads.
-        const speakers = (await lab.kubectl(["get", "pods", "-n", "metallb-system", "-l", "app.kubernetes.io/component=speaker", "-o", `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`])).trim().split(" ");
-        assert.deepEqual(speakers, [...lab.nodes, BACKEND_HOST].map(() => "True"), "speakers' readiness");
-        const nodes = await lab.kubectl(["get", "nodes", "-l", "!node.kubernetes.io/exclude-from-external-load-balancers", "-o", `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`]);
-        assert.equal(nodes.trim(), lab.nodes.map(() => "True").join(" "), "nodes' readiness");
-        for (const node of lab.nodes) {
-          assert.equal(await metricOf(lab, { node, program: "speaker" }, "herald_members", { state: "alive" }), lab.nodes.length, `members that ${node} knows`);
-        }
-        await answering(3);
-      }, { ...WHOLE, what: "the cluster to be whole" });
+      await eventually(
+        async () => {
+          // The host of the pods is also a Node. It's excluded from load balancers, so its speaker
+          // never leads.
+          const speakers = (
+            await lab.kubectl([
+              "get",
+              "pods",
+              "-n",
+              "metallb-system",
+              "-l",
+              "app.kubernetes.io/component=speaker",
+              "-o",
+              `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
+            ])
+          )
+            .trim()
+            .split(" ");
+          assert.deepEqual(
+            speakers,
+            [...lab.nodes, BACKEND_HOST].map(() => "True"),
+            "speakers' readiness",
+          );
+          const nodes = await lab.kubectl([
+            "get",
+            "nodes",
+            "-l",
+            "!node.kubernetes.io/exclude-from-external-load-balancers",
+            "-o",
+            `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
+          ]);
+          assert.equal(nodes.trim(), lab.nodes.map(() => "True").join(" "), "nodes' readiness");
+          for (const node of lab.nodes) {
+            assert.equal(
+              await metricOf(lab, { node, program: "speaker" }, "herald_members", {
+                state: "alive",
+              }),
+              lab.nodes.length,
+              `members that ${node} knows`,
+            );
+          }
+          await answering(3);
+        },
+        { ...WHOLE, what: "the cluster to be whole" },
+      );
     },
   };
 }

@@ -1,11 +1,12 @@
 /**
- * SIGKILL to the leader's speaker while a client sends ARP requests and uses 50 open connections. The address must stay where
- * it is: how long does no speaker answer, and how many connections close?
+ * SIGKILL to the leader's speaker while a client sends ARP requests and uses 50 open connections.
+ * The address must stay where it is: how long does no speaker answer, and how many connections
+ * close?
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Connections } from "../../test/lab/connections.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { startArpWatch } from "./arp-watch.ts";
-import { Connections } from "../../test/lab/connections.ts";
 import { type Scene, onScene } from "./scene.ts";
 
 const RUNS = 20;
@@ -20,7 +21,11 @@ if (samples.count < runs) {
     while (samples.count < runs) samples.add(await kill(scene));
   });
 }
-samples.printQuantiles("gap", { what: "longest time without an ARP answer", unit: "ms", goals: { p50: "< 600 ms" } });
+samples.printQuantiles("gap", {
+  what: "longest time without an ARP answer",
+  unit: "ms",
+  goals: { p50: "< 600 ms" },
+});
 samples.printSum("closed", { what: "established connections closed, 50 in each run", goal: "0" });
 samples.printSum("others", { what: "answers that name another node", goal: "0" });
 
@@ -35,7 +40,11 @@ async function kill(scene: Scene): Promise<{ gap: number; closed: number; others
   await lab.crashSpeaker(leader);
   await sleep(AFTER_MS);
   const answers = (await watch.stop()).filter(([answeredAt]) => answeredAt >= killed - PHASE_MS);
-  const gap = Math.max(...answers.slice(1).map(([answeredAt], index) => answeredAt - (answers[index]?.[0] ?? answeredAt)));
+  const gap = Math.max(
+    ...answers
+      .slice(1)
+      .map(([answeredAt], index) => answeredAt - (answers[index]?.[0] ?? answeredAt)),
+  );
   const others = answers.filter(([, mac]) => mac !== undefined && mac !== own).length;
   const closed = (await connections.stop()).length;
   await scene.whole();

@@ -1,6 +1,6 @@
 /**
- * Load this before a program (`NODE_OPTIONS=--import=...`). It blocks the main thread for 50 ms of every 100. Workers aren't
- * affected.
+ * Load this before a program (`NODE_OPTIONS=--import=...`). It blocks the main thread for 50 ms of
+ * every 100. Workers aren't affected.
  */
 import { isMainThread } from "node:worker_threads";
 

@@ -1,6 +1,6 @@
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
 /** The logs of Herald's pods, for a bug report. */
 import { isReady, podsOf } from "../../lib/diagnosis/speaker-settings.ts";
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
 import { fieldsOf, numberOf } from "../../lib/diagnosis/speaker-statuses.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
 
@@ -9,26 +9,63 @@ const MAX_PODS = 20;
 const MAX_LINES = 5000;
 const MAX_BYTES = 2 * 1024 * 1024;
 
-/** Runs kubectl. @throws Error with its message */
-type Kubectl = (args: readonly string[], options: { readonly maxOutput: number }) => Promise<string>;
+/**
+ * Runs kubectl.
+ *
+ * @throws Error with its message
+ */
+type Kubectl = (
+  args: readonly string[],
+  options: { readonly maxOutput: number },
+) => Promise<string>;
 
-/** Texts by file name: of the controllers first, then of speakers that aren't ready, and then of others. A failure is a text too. */
-export async function heraldLogs({ pods, namespace }: Snapshot, kubectl: Kubectl): Promise<ReadonlyMap<string, string>> {
-  const speakers = podsOf(pods, "speaker").toSorted((a, b) => Number(isReady(a)) - Number(isReady(b)));
+/**
+ * Texts by file name: of the controllers first, then of speakers that aren't ready, and then of
+ * others. A failure is a text too.
+ */
+export async function heraldLogs(
+  { pods, namespace }: Snapshot,
+  kubectl: Kubectl,
+): Promise<ReadonlyMap<string, string>> {
+  const speakers = podsOf(pods, "speaker").toSorted(
+    (a, b) => Number(isReady(a)) - Number(isReady(b)),
+  );
   const logs = new Map<string, string>();
   const read = async (pod: Pod, container: string, more: readonly string[]): Promise<string> => {
-    const args = ["logs", "--namespace", namespace, pod.metadata.name, "--container", container, `--tail=${MAX_LINES}`, `--limit-bytes=${MAX_BYTES}`, ...more];
-    return kubectl(args, { maxOutput: MAX_BYTES }).catch((error: unknown) => `${error instanceof Error ? error.message : String(error)}\n`);
+    const args = [
+      "logs",
+      "--namespace",
+      namespace,
+      pod.metadata.name,
+      "--container",
+      container,
+      `--tail=${MAX_LINES}`,
+      `--limit-bytes=${MAX_BYTES}`,
+      ...more,
+    ];
+    return kubectl(args, { maxOutput: MAX_BYTES }).catch(
+      (error: unknown) => `${error instanceof Error ? error.message : String(error)}\n`,
+    );
   };
-  const chosen = [...podsOf(pods, "controller").map((pod) => ({ pod, container: "controller" })), ...speakers.map((pod) => ({ pod, container: "speaker" }))].slice(0, MAX_PODS);
+  const chosen = [
+    ...podsOf(pods, "controller").map((pod) => ({ pod, container: "controller" })),
+    ...speakers.map((pod) => ({ pod, container: "speaker" })),
+  ].slice(0, MAX_PODS);
   for (const { pod, container } of chosen) {
     logs.set(`${pod.metadata.name}.log`, await read(pod, container, []));
-    if (hasRestarted(pod, container)) logs.set(`${pod.metadata.name}.previous.log`, await read(pod, container, ["--previous"]));
+    if (hasRestarted(pod, container)) {
+      logs.set(`${pod.metadata.name}.previous.log`, await read(pod, container, ["--previous"]));
+    }
   }
   return logs;
 }
 
 function hasRestarted({ status }: Pod, container: string): boolean {
   const states = fieldsOf(status)["containerStatuses"];
-  return Array.isArray(states) && states.map(fieldsOf).some(({ name, restartCount }) => name === container && numberOf(restartCount) > 0);
+  return (
+    Array.isArray(states) &&
+    states
+      .map(fieldsOf)
+      .some(({ name, restartCount }) => name === container && numberOf(restartCount) > 0)
+  );
 }

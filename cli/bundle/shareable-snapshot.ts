@@ -1,27 +1,34 @@
-/**
- * The parts of a snapshot that a bug report needs. It has no field that can contain a secret: no password, no annotation that
- * Herald doesn't read, and no environment or arguments of other programs. The model reports the same about it.
- */
-import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
-import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
 import { podsOf } from "../../lib/diagnosis/speaker-settings.ts";
+import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
 import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
+/**
+ * The parts of a snapshot that a bug report needs. It has no field that can contain a secret: no
+ * password, no annotation that Herald doesn't read, and no environment or arguments of other
+ * programs. The model reports the same about it.
+ */
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 
 const REMOVED = "(removed)";
 /** The containers of Herald's pods that run Herald. */
 const OWN_CONTAINERS = new Set(["controller", "speaker"]);
 
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
-  const services = snapshot.services.filter(({ spec }) => spec.type === "LoadBalancer").map(withoutNotes);
-  const keys = new Set(services.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`));
+  const services = snapshot.services
+    .filter(({ spec }) => spec.type === "LoadBalancer")
+    .map(withoutNotes);
+  const keys = new Set(
+    services.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`),
+  );
   const clean = <T extends KubeObject>(objects: readonly T[]): T[] => objects.map(withoutNotes);
   return {
     namespace: snapshot.namespace,
     at: snapshot.at,
     services,
-    endpointSlices: clean(snapshot.endpointSlices.filter((slice) => keys.has(serviceKeyOfSlice(slice) ?? ""))),
+    endpointSlices: clean(
+      snapshot.endpointSlices.filter((slice) => keys.has(serviceKeyOfSlice(slice) ?? "")),
+    ),
     nodes: snapshot.nodes.map(nodeOf),
     pools: clean(snapshot.pools),
     l2Advertisements: clean(snapshot.l2Advertisements),
@@ -34,7 +41,11 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     bgpSessions: clean(snapshot.bgpSessions),
     configurationStates: clean(snapshot.configurationStates),
     pods: [...podsOf(snapshot.pods, "controller"), ...podsOf(snapshot.pods, "speaker")].map(podOf),
-    events: clean([...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents].filter((event) => concerns(event, snapshot.namespace, keys))),
+    events: clean(
+      [...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents].filter((event) =>
+        concerns(event, snapshot.namespace, keys),
+      ),
+    ),
     nodeEvents: [],
     ownEvents: [],
   };
@@ -50,8 +61,17 @@ function withoutPassword(peer: CustomResource): CustomResource {
 }
 
 function nodeOf({ metadata, status }: Node): Node {
-  const { conditions, addresses, nodeInfo } = fieldsOf(status) as NonNullable<Node["status"]> & { readonly nodeInfo?: unknown };
-  return { metadata: stripMetadata(metadata), status: { ...(conditions === undefined ? {} : { conditions }), ...(addresses === undefined ? {} : { addresses }), ...(nodeInfo === undefined ? {} : { nodeInfo }) } };
+  const { conditions, addresses, nodeInfo } = fieldsOf(status) as NonNullable<Node["status"]> & {
+    readonly nodeInfo?: unknown;
+  };
+  return {
+    metadata: stripMetadata(metadata),
+    status: {
+      ...(conditions === undefined ? {} : { conditions }),
+      ...(addresses === undefined ? {} : { addresses }),
+      ...(nodeInfo === undefined ? {} : { nodeInfo }),
+    },
+  };
 }
 
 function podOf({ metadata, spec, status }: Pod): Pod {
@@ -63,7 +83,11 @@ function podOf({ metadata, spec, status }: Pod): Pod {
     spec: {
       ...(nodeName === undefined ? {} : { nodeName }),
       ...(hostNetwork === undefined ? {} : { hostNetwork }),
-      containers: containers.map(({ name, image = "", args = [] }) => ({ name, image, ...(OWN_CONTAINERS.has(name) ? { args } : {}) })),
+      containers: containers.map(({ name, image = "", args = [] }) => ({
+        name,
+        image,
+        ...(OWN_CONTAINERS.has(name) ? { args } : {}),
+      })),
     },
     status: {
       ...(phase === undefined ? {} : { phase }),
@@ -78,17 +102,34 @@ function podOf({ metadata, spec, status }: Pod): Pod {
 /** Without messages, which can contain the last output of a program. */
 function containerOf(value: unknown): object {
   const { name, ready, restartCount, imageID, state, lastState } = fieldsOf(value);
-  return { name, ready, restartCount, imageID, state: stateOf(state), lastState: stateOf(lastState) };
+  return {
+    name,
+    ready,
+    restartCount,
+    imageID,
+    state: stateOf(state),
+    lastState: stateOf(lastState),
+  };
 }
 
 function stateOf(value: unknown): object {
-  return Object.fromEntries(Object.entries(fieldsOf(value)).map(([kind, details]) => {
-    const { reason, exitCode, startedAt, finishedAt } = fieldsOf(details);
-    return [kind, { reason, exitCode, startedAt, finishedAt }];
-  }));
+  return Object.fromEntries(
+    Object.entries(fieldsOf(value)).map(([kind, details]) => {
+      const { reason, exitCode, startedAt, finishedAt } = fieldsOf(details);
+      return [kind, { reason, exitCode, startedAt, finishedAt }];
+    }),
+  );
 }
 
 /** Whether the event is about a Service with an address or about Herald, or comes from Herald. */
-function concerns({ involvedObject: { kind, namespace = "", name }, source }: CoreEvent, own: string, services: ReadonlySet<string>): boolean {
-  return namespace === own || (kind === "Service" && services.has(`${namespace}/${name}`)) || textOf(fieldsOf(source)["component"]).startsWith("metallb-");
+function concerns(
+  { involvedObject: { kind, namespace = "", name }, source }: CoreEvent,
+  own: string,
+  services: ReadonlySet<string>,
+): boolean {
+  return (
+    namespace === own ||
+    (kind === "Service" && services.has(`${namespace}/${name}`)) ||
+    textOf(fieldsOf(source)["component"]).startsWith("metallb-")
+  );
 }

@@ -3,8 +3,15 @@ import { writeFile } from "node:fs/promises";
 import { gzipSync } from "node:zlib";
 import { packTar } from "modern-tar";
 
-/** Writes a new .tar.gz file that only its owner can read. The keys are paths. @throws Error when the file exists or can't be written */
-export async function writeTarFile(path: string, files: ReadonlyMap<string, string>): Promise<void> {
+/**
+ * Writes a new .tar.gz file that only its owner can read. The keys are paths.
+ *
+ * @throws Error when the file exists or can't be written
+ */
+export async function writeTarFile(
+  path: string,
+  files: ReadonlyMap<string, string>,
+): Promise<void> {
   const entries = [...files].map(([name, text]) => {
     const body = Buffer.from(text);
     return { header: { name, size: body.length, mode: 0o600 }, body };

@@ -1,6 +1,16 @@
 import { describe, expect, it } from "vitest";
 import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
-import { bgpStatus, endpoints, event, node, pod, resource, service, session, snapshotWith } from "../../lib/diagnosis/snapshot-fake.ts";
+import {
+  bgpStatus,
+  endpoints,
+  event,
+  node,
+  pod,
+  resource,
+  service,
+  session,
+  snapshotWith,
+} from "../../lib/diagnosis/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
@@ -8,34 +18,95 @@ import { herald } from "../command-fake.ts";
 
 const SECRET = "hunter2-do-not-share";
 
-/** The object with a secret in every place of its metadata that a user or a tool can fill with any text. */
+/**
+ * The object with a secret in every place of its metadata that a user or a tool can fill with any
+ * text.
+ */
 function planted<T extends KubeObject>(object: T): T {
-  const annotations = { ...object.metadata.annotations, "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({ spec: { password: SECRET } }), "example.com/token": SECRET };
-  return { ...object, metadata: { ...object.metadata, annotations, managedFields: [{ manager: SECRET }], finalizers: [SECRET] } };
+  const annotations = {
+    ...object.metadata.annotations,
+    "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({
+      spec: { password: SECRET },
+    }),
+    "example.com/token": SECRET,
+  };
+  return {
+    ...object,
+    metadata: {
+      ...object.metadata,
+      annotations,
+      managedFields: [{ manager: SECRET }],
+      finalizers: [SECRET],
+    },
+  };
 }
 
 /** A cluster with a secret everywhere. */
 function cluster(): Snapshot {
   const container = { env: [{ name: "TOKEN", value: SECRET }], command: ["run", SECRET] };
   const speaker = pod("speaker", "node1", ["--ignore-exclude-lb"]);
-  const pods = [pod("controller", "node1"), pod("speaker", "node2"), {
-    ...speaker,
-    spec: { ...speaker.spec, containers: [{ ...speaker.spec?.containers?.[0], name: "speaker", ...container }, { name: "sidecar", args: [`--password=${SECRET}`] }], volumes: [{ name: SECRET }] },
-    status: { ...speaker.status, containerStatuses: [{ name: "speaker", restartCount: 1, lastState: { terminated: { exitCode: 1, reason: "Error", message: SECRET } } }] },
-  }, { metadata: { namespace: "metallb-system", name: "other" }, spec: { containers: [{ name: "speaker", args: [SECRET] }] } }];
+  const pods = [
+    pod("controller", "node1"),
+    pod("speaker", "node2"),
+    {
+      ...speaker,
+      spec: {
+        ...speaker.spec,
+        containers: [
+          { ...speaker.spec?.containers?.[0], name: "speaker", ...container },
+          { name: "sidecar", args: [`--password=${SECRET}`] },
+        ],
+        volumes: [{ name: SECRET }],
+      },
+      status: {
+        ...speaker.status,
+        containerStatuses: [
+          {
+            name: "speaker",
+            restartCount: 1,
+            lastState: { terminated: { exitCode: 1, reason: "Error", message: SECRET } },
+          },
+        ],
+      },
+    },
+    {
+      metadata: { namespace: "metallb-system", name: "other" },
+      spec: { containers: [{ name: "speaker", args: [SECRET] }] },
+    },
+  ];
   const lists = snapshotWith({
-    services: [service("web", "10.0.0.1", { annotations: { "metallb.io/allow-shared-ip": "key" } }), service("internal", undefined, { type: "ClusterIP", labels: { note: SECRET } })],
+    services: [
+      service("web", "10.0.0.1", { annotations: { "metallb.io/allow-shared-ip": "key" } }),
+      service("internal", undefined, { type: "ClusterIP", labels: { note: SECRET } }),
+    ],
     endpointSlices: [endpoints("web", "node1"), endpoints(SECRET, "node1")],
-    nodes: [{ ...node("node1"), spec: { providerID: SECRET } } as ReturnType<typeof node>, node("node2", { "node.kubernetes.io/exclude-from-external-load-balancers": "" })],
-    bgpPeers: [resource("router", { myASN: 1, peerASN: 2, peerAddress: "10.0.0.254", password: SECRET }), resource("second", { myASN: 1, peerASN: 2, peerAddress: "10.0.0.253", passwordSecret: { name: "router-password" } })],
+    nodes: [
+      { ...node("node1"), spec: { providerID: SECRET } } as ReturnType<typeof node>,
+      node("node2", { "node.kubernetes.io/exclude-from-external-load-balancers": "" }),
+    ],
+    bgpPeers: [
+      resource("router", { myASN: 1, peerASN: 2, peerAddress: "10.0.0.254", password: SECRET }),
+      resource("second", {
+        myASN: 1,
+        peerASN: 2,
+        peerAddress: "10.0.0.253",
+        passwordSecret: { name: "router-password" },
+      }),
+    ],
     bgpAdvertisements: [resource("all", {})],
     bgpStatuses: [bgpStatus("web", "node1", "router")],
     bgpSessions: [session("node1", "Established")],
     configurationStates: [resource("controller", {}, { result: "Valid" })],
     pods,
-    events: [event("Service", "web", "IPAllocated", "Assigned IP"), event("Service", "internal", "Other", SECRET)],
+    events: [
+      event("Service", "web", "IPAllocated", "Assigned IP"),
+      event("Service", "internal", "Other", SECRET),
+    ],
   });
-  const all = Object.entries(lists).map(([name, value]) => [name, Array.isArray(value) ? (value as KubeObject[]).map(planted) : value]);
+  const all = Object.entries(lists).map(([name, value]) => [
+    name,
+    Array.isArray(value) ? (value as KubeObject[]).map(planted) : value,
+  ]);
   // The same lists, with more in their objects.
   return Object.fromEntries(all) as unknown as Snapshot;
 }
@@ -47,7 +118,10 @@ describe("kubectl herald bundle", () => {
     expect(JSON.stringify(snapshot).split(SECRET).length).toBeGreaterThan(50);
     expect(JSON.stringify(shared)).not.toContain(SECRET);
     expect(explainCluster(shared)).toEqual(explainCluster(snapshot));
-    expect(shared.bgpPeers.map(({ spec }) => spec)).toMatchObject([{ password: "(removed)" }, { passwordSecret: { name: "router-password" } }]);
+    expect(shared.bgpPeers.map(({ spec }) => spec)).toMatchObject([
+      { password: "(removed)" },
+      { passwordSecret: { name: "router-password" } },
+    ]);
   });
 
   it("writes an archive with objects, logs, and versions, and lists its contents", async () => {
@@ -62,9 +136,12 @@ describe("kubectl herald bundle", () => {
     const [[file, files = new Map<string, string>()] = []] = archives;
     expect(file).toBe("herald-bundle-20260101T000000Z.tar.gz");
     expect(out).toContain(`Wrote ${file}. It contains no passwords`);
-    const text = (path: string): string | undefined => files.get(`herald-bundle-20260101T000000Z/${path}`);
+    const text = (path: string): string | undefined =>
+      files.get(`herald-bundle-20260101T000000Z/${path}`);
     expect(text("logs/controller-node1.log")).toBe("log of controller-node1\n");
-    expect(text("logs/speaker-node1.previous.log")).toBe("log of speaker-node1 before its restart\n");
+    expect(text("logs/speaker-node1.previous.log")).toBe(
+      "log of speaker-node1 before its restart\n",
+    );
     expect(text("logs/speaker-node2.log")).toBe("the node is gone\n");
     expect(text("versions.json")).toContain("v1.35.0");
     expect(text("status.txt")).toMatch(/1 of 1 Service is reachable/);

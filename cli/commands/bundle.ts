@@ -1,8 +1,8 @@
 /** `kubectl herald bundle`: an archive for a bug report, without secrets. */
 import { buildCommand } from "@stricli/core";
-import { heraldVersion } from "../../lib/runtime/version.ts";
 import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
 import { events, type KubeObject } from "../../lib/kube/objects.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { heraldLogs } from "../bundle/herald-logs.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
@@ -19,37 +19,63 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
   async func({ output, heraldNamespace, filename, ...flags }) {
     const { client } = this.connect(flags);
     const read = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    const { items: podEvents } = await client.list(events, { namespace: read.namespace, fieldSelector: "involvedObject.kind=Pod" });
+    const { items: podEvents } = await client.list(events, {
+      namespace: read.namespace,
+      fieldSelector: "involvedObject.kind=Pod",
+    });
     const snapshot = shareableSnapshot({ ...read, events: [...read.events, ...podEvents] });
     const report = explainCluster(snapshot);
     const { namespace: _namespace, at, ...lists } = snapshot;
-    const kubernetes = await this.kubectl(flags, ["version", "--output=json"]).then((text): unknown => JSON.parse(text)).catch(String);
+    const kubernetes = await this.kubectl(flags, ["version", "--output=json"])
+      .then((text): unknown => JSON.parse(text))
+      .catch(String);
     const logs = await heraldLogs(read, (args, options) => this.kubectl(flags, args, options));
     const files = new Map([
       ["status.txt", describeReport(report)],
       ["report.json", jsonOf(report)],
       ["versions.json", jsonOf({ plugin: heraldVersion, kubernetes })],
-      ...Object.entries<readonly KubeObject[]>(lists).filter(([, objects]) => objects.length > 0).map(([name, objects]) => [`objects/${name}.json`, jsonOf(objects)] as const),
+      ...Object.entries<readonly KubeObject[]>(lists)
+        .filter(([, objects]) => objects.length > 0)
+        .map(([name, objects]) => [`objects/${name}.json`, jsonOf(objects)] as const),
       ...[...logs].map(([name, text]) => [`logs/${name}`, text] as const),
     ]);
 
     const name = `herald-bundle-${at.replaceAll(/[-:]/g, "")}`;
     const file = filename ?? `${name}.tar.gz`;
-    await this.saveArchive(file, new Map([...files].map(([path, text]) => [`${name}/${path}`, text])));
+    await this.saveArchive(
+      file,
+      new Map([...files].map(([path, text]) => [`${name}/${path}`, text])),
+    );
     const contents = [...files].map(([path, text]) => ({ path, bytes: Buffer.byteLength(text) }));
     print(this, output, {
       data: { file, contents },
-      text: () => `${tableOf(["FILE", "BYTES"], contents.map(({ path, bytes }) => [path, String(bytes)]))}
+      text: () => `${tableOf(
+        ["FILE", "BYTES"],
+        contents.map(({ path, bytes }) => [path, String(bytes)]),
+      )}
 Wrote ${file}. It contains no passwords, Secrets, or annotations of your applications.
 It does contain names and IP addresses of your cluster. Check them before you publish the file.
 `,
     });
   },
   parameters: {
-    flags: { ...clusterFlags, filename: { kind: "parsed", parse: String, optional: true, placeholder: "file", brief: "Archive to write. By default, it's in the current directory" } },
+    flags: {
+      ...clusterFlags,
+      filename: {
+        kind: "parsed",
+        parse: String,
+        optional: true,
+        placeholder: "file",
+        brief: "Archive to write. By default, it's in the current directory",
+      },
+    },
     aliases: { ...clusterAliases, f: "filename" },
   },
-  docs: { brief: "Write an archive for a bug report, without secrets", fullDescription: "Writes an archive for a bug report, with Herald's resources, the Services with an address, events, and logs. It contains no secrets.\nExit codes: 0 if the archive was written, 2 if not." },
+  docs: {
+    brief: "Write an archive for a bug report, without secrets",
+    fullDescription:
+      "Writes an archive for a bug report, with Herald's resources, the Services with an address, events, and logs. It contains no secrets.\nExit codes: 0 if the archive was written, 2 if not.",
+  },
 });
 
 function jsonOf(value: unknown): string {

@@ -7,8 +7,14 @@ export const COMPLETE = "__complete";
 
 export const completionCommand = buildCommand<Record<never, never>, [], CliContext>({
   func() {
-    this.process.stdout.write(`#!/bin/sh\n# Save this as kubectl_complete-herald in a directory of your PATH, and make it executable.\nexec kubectl-herald ${COMPLETE} "$@"\n`);
+    this.process.stdout.write(
+      `#!/bin/sh\n# Save this as kubectl_complete-herald in a directory of your PATH, and make it executable.\nexec kubectl-herald ${COMPLETE} "$@"\n`,
+    );
   },
   parameters: {},
-  docs: { brief: "Print the script that completes commands in bash, zsh, and fish", fullDescription: "Prints the script that completes commands. It works in every shell in which kubectl itself completes.\nkubectl herald completion | sudo install -m 755 /dev/stdin /usr/local/bin/kubectl_complete-herald" },
+  docs: {
+    brief: "Print the script that completes commands in bash, zsh, and fish",
+    fullDescription:
+      "Prints the script that completes commands. It works in every shell in which kubectl itself completes.\nkubectl herald completion | sudo install -m 755 /dev/stdin /usr/local/bin/kubectl_complete-herald",
+  },
 });

@@ -1,4 +1,7 @@
-/** `kubectl herald doctor`: finds known faults by name, with the command that fixes each. It also checks what `status` can't see. */
+/**
+ * `kubectl herald doctor`: finds known faults by name, with the command that fixes each. It also
+ * checks what `status` can't see.
+ */
 import { buildCommand } from "@stricli/core";
 import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
@@ -23,20 +26,38 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
     const { surroundings, checked, forbidden } = await readSurroundings(client, snapshot);
     const report = explainCluster(snapshot);
     const { services, pools, nodes, sessions } = report;
-    const counts = [countOf(services.length, "Service"), countOf(pools.length, "pool"), countOf(nodes.length, "node"), countOf(sessions.length, "BGP session")];
-    const skipped = forbidden.length === 0 ? "" : ` You don't have the right to read ${listOf(forbidden)}, so this wasn't checked.`;
+    const counts = [
+      countOf(services.length, "Service"),
+      countOf(pools.length, "pool"),
+      countOf(nodes.length, "node"),
+      countOf(sessions.length, "BGP session"),
+    ];
+    const skipped =
+      forbidden.length === 0
+        ? ""
+        : ` You don't have the right to read ${listOf(forbidden)}, so this wasn't checked.`;
     const diagnosis: Diagnosis = {
       findings: [...surroundingProblems(surroundings, report), ...report.problems],
       checked: `Checked ${listOf([...counts, "Herald's configuration and pods", ...checked], Infinity)}.${skipped}`,
     };
     print(this, output, { data: diagnosis, text: () => describe(diagnosis) });
-    if (diagnosis.findings.some(({ severity }) => severity === "error")) this.process.exitCode = PROBLEMS_FOUND;
-    else if (forbidden.length > 0) this.process.exitCode = COULD_NOT_FIND_OUT;
+    if (diagnosis.findings.some(({ severity }) => severity === "error")) {
+      this.process.exitCode = PROBLEMS_FOUND;
+    } else if (forbidden.length > 0) {
+      this.process.exitCode = COULD_NOT_FIND_OUT;
+    }
   },
   parameters: { flags: clusterFlags, aliases: clusterAliases },
-  docs: { brief: "Find known faults, with the command that fixes each", fullDescription: "Finds known faults, with the command that fixes each. Changes nothing.\nExit codes: 0 if there are no errors, 1 if there are, 2 if you aren't allowed to read everything, or the cluster can't be read." },
+  docs: {
+    brief: "Find known faults, with the command that fixes each",
+    fullDescription:
+      "Finds known faults, with the command that fixes each. Changes nothing.\nExit codes: 0 if there are no errors, 1 if there are, 2 if you aren't allowed to read everything, or the cluster can't be read.",
+  },
 });
 
 function describe({ findings, checked }: Diagnosis): string {
-  return [...findings.map(describeProblem), `${findings.length === 0 ? "Found no faults. " : ""}${checked}\n`].join("\n");
+  return [
+    ...findings.map(describeProblem),
+    `${findings.length === 0 ? "Found no faults. " : ""}${checked}\n`,
+  ].join("\n");
 }

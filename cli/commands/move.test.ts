@@ -12,7 +12,9 @@ function speakers(): (client: FakeKubeClient) => void {
   let before: string | undefined;
   return (client) => {
     const wanted = preferredOf(client);
-    if (wanted !== undefined && wanted !== before) client.put(serviceL2Statuses, l2Status("web", wanted, "HandedOver"));
+    if (wanted !== undefined && wanted !== before) {
+      client.put(serviceL2Statuses, l2Status("web", wanted, "HandedOver"));
+    }
     before = wanted;
   };
 }
@@ -23,49 +25,94 @@ function preferredOf(client: FakeKubeClient, name = "web"): string | undefined {
 
 describe("kubectl herald move", () => {
   it("asks, moves the address, and says who answers", async () => {
-    const { code, out, err } = await herald("move web node2", {}, { answer: "y", meanwhile: speakers() });
-    expect(err).toBe("This moves 10.0.0.1 of default/web from node1 to node2.\nNew connections continue to work. Established connections may break.\nMove? [y/N] ");
-    expect(out).toMatch(/^node2 answers for 10.0.0.1 now. node1 answered until then. The move took 0\.\d s\.\n$/);
+    const { code, out, err } = await herald(
+      "move web node2",
+      {},
+      { answer: "y", meanwhile: speakers() },
+    );
+    expect(err).toBe(
+      "This moves 10.0.0.1 of default/web from node1 to node2.\nNew connections continue to work. Established connections may break.\nMove? [y/N] ",
+    );
+    expect(out).toMatch(
+      /^node2 answers for 10.0.0.1 now. node1 answered until then. The move took 0\.\d s\.\n$/,
+    );
     expect(code).toBe(0);
   });
 
   it("changes nothing without a yes", async () => {
-    const isUntouched = (client: FakeKubeClient): void => expect(preferredOf(client)).toBeUndefined();
-    expect(await herald("move web node2", {}, { answer: "", meanwhile: isUntouched })).toMatchObject({ code: 1, out: "Nothing was changed.\n" });
-    expect(await herald("move web node2", {}, { meanwhile: isUntouched })).toMatchObject({ code: 2, err: expect.stringContaining("add --yes") });
+    const isUntouched = (client: FakeKubeClient): void =>
+      expect(preferredOf(client)).toBeUndefined();
+    expect(
+      await herald("move web node2", {}, { answer: "", meanwhile: isUntouched }),
+    ).toMatchObject({ code: 1, out: "Nothing was changed.\n" });
+    expect(await herald("move web node2", {}, { meanwhile: isUntouched })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("add --yes"),
+    });
   });
 
   it("changes the annotation twice if it names the node already", async () => {
     const web = service("web", "10.0.0.1", { annotations: { [PREFERRED]: "node2" } });
     const seen = new Set<string | undefined>();
     const move = speakers();
-    const { code } = await herald("move 10.0.0.1 node2 --yes", { services: [web] }, { meanwhile: (client) => {
-      seen.add(preferredOf(client));
-      if (seen.size > 1) move(client);
-    } });
+    const { code } = await herald(
+      "move 10.0.0.1 node2 --yes",
+      { services: [web] },
+      {
+        meanwhile: (client) => {
+          seen.add(preferredOf(client));
+          if (seen.size > 1) move(client);
+        },
+      },
+    );
     expect([code, [...seen]]).toEqual([0, ["node1", "node2"]]);
   });
 
   it("moves the Services that share the address together", async () => {
     const shared = { annotations: { "metallb.io/allow-shared-ip": "yes" } };
-    const cluster = { services: [service("web", "10.0.0.1", shared), service("mail", "10.0.0.1", shared)], endpointSlices: [endpoints("web", "node1"), endpoints("mail", "node1")] };
+    const cluster = {
+      services: [service("web", "10.0.0.1", shared), service("mail", "10.0.0.1", shared)],
+      endpointSlices: [endpoints("web", "node1"), endpoints("mail", "node1")],
+    };
     const move = speakers();
     let mail: string | undefined;
-    expect((await herald("move web node2 -y", cluster, { meanwhile: (client) => {
-      mail = preferredOf(client, "mail");
-      move(client);
-    } })).code).toBe(0);
+    expect(
+      (
+        await herald("move web node2 -y", cluster, {
+          meanwhile: (client) => {
+            mail = preferredOf(client, "mail");
+            move(client);
+          },
+        })
+      ).code,
+    ).toBe(0);
     expect(mail).toBe("node2");
   });
 
   it("ends with 1 if the node can't or doesn't take the address", async () => {
-    expect(await herald("move web node9 --yes")).toMatchObject({ code: 1, out: "There is no node node9. 'kubectl get nodes' lists all nodes.\n" });
-    expect(await herald("move web node2 --yes")).toMatchObject({ code: 1, out: expect.stringMatching(/^node2 didn't take 10.0.0.1 within 75\.\d s, so node1 still answers/) });
+    expect(await herald("move web node9 --yes")).toMatchObject({
+      code: 1,
+      out: "There is no node node9. 'kubectl get nodes' lists all nodes.\n",
+    });
+    expect(await herald("move web node2 --yes")).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(
+        /^node2 didn't take 10.0.0.1 within 75\.\d s, so node1 still answers/,
+      ),
+    });
   });
 
   it("says which right is missing", async () => {
     const client = new FakeKubeClient();
-    client.failNext({ verb: "patch", error: new KubeError({ code: 403, reason: "Forbidden", message: "services is forbidden" }) });
-    expect(await herald("move web node2 --yes", {}, { client })).toMatchObject({ code: 2, err: expect.stringContaining("You don't have the rights for this command: services is forbidden") });
+    client.failNext({
+      verb: "patch",
+      error: new KubeError({ code: 403, reason: "Forbidden", message: "services is forbidden" }),
+    });
+    expect(await herald("move web node2 --yes", {}, { client })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(
+        "You don't have the rights for this command: services is forbidden",
+      ),
+    });
   });
 });

@@ -1,4 +1,7 @@
-/** `kubectl herald move SERVICE NODE`: hands the address of a Service over to a node that you choose. */
+/**
+ * `kubectl herald move SERVICE NODE`: hands the address of a Service over to a node that you
+ * choose.
+ */
 import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
 import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster-view.ts";
@@ -21,33 +24,63 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
   async func({ output, heraldNamespace, namespace, yes, ...flags }, wanted, to) {
     const connection = this.connect(flags);
     const { client } = connection;
-    const view = viewOf(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }));
+    const view = viewOf(
+      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
+    );
     const key = keyOf(view, wanted, namespace ?? connection.namespace);
     const plan = planMove(view, key, to);
     const finish = (moved: boolean, message: string): void => {
-      print(this, output, { data: { service: key, to, moved, message }, text: () => `${message}\n` });
+      print(this, output, {
+        data: { service: key, to, moved, message },
+        text: () => `${message}\n`,
+      });
       if (!moved && plan.kind !== "done") this.process.exitCode = PROBLEMS_FOUND;
     };
     if (plan.kind !== "possible") return finish(false, plan.message);
-    if (!yes && !(await isConfirmed(this, `This moves ${listOf(plan.addresses)} of ${listOf(plan.services)} from ${plan.from} to ${to}.\nNew connections continue to work. Established connections may break.`))) return finish(false, "Nothing was changed.");
+    if (
+      !yes &&
+      !(await isConfirmed(
+        this,
+        `This moves ${listOf(plan.addresses)} of ${listOf(plan.services)} from ${plan.from} to ${to}.\nNew connections continue to work. Established connections may break.`,
+      ))
+    ) {
+      return finish(false, "Nothing was changed.");
+    }
 
     const began = this.clock.now();
     const moved = await handOver({ ...plan, to }, { client, clock: this.clock, view });
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
-    finish(moved, moved
-      ? `${to} answers for ${listOf(plan.addresses)} now. ${plan.from} answered until then. The move took ${seconds} s.`
-      : `${to} didn't take ${listOf(plan.addresses)} within ${seconds} s, so ${plan.from} still answers. Find the reason with 'kubectl herald status', and try again.`);
+    finish(
+      moved,
+      moved
+        ? `${to} answers for ${listOf(plan.addresses)} now. ${plan.from} answered until then. The move took ${seconds} s.`
+        : `${to} didn't take ${listOf(plan.addresses)} within ${seconds} s, so ${plan.from} still answers. Find the reason with 'kubectl herald status', and try again.`,
+    );
   },
   parameters: {
     flags: {
       ...clusterFlags,
-      namespace: { kind: "parsed", parse: String, optional: true, placeholder: "name", brief: "Namespace of the Service" },
-      yes: { kind: "boolean", default: false, withNegated: false, brief: "Don't ask before the move" },
+      namespace: {
+        kind: "parsed",
+        parse: String,
+        optional: true,
+        placeholder: "name",
+        brief: "Namespace of the Service",
+      },
+      yes: {
+        kind: "boolean",
+        default: false,
+        withNegated: false,
+        brief: "Don't ask before the move",
+      },
     },
     aliases: { ...clusterAliases, n: "namespace", y: "yes" },
     positional: { kind: "tuple", parameters: [serviceArgument, nodeArgument] },
   },
-  docs: { brief: "Move the address of a Service to another node", fullDescription: `Moves the address of a Service to another node. New connections continue to work. Established connections may break.\nThe Service gets the annotation ${PREFERRED_NODE}.\nExit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.` },
+  docs: {
+    brief: "Move the address of a Service to another node",
+    fullDescription: `Moves the address of a Service to another node. New connections continue to work. Established connections may break.\nThe Service gets the annotation ${PREFERRED_NODE}.\nExit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.`,
+  },
 });
 
 /** "namespace/name" of the Service with this name or address. */

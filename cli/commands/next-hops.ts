@@ -11,26 +11,51 @@ interface NextHopsFlags extends ClusterFlags {
   readonly router: (typeof ROUTERS)[number];
 }
 
-const NO_HOPS = "There are no next hops. Add the field nextHops to an L2Advertisement, with free addresses of the nodes' network.\n";
+const NO_HOPS =
+  "There are no next hops. Add the field nextHops to an L2Advertisement, with free addresses of the nodes' network.\n";
 
 export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   async func({ output, heraldNamespace, router, ...flags }) {
     const { client } = this.connect(flags);
-    const { nextHops, config } = viewOf(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace })).cluster.parts;
+    const { nextHops, config } = viewOf(
+      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
+    ).cluster.parts;
     const commands = routerCommands(router, config, nextHops);
     print(this, output, {
       data: { nextHops, commands },
-      text: () => (nextHops.length === 0 ? NO_HOPS : [
-        tableOf(["NEXT HOP", "NODE", "POOLS"], nextHops.map(({ address, node = "none", pools }) => [address, node, pools.join(",")])),
-        `\nCommands for the router (${router}):\n`,
-        ...commands.map((command) => `  ${command}\n`),
-      ].join("")),
+      text: () =>
+        nextHops.length === 0
+          ? NO_HOPS
+          : [
+              tableOf(
+                ["NEXT HOP", "NODE", "POOLS"],
+                nextHops.map(({ address, node = "none", pools }) => [
+                  address,
+                  node,
+                  pools.join(","),
+                ]),
+              ),
+              `\nCommands for the router (${router}):\n`,
+              ...commands.map((command) => `  ${command}\n`),
+            ].join(""),
     });
     if (nextHops.some(({ node }) => node === undefined)) this.process.exitCode = PROBLEMS_FOUND;
   },
   parameters: {
-    flags: { ...clusterFlags, router: { kind: "enum", values: ROUTERS, default: "linux", brief: "The software of your router" } },
+    flags: {
+      ...clusterFlags,
+      router: {
+        kind: "enum",
+        values: ROUTERS,
+        default: "linux",
+        brief: "The software of your router",
+      },
+    },
     aliases: clusterAliases,
   },
-  docs: { brief: "Show the next hops of routed pools, and the commands for your router", fullDescription: "Shows the next hops of routed pools, the nodes that answer for them, and the commands for your router.\nExit codes: 0 if a node answers for each next hop, 1 if not, 2 if the cluster can't be read." },
+  docs: {
+    brief: "Show the next hops of routed pools, and the commands for your router",
+    fullDescription:
+      "Shows the next hops of routed pools, the nodes that answer for them, and the commands for your router.\nExit codes: 0 if a node answers for each next hop, 1 if not, 2 if the cluster can't be read.",
+  },
 });

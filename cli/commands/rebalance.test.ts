@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { endpoints, l2Status, pod, service } from "../../lib/diagnosis/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
-import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";
 
@@ -22,62 +22,111 @@ function preferredOf(client: FakeKubeClient, name: string): string | undefined {
 }
 
 it("shows the moves with --dry-run, and changes nothing", async () => {
-  const isUntouched = (client: FakeKubeClient): void => expect(NAMES.map((name) => preferredOf(client, name))).toEqual([undefined, undefined, undefined, undefined]);
+  const isUntouched = (client: FakeKubeClient): void =>
+    expect(NAMES.map((name) => preferredOf(client, name))).toEqual([
+      undefined,
+      undefined,
+      undefined,
+      undefined,
+    ]);
   const { code, out } = await herald("rebalance --dry-run", UNEVEN, { meanwhile: isUntouched });
-  expect([code ?? 0, out]).toEqual([0, `SERVICE     ADDRESS    FROM    TO
+  expect([code ?? 0, out]).toEqual([
+    0,
+    `SERVICE     ADDRESS    FROM    TO
 default/a   10.0.0.1   node1   node2
 default/b   10.0.0.2   node1   node2
 2 moves, one after the other. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.
-`]);
+`,
+  ]);
 });
 
 it("moves one address after the other, and leaves no preference", async () => {
   const moving = new Set<string>();
-  const { code, out } = await herald("rebalance", UNEVEN, { answer: "y", meanwhile: (client) => {
-    const wanted = NAMES.filter((name) => preferredOf(client, name) === "node2");
-    moving.add(wanted.join());
-    for (const name of wanted) client.put(serviceL2Statuses, l2Status(name, "node2", "HandedOver"));
-  } });
-  expect([code ?? 0, out, [...moving].filter((names) => names !== "")]).toEqual([0, "2 of 2 moves done.\n", ["a", "b"]]);
+  const { code, out } = await herald("rebalance", UNEVEN, {
+    answer: "y",
+    meanwhile: (client) => {
+      const wanted = NAMES.filter((name) => preferredOf(client, name) === "node2");
+      moving.add(wanted.join());
+      for (const name of wanted) {
+        client.put(serviceL2Statuses, l2Status(name, "node2", "HandedOver"));
+      }
+    },
+  });
+  expect([code ?? 0, out, [...moving].filter((names) => names !== "")]).toEqual([
+    0,
+    "2 of 2 moves done.\n",
+    ["a", "b"],
+  ]);
 });
 
 it("empties a node before its maintenance, with a pause between two moves", async () => {
   const begins = new Map<string, number>();
   let steps = 0;
-  const { code, out } = await herald("rebalance --yes --drain node1 --pause 10", UNEVEN, { meanwhile: (client) => {
-    steps += 1;
-    for (const name of NAMES.filter((each) => preferredOf(client, each) === "node2" && !begins.has(each))) {
-      begins.set(name, steps);
-      client.put(serviceL2Statuses, l2Status(name, "node2", "HandedOver"));
-    }
-  } });
+  const { code, out } = await herald("rebalance --yes --drain node1 --pause 10", UNEVEN, {
+    meanwhile: (client) => {
+      steps += 1;
+      for (const name of NAMES.filter(
+        (each) => preferredOf(client, each) === "node2" && !begins.has(each),
+      )) {
+        begins.set(name, steps);
+        client.put(serviceL2Statuses, l2Status(name, "node2", "HandedOver"));
+      }
+    },
+  });
   expect([code ?? 0, out, [...begins.keys()]]).toEqual([0, "4 of 4 moves done.\n", NAMES]);
   expect((begins.get("b") ?? 0) - (begins.get("a") ?? 0)).toBeGreaterThanOrEqual(100);
-  expect(await herald("rebalance --drain node9", UNEVEN)).toMatchObject({ code: 2, err: expect.stringContaining("There is no node node9.") });
+  expect(await herald("rebalance --drain node9", UNEVEN)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining("There is no node node9."),
+  });
 });
 
 it("says that a drained node keeps the Services for which you chose it", async () => {
-  const services = NAMES.map((name, index) => service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }));
-  expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe("node1 has no address that can move. node1 still answers for 4 of its addresses. 'kubectl herald simulate drain node1' shows where they go when it stops.\n");
+  const services = NAMES.map((name, index) =>
+    service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }),
+  );
+  expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe(
+    "node1 has no address that can move. node1 still answers for 4 of its addresses. 'kubectl herald simulate drain node1' shows where they go when it stops.\n",
+  );
 });
 
-it.each([{ args: ["--failback=rank"] }, { env: [{ name: "METALLB_NODE_NAME" }] }])("moves nothing that would go back at once (%o)", async (settings) => {
-  const pods = ["node1", "node2"].map((name) => {
-    const speaker = pod("speaker", name);
-    return { ...speaker, spec: { ...speaker.spec, containers: [{ name: "speaker", ...settings }] } };
-  });
-  expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({ out: "", err: expect.stringContaining("Nothing was changed. The settings of your speakers give each address to the first node") });
-});
+it.each([{ args: ["--failback=rank"] }, { env: [{ name: "METALLB_NODE_NAME" }] }])(
+  "moves nothing that would go back at once (%o)",
+  async (settings) => {
+    const pods = ["node1", "node2"].map((name) => {
+      const speaker = pod("speaker", name);
+      return {
+        ...speaker,
+        spec: { ...speaker.spec, containers: [{ name: "speaker", ...settings }] },
+      };
+    });
+    expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({
+      out: "",
+      err: expect.stringContaining(
+        "Nothing was changed. The settings of your speakers give each address to the first node",
+      ),
+    });
+  },
+);
 
 it("leaves no preference if the API server fails during a move", async () => {
   const client = new FakeKubeClient();
   const meanwhile = (): void => {
-    if (preferredOf(client, "a") === "node2") client.failNext({ verb: "list", error: new KubeError({ code: 500, reason: "InternalError", message: "x" }) });
+    if (preferredOf(client, "a") === "node2") {
+      client.failNext({
+        verb: "list",
+        error: new KubeError({ code: 500, reason: "InternalError", message: "x" }),
+      });
+    }
   };
   expect(await herald("rebalance --yes", UNEVEN, { client, meanwhile })).toMatchObject({ code: 2 });
   expect(preferredOf(client, "a")).toBeUndefined();
 });
 
 it("doesn't ask a node again that didn't take an address", async () => {
-  expect(await herald("rebalance --yes", UNEVEN)).toMatchObject({ code: 1, out: "0 of 2 moves done.\n", err: "node2 didn't take 10.0.0.1, so node1 still answers.\n" });
+  expect(await herald("rebalance --yes", UNEVEN)).toMatchObject({
+    code: 1,
+    out: "0 of 2 moves done.\n",
+    err: "node2 didn't take 10.0.0.1, so node1 still answers.\n",
+  });
 });

@@ -1,4 +1,7 @@
-/** `kubectl herald rebalance`: spreads the addresses evenly over the nodes, with as few moves as possible. */
+/**
+ * `kubectl herald rebalance`: spreads the addresses evenly over the nodes, with as few moves as
+ * possible.
+ */
 import { buildCommand, numberParser } from "@stricli/core";
 import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
 import { type BalancingMove, planRebalance } from "../../lib/diagnosis/rebalance.ts";
@@ -18,27 +21,54 @@ interface RebalanceFlags extends ClusterFlags {
 }
 
 /** Each address would go back as soon as its Service has no preferred node any more. */
-const ALWAYS_FIRST = "Nothing was changed. The settings of your speakers give each address to the first node in rank, so it wouldn't stay elsewhere. Set speaker.layer2.failback to sticky and speaker.memberlist.enabled to true in the values of the chart, or choose nodes with 'kubectl herald move'.";
+const ALWAYS_FIRST =
+  "Nothing was changed. The settings of your speakers give each address to the first node in rank, so it wouldn't stay elsewhere. Set speaker.layer2.failback to sticky and speaker.memberlist.enabled to true in the values of the chart, or choose nodes with 'kubectl herald move'.";
 
 export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
   async func({ output, heraldNamespace, drain, dryRun, pause, yes, ...flags }) {
     const { client } = this.connect(flags);
-    const view = viewOf(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }));
+    const view = viewOf(
+      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
+    );
     const { nodes, speakers } = view.cluster.parts;
-    if (drain !== undefined && !nodes.some(({ name }) => name === drain)) throw new CliError(`There is no node ${drain}. 'kubectl get nodes' lists all nodes.`);
+    if (drain !== undefined && !nodes.some(({ name }) => name === drain)) {
+      throw new CliError(`There is no node ${drain}. 'kubectl get nodes' lists all nodes.`);
+    }
     const plan = planRebalance(view, drain);
     if (speakers.movesToFirst && plan.length === 0) throw new CliError(ALWAYS_FIRST);
-    const led = view.table.rows().filter(({ group }) => drain !== undefined && view.leaders.get(group) === drain).length;
+    const led = view.table
+      .rows()
+      .filter(({ group }) => drain !== undefined && view.leaders.get(group) === drain).length;
     const finish = (moved: readonly BalancingMove[], message: string): void => {
       const stay = led - moved.flatMap(({ addresses }) => addresses).length;
-      const rest = drain === undefined || stay <= 0 ? "" : ` ${drain} still answers for ${stay} of its addresses. 'kubectl herald simulate drain ${drain}' shows where they go when it stops.`;
+      const rest =
+        drain === undefined || stay <= 0
+          ? ""
+          : ` ${drain} still answers for ${stay} of its addresses. 'kubectl herald simulate drain ${drain}' shows where they go when it stops.`;
       print(this, output, { data: { plan, moved }, text: () => `${message}${rest}\n` });
     };
-    if (plan.length === 0) return finish([], drain === undefined ? "The addresses are spread evenly. Nothing moves." : `${drain} has no address that can move.`);
-    const table = tableOf(["SERVICE", "ADDRESS", "FROM", "TO"], plan.map(({ services, addresses, from, to }) => [services.join(","), addresses.join(","), from, to]));
+    if (plan.length === 0) {
+      return finish(
+        [],
+        drain === undefined
+          ? "The addresses are spread evenly. Nothing moves."
+          : `${drain} has no address that can move.`,
+      );
+    }
+    const table = tableOf(
+      ["SERVICE", "ADDRESS", "FROM", "TO"],
+      plan.map(({ services, addresses, from, to }) => [
+        services.join(","),
+        addresses.join(","),
+        from,
+        to,
+      ]),
+    );
     const cost = `${countOf(plan.length, "move")}, one after the other. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.`;
     if (dryRun) return finish([], `${table}${cost}`);
-    if (!yes && !(await isConfirmed(this, `${table}${cost}`))) return finish([], "Nothing was changed.");
+    if (!yes && !(await isConfirmed(this, `${table}${cost}`))) {
+      return finish([], "Nothing was changed.");
+    }
 
     const moved: BalancingMove[] = [];
     /** Nodes that didn't take an address, for example because they aren't in its network. */
@@ -47,10 +77,16 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
       if (unable.has(move.to)) continue;
       if (moved.length > 0) await sleep(this.clock, pause * 1000);
       // Without the preference, the next run can move the address again.
-      const isMoved = await handOver(move, { client, clock: this.clock, view }).finally(() => prefer(move.services, null, { client, view }));
+      const isMoved = await handOver(move, { client, clock: this.clock, view }).finally(() =>
+        prefer(move.services, null, { client, view }),
+      );
       if (isMoved) moved.push(move);
       else unable.add(move.to);
-      this.process.stderr.write(isMoved ? `${move.to} answers for ${listOf(move.addresses)} now.\n` : `${move.to} didn't take ${listOf(move.addresses)}, so ${move.from} still answers.\n`);
+      this.process.stderr.write(
+        isMoved
+          ? `${move.to} answers for ${listOf(move.addresses)} now.\n`
+          : `${move.to} didn't take ${listOf(move.addresses)}, so ${move.from} still answers.\n`,
+      );
     }
     if (unable.size > 0) this.process.exitCode = PROBLEMS_FOUND;
     finish(moved, `${moved.length} of ${countOf(plan.length, "move")} done.`);
@@ -58,12 +94,33 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
   parameters: {
     flags: {
       ...clusterFlags,
-      drain: { kind: "parsed", parse: String, optional: true, placeholder: "node", brief: "Move all addresses away from this node, and no others" },
-      pause: { kind: "parsed", parse: numberParser, default: "0", placeholder: "seconds", brief: "Seconds between two moves, so that fewer clients reconnect at once" },
+      drain: {
+        kind: "parsed",
+        parse: String,
+        optional: true,
+        placeholder: "node",
+        brief: "Move all addresses away from this node, and no others",
+      },
+      pause: {
+        kind: "parsed",
+        parse: numberParser,
+        default: "0",
+        placeholder: "seconds",
+        brief: "Seconds between two moves, so that fewer clients reconnect at once",
+      },
       dryRun: { kind: "boolean", default: false, withNegated: false, brief: "Only show the moves" },
-      yes: { kind: "boolean", default: false, withNegated: false, brief: "Don't ask before the moves" },
+      yes: {
+        kind: "boolean",
+        default: false,
+        withNegated: false,
+        brief: "Don't ask before the moves",
+      },
     },
     aliases: { ...clusterAliases, y: "yes" },
   },
-  docs: { brief: "Spread the addresses evenly over the nodes", fullDescription: "Moves addresses from nodes that have many to nodes that have few, one after the other, and as few as possible.\nServices for which you chose a node stay there.\nExit codes: 0 if all moves worked, 1 if not, 2 if the cluster can't be read." },
+  docs: {
+    brief: "Spread the addresses evenly over the nodes",
+    fullDescription:
+      "Moves addresses from nodes that have many to nodes that have few, one after the other, and as few as possible.\nServices for which you chose a node stay there.\nExit codes: 0 if all moves worked, 1 if not, 2 if the cluster can't be read.",
+  },
 });

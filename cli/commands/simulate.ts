@@ -11,13 +11,16 @@ import { print, tableOf } from "../layout.ts";
 import { nodeArgument } from "../node-argument.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 
-const EXIT_CODES = "Exit codes: 0 if every address stays reachable, 1 if not, 2 if the cluster can't be read.";
+const EXIT_CODES =
+  "Exit codes: 0 if every address stays reachable, 1 if not, 2 if the cluster can't be read.";
 
 const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
   async func({ output, heraldNamespace, ...connection }, node) {
     const { client } = this.connect(connection);
     const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    if (!snapshot.nodes.some(({ metadata }) => metadata.name === node)) throw new CliError(`There is no node ${node}. 'kubectl get nodes' lists all nodes.`);
+    if (!snapshot.nodes.some(({ metadata }) => metadata.name === node)) {
+      throw new CliError(`There is no node ${node}. 'kubectl get nodes' lists all nodes.`);
+    }
     show(this, output, simulateDrain(snapshot, node));
   },
   parameters: {
@@ -25,7 +28,10 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
     aliases: clusterAliases,
     positional: { kind: "tuple", parameters: [nodeArgument] },
   },
-  docs: { brief: "Show which addresses move when you drain a node and stop it", fullDescription: `Shows which addresses move when you drain a node and stop it. Changes nothing.\n${EXIT_CODES}` },
+  docs: {
+    brief: "Show which addresses move when you drain a node and stop it",
+    fullDescription: `Shows which addresses move when you drain a node and stop it. Changes nothing.\n${EXIT_CODES}`,
+  },
 });
 
 interface ChangeFlags extends ClusterFlags {
@@ -36,32 +42,74 @@ const change = buildCommand<ChangeFlags, [], CliContext>({
   async func({ output, heraldNamespace, filename, ...connection }) {
     const changed = readResources(this.readText(filename));
     const { client } = this.connect(connection);
-    show(this, output, simulateChange(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }), changed));
+    show(
+      this,
+      output,
+      simulateChange(
+        await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
+        changed,
+      ),
+    );
   },
   parameters: {
-    flags: { ...clusterFlags, filename: { kind: "parsed", parse: String, placeholder: "file", brief: "YAML file with the changed resources, or - for standard input" } },
+    flags: {
+      ...clusterFlags,
+      filename: {
+        kind: "parsed",
+        parse: String,
+        placeholder: "file",
+        brief: "YAML file with the changed resources, or - for standard input",
+      },
+    },
     aliases: { ...clusterAliases, f: "filename" },
   },
-  docs: { brief: "Show which addresses move when you apply a file", fullDescription: `Shows which addresses move when you apply a file with resources of Herald. Changes nothing.\n${EXIT_CODES}` },
+  docs: {
+    brief: "Show which addresses move when you apply a file",
+    fullDescription: `Shows which addresses move when you apply a file with resources of Herald. Changes nothing.\n${EXIT_CODES}`,
+  },
 });
 
-export const simulateCommands = buildRouteMap({ routes: { drain, change }, docs: { brief: "Show which addresses a planned change moves: 'simulate drain NODE' or 'simulate -f FILE'" } });
+export const simulateCommands = buildRouteMap({
+  routes: { drain, change },
+  docs: {
+    brief:
+      "Show which addresses a planned change moves: 'simulate drain NODE' or 'simulate -f FILE'",
+  },
+});
 
-/** 'simulate -f FILE' means 'simulate change -f FILE'. The library's default commands would turn off the completion of the others. */
+/**
+ * 'simulate -f FILE' means 'simulate change -f FILE'. The library's default commands would turn off
+ * the completion of the others.
+ */
 export function withDefaultCommand(words: readonly string[]): readonly string[] {
   const [command = "", next = "", ...rest] = words;
-  return command === "simulate" && next.startsWith("-") && !["-h", "--help"].includes(next) ? [command, "change", next, ...rest] : words;
+  return command === "simulate" && next.startsWith("-") && !["-h", "--help"].includes(next)
+    ? [command, "change", next, ...rest]
+    : words;
 }
 
 function show(context: CliContext, output: Output, simulation: Simulation): void {
   print(context, output, { data: simulation, text: () => describe(simulation) });
-  if (simulation.errors.length > 0 || simulation.moves.some(({ to }) => to === undefined)) context.process.exitCode = PROBLEMS_FOUND;
+  if (simulation.errors.length > 0 || simulation.moves.some(({ to }) => to === undefined)) {
+    context.process.exitCode = PROBLEMS_FOUND;
+  }
 }
 
 function describe({ moves, errors }: Simulation): string {
-  if (errors.length > 0) return `This change has no effect:\n${errors.map((error) => `  ${error}\n`).join("")}`;
+  if (errors.length > 0) {
+    return `This change has no effect:\n${errors.map((error) => `  ${error}\n`).join("")}`;
+  }
   if (moves.length === 0) return "No address moves.\n";
-  return tableOf(["SERVICE", "ADDRESS", "FROM", "TO", "WHAT HAPPENS"], moves.map(({ service, addresses, from = "-", to = "-", message }: Move) => [service, addresses.join(","), from, to, message]));
+  return tableOf(
+    ["SERVICE", "ADDRESS", "FROM", "TO", "WHAT HAPPENS"],
+    moves.map(({ service, addresses, from = "-", to = "-", message }: Move) => [
+      service,
+      addresses.join(","),
+      from,
+      to,
+      message,
+    ]),
+  );
 }
 
 /** @throws CliError */
@@ -70,11 +118,23 @@ function readResources(text: string): CustomResource[] {
   try {
     documents = loadAll(text);
   } catch (error) {
-    throw new CliError(`The file isn't valid YAML: ${error instanceof Error ? error.message : String(error)}`);
+    throw new CliError(
+      `The file isn't valid YAML: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
-  const resources = documents.filter((document) => document !== null && document !== undefined).flatMap((document) => (isRecord(document) && Array.isArray(document["items"]) ? (document["items"] as unknown[]) : [document]));
+  const resources = documents
+    .filter((document) => document !== null && document !== undefined)
+    .flatMap((document) =>
+      isRecord(document) && Array.isArray(document["items"])
+        ? (document["items"] as unknown[])
+        : [document],
+    );
   if (resources.length === 0) throw new CliError("The file has no resources.");
-  if (!resources.every(isResource)) throw new CliError("A document in the file isn't a Kubernetes resource: it has no metadata.name.");
+  if (!resources.every(isResource)) {
+    throw new CliError(
+      "A document in the file isn't a Kubernetes resource: it has no metadata.name.",
+    );
+  }
   return resources;
 }
 
@@ -83,5 +143,7 @@ function isRecord(value: unknown): value is Record<string, unknown> {
 }
 
 function isResource(value: unknown): value is CustomResource {
-  return isRecord(value) && isRecord(value["metadata"]) && typeof value["metadata"]["name"] === "string";
+  return (
+    isRecord(value) && isRecord(value["metadata"]) && typeof value["metadata"]["name"] === "string"
+  );
 }

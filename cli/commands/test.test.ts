@@ -11,22 +11,32 @@ function speakerFinds(result: string): { readonly meanwhile: (client: FakeKubeCl
   return {
     meanwhile(client) {
       const { test } = (client.peek(serviceL2Statuses, STATUS)?.status ?? {}) as { test?: unknown };
-      if (test === undefined) client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", result));
+      if (test === undefined) {
+        client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", result));
+      }
     },
   };
 }
 
 describe("kubectl herald test", () => {
   it("tests again, and ends with 0 if the connection works", async () => {
-    const { code, out, err } = await herald("test web", { l2Statuses: [l2Status("web", "node1", "FirstInRank", "Refused")] }, speakerFinds("Connected"));
+    const { code, out, err } = await herald(
+      "test web",
+      { l2Statuses: [l2Status("web", "node1", "FirstInRank", "Refused")] },
+      speakerFinds("Connected"),
+    );
     expect([code, err]).toEqual([0, ""]);
-    expect(out).toMatch(/^1 of 1 Service is reachable\.\n\nSERVICE .*\ndefault\/web +10\.0\.0\.1 +reachable +node1 answers .* node2 connected to port 80\.\n$/s);
+    expect(out).toMatch(
+      /^1 of 1 Service is reachable\.\n\nSERVICE .*\ndefault\/web +10\.0\.0\.1 +reachable +node1 answers .* node2 connected to port 80\.\n$/s,
+    );
   });
 
   it("says why clients fail, and ends with 1", async () => {
     const { code, out } = await herald("test", {}, speakerFinds("Refused"));
     expect(code).toBe(1);
-    expect(out).toMatch(/^0 of 1 Service is reachable\.\n\nERROR {2}Service default\/web: ConnectionRefused\n/);
+    expect(out).toMatch(
+      /^0 of 1 Service is reachable\.\n\nERROR {2}Service default\/web: ConnectionRefused\n/,
+    );
   });
 
   it.each([
@@ -34,8 +44,16 @@ describe("kubectl herald test", () => {
     ["without pods", "test idle", 1],
     ["of both kinds next to one that works", "test", 0],
   ])("counts Services %s only if you name them", async (_kind, words, expected) => {
-    const services = [service("web", "10.0.0.1"), service("dns", "10.0.0.2", { ports: [{ port: 53, protocol: "UDP" }] }), service("idle", "10.0.0.3")];
-    const changes = { services, endpointSlices: [endpoints("web", "node2"), endpoints("dns", "node2")], l2Statuses: [l2Status("web", "node1"), l2Status("dns", "node1")] };
+    const services = [
+      service("web", "10.0.0.1"),
+      service("dns", "10.0.0.2", { ports: [{ port: 53, protocol: "UDP" }] }),
+      service("idle", "10.0.0.3"),
+    ];
+    const changes = {
+      services,
+      endpointSlices: [endpoints("web", "node2"), endpoints("dns", "node2")],
+      l2Statuses: [l2Status("web", "node1"), l2Status("dns", "node1")],
+    };
     expect((await herald(words, changes, speakerFinds("Connected"))).code).toBe(expected);
   });
 
@@ -43,18 +61,28 @@ describe("kubectl herald test", () => {
     ["no speaker reports a result", {}, {}],
     ["nothing answers", {}, speakerFinds("Silence")],
     ["there are no Services", { services: [], l2Statuses: [] }, {}],
-    ["no other node has a speaker", { nodes: [node("node1")], pods: [pod("controller", "node1"), pod("speaker", "node1")] }, {}],
+    [
+      "no other node has a speaker",
+      { nodes: [node("node1")], pods: [pod("controller", "node1"), pod("speaker", "node1")] },
+      {},
+    ],
   ])("ends with 2 if %s, because that proves nothing", async (_why, changes, options) => {
     expect((await herald("test", changes, options)).code).toBe(2);
   });
 
   it("waits as long as results arrive", async () => {
     const names = Array.from({ length: 10 }, (_, index) => `s${index}`);
-    const changes = { services: names.map((name) => service(name, "10.0.0.1")), endpointSlices: names.map((name) => endpoints(name, "node2")), l2Statuses: names.map((name) => l2Status(name, "node1")) };
+    const changes = {
+      services: names.map((name) => service(name, "10.0.0.1")),
+      endpointSlices: names.map((name) => endpoints(name, "node2")),
+      l2Statuses: names.map((name) => l2Status(name, "node1")),
+    };
     let looks = 0;
     const meanwhile = (client: FakeKubeClient): void => {
       looks += 1;
-      if (looks % 100 === 0) client.put(serviceL2Statuses, l2Status(names[looks / 100 - 1] ?? "", "node1"));
+      if (looks % 100 === 0) {
+        client.put(serviceL2Statuses, l2Status(names[looks / 100 - 1] ?? "", "node1"));
+      }
     };
     expect((await herald("test", changes, { meanwhile })).code).toBe(0);
   });

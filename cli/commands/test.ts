@@ -1,4 +1,7 @@
-/** `kubectl herald test [SERVICE]`: asks the speakers to connect to Services as a client would, and reports whether that works. */
+/**
+ * `kubectl herald test [SERVICE]`: asks the speakers to connect to Services as a client would, and
+ * reports whether that works.
+ */
 import { buildCommand } from "@stricli/core";
 import { type ClusterReport, reportOf } from "../../lib/diagnosis/cluster-report.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../../lib/diagnosis/cluster-view.ts";
@@ -16,8 +19,9 @@ import { readSnapshot, type SnapshotOptions } from "../read-snapshot.ts";
 import { serviceArgument, serviceKey } from "../service-argument.ts";
 
 /**
- * Longest wait for the next result: a speaker begins after a second, and needs up to 9 more for a Service that doesn't answer. Together,
- * the speakers test 20 Services per second, so each one pauses longer in a larger cluster.
+ * Longest wait for the next result: a speaker begins after a second, and needs up to 9 more for a
+ * Service that doesn't answer. Together, the speakers test 20 Services per second, so each one
+ * pauses longer in a larger cluster.
  */
 const PATIENCE_MS = 15_000;
 const PER_SPEAKER_MS = 100;
@@ -30,19 +34,36 @@ interface TestFlags extends ClusterFlags {
 export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext>({
   async func({ output, heraldNamespace, namespace, ...flags }, wanted) {
     const connection = this.connect(flags);
-    const service = wanted === undefined ? undefined : { key: serviceKey(wanted, namespace ?? connection.namespace), address: wanted };
-    const { exitCode, ...result } = await testServices(service, { client: connection.client, clock: this.clock, namespace: heraldNamespace });
+    const service =
+      wanted === undefined
+        ? undefined
+        : { key: serviceKey(wanted, namespace ?? connection.namespace), address: wanted };
+    const { exitCode, ...result } = await testServices(service, {
+      client: connection.client,
+      clock: this.clock,
+      namespace: heraldNamespace,
+    });
     print(this, output, { data: result, text: () => describeTest(result) });
     if (exitCode !== 0) this.process.exitCode = exitCode;
   },
   parameters: {
-    flags: { ...clusterFlags, namespace: { kind: "parsed", parse: String, optional: true, placeholder: "name", brief: "Namespace of the Service" } },
+    flags: {
+      ...clusterFlags,
+      namespace: {
+        kind: "parsed",
+        parse: String,
+        optional: true,
+        placeholder: "name",
+        brief: "Namespace of the Service",
+      },
+    },
     aliases: { ...clusterAliases, n: "namespace" },
     positional: { kind: "tuple", parameters: [{ ...serviceArgument, optional: true }] },
   },
   docs: {
     brief: "Connect to Services as a client would",
-    fullDescription: "Connects to a Service as a client would, or to all Services. The connection comes from a node that doesn't answer for the Service.\nYou need the right to patch servicel2statuses/status in Herald's namespace.\nExit codes: 0 if the connections worked, 1 if one failed, 2 if there is no proof. Without a name, Services that can't be tested don't count.",
+    fullDescription:
+      "Connects to a Service as a client would, or to all Services. The connection comes from a node that doesn't answer for the Service.\nYou need the right to patch servicel2statuses/status in Herald's namespace.\nExit codes: 0 if the connections worked, 1 if one failed, 2 if there is no proof. Without a name, Services that can't be tested don't count.",
   },
 });
 
@@ -53,40 +74,81 @@ interface TestReport {
 }
 
 /**
- * @param wanted the "namespace/name" of a Service, or its address. Undefined means all Services, and also the installation
+ * @param wanted the "namespace/name" of a Service, or its address. Undefined means all Services,
+ *   and also the installation
  * @throws CliError, KubeError
  */
-async function testServices(wanted: { readonly key: string; readonly address: string } | undefined, options: SnapshotOptions): Promise<TestReport & { readonly exitCode: number }> {
+async function testServices(
+  wanted: { readonly key: string; readonly address: string } | undefined,
+  options: SnapshotOptions,
+): Promise<TestReport & { readonly exitCode: number }> {
   const view = viewOf(await readSnapshot(options));
-  const entries = [...view.services.values()].filter(({ facts }) => wanted === undefined || facts.key === wanted.key || facts.ingress.includes(wanted.address));
-  if (wanted !== undefined && entries.length === 0) throw new CliError(explainUnmanagedService(wanted.key, view));
+  const entries = [...view.services.values()].filter(
+    ({ facts }) =>
+      wanted === undefined || facts.key === wanted.key || facts.ingress.includes(wanted.address),
+  );
+  if (wanted !== undefined && entries.length === 0) {
+    throw new CliError(explainUnmanagedService(wanted.key, view));
+  }
   await testAgain(entries, view, options);
   const report = reportOf(viewOf(await readSnapshot(options)));
   const keys = new Set(entries.map(({ facts }) => facts.key));
   const services = report.services.filter(({ service }) => keys.has(service));
-  const problems = report.problems.filter(({ severity, subject }) => severity === "error" && (wanted === undefined || keys.has(`${subject.namespace}/${subject.name}`)));
+  const problems = report.problems.filter(
+    ({ severity, subject }) =>
+      severity === "error" &&
+      (wanted === undefined || keys.has(`${subject.namespace}/${subject.name}`)),
+  );
   // A Service that is scaled to zero is a failure only for a user who asks for it.
-  const hasFailed = problems.length > 0 || services.some(({ problem }) => problem !== undefined && (wanted !== undefined || !isOnPurpose(problem)));
-  const counted = services.filter(({ proof }) => proof !== undefined && (wanted !== undefined || proof !== "untestable"));
+  const hasFailed =
+    problems.length > 0 ||
+    services.some(
+      ({ problem }) => problem !== undefined && (wanted !== undefined || !isOnPurpose(problem)),
+    );
+  const counted = services.filter(
+    ({ proof }) => proof !== undefined && (wanted !== undefined || proof !== "untestable"),
+  );
   const isProven = counted.length > 0 && counted.every(({ proof }) => proof === "connected");
-  return { services, problems, exitCode: hasFailed ? PROBLEMS_FOUND : isProven ? 0 : COULD_NOT_FIND_OUT };
+  return {
+    services,
+    problems,
+    exitCode: hasFailed ? PROBLEMS_FOUND : isProven ? 0 : COULD_NOT_FIND_OUT,
+  };
 }
 
 /** Deletes the earlier results, so that the speakers test again. Waits as long as new ones arrive. */
-async function testAgain(entries: readonly ServiceEntry[], { cluster, snapshot: { namespace, l2Statuses } }: ClusterView, { client, clock }: SnapshotOptions): Promise<void> {
+async function testAgain(
+  entries: readonly ServiceEntry[],
+  { cluster, snapshot: { namespace, l2Statuses } }: ClusterView,
+  { client, clock }: SnapshotOptions,
+): Promise<void> {
   const isTestable = (entry: ServiceEntry): boolean => {
-    const state = entry.leader === undefined ? undefined : reachabilityOf({ ...entry, leader: { ...entry.leader, test: undefined } }, cluster);
+    const state =
+      entry.leader === undefined
+        ? undefined
+        : reachabilityOf({ ...entry, leader: { ...entry.leader, test: undefined } }, cluster);
     return state?.kind === "announced" && state.proof === "untested";
   };
   const services = new Set(entries.filter(isTestable).map(({ facts }) => facts.key));
   const tested = l2Statuses.filter((object) => services.has(leaderStatus(object).service));
-  for (const { metadata: { name } } of tested) await client.patch(serviceL2Statuses, { namespace, name }, { status: { test: null } }, { subresource: "status" });
+  for (const {
+    metadata: { name },
+  } of tested) {
+    await client.patch(
+      serviceL2Statuses,
+      { namespace, name },
+      { status: { test: null } },
+      { subresource: "status" },
+    );
+  }
   const patienceMs = PATIENCE_MS + cluster.parts.speakers.ready.size * PER_SPEAKER_MS;
   let end = clock.now() + patienceMs;
-  for (let left = tested.length, fewest = left; left > 0 && clock.now() < end; ) {
+  for (let left = tested.length, fewest = left; left > 0 && clock.now() < end;) {
     await sleep(clock, POLL_MS);
     const { items } = await client.list(serviceL2Statuses, { namespace });
-    left = items.map(leaderStatus).filter(({ service, test }) => test === undefined && services.has(service)).length;
+    left = items
+      .map(leaderStatus)
+      .filter(({ service, test }) => test === undefined && services.has(service)).length;
     if (left >= fewest) continue;
     fewest = left;
     end = clock.now() + patienceMs;
@@ -99,6 +161,18 @@ function describeTest({ services, problems }: TestReport): string {
   return [
     `${reachable} of ${countOf(services.length, "Service")} ${services.length === 1 ? "is" : "are"} reachable.${isUnproven ? " Where the state is 'announced', the result says why there is no proof." : ""}\n`,
     ...problems.map(describeProblem),
-    ...(services.length === 0 ? [] : [tableOf(["SERVICE", "ADDRESS", "STATE", "RESULT"], services.map(({ service, addresses, state, summary }) => [service, addresses.join(", "), state, summary]))]),
+    ...(services.length === 0
+      ? []
+      : [
+          tableOf(
+            ["SERVICE", "ADDRESS", "STATE", "RESULT"],
+            services.map(({ service, addresses, state, summary }) => [
+              service,
+              addresses.join(", "),
+              state,
+              summary,
+            ]),
+          ),
+        ]),
   ].join("\n");
 }

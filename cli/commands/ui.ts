@@ -16,27 +16,61 @@ const { heraldNamespace, kubeconfig, context } = clusterFlags;
 
 export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   async func({ port, ...flags }) {
-    const { clock, page, process: { stdout } } = this;
-    if (page === undefined) throw new CliError("This copy of kubectl-herald has no page. Build it with 'npm run build', and run dist/kubectl-herald.");
+    const {
+      clock,
+      page,
+      process: { stdout },
+    } = this;
+    if (page === undefined) {
+      throw new CliError(
+        "This copy of kubectl-herald has no page. Build it with 'npm run build', and run dist/kubectl-herald.",
+      );
+    }
     const { client, cluster } = this.connect(flags);
     // The first read finds the namespace, and explains errors.
     const { namespace } = await readSnapshot({ client, clock, namespace: flags.heraldNamespace });
     const live = new LiveSnapshot({ client, clock, namespace });
     await live.start();
-    const report = (): string => JSON.stringify({ ...explainCluster(live.read()), isConnected: live.isConnected, cluster });
-    const { url } = await startPageServer(page, { version: () => live.version, report }, port).catch((error: unknown) => {
-      throw new CliError(`${error instanceof Error ? error.message : String(error)} Choose another one with --port.`);
+    const report = (): string =>
+      JSON.stringify({ ...explainCluster(live.read()), isConnected: live.isConnected, cluster });
+    const { url } = await startPageServer(
+      page,
+      { version: () => live.version, report },
+      port,
+    ).catch((error: unknown) => {
+      throw new CliError(
+        `${error instanceof Error ? error.message : String(error)} Choose another one with --port.`,
+      );
     });
-    stdout.write(`Open this address in a browser on this machine:\n\n  ${url}\n\nIt works until you press Ctrl+C. Don't share it: everyone on this machine who has it can read the page.\n`);
+    stdout.write(
+      `Open this address in a browser on this machine:\n\n  ${url}\n\nIt works until you press Ctrl+C. Don't share it: everyone on this machine who has it can read the page.\n`,
+    );
   },
   parameters: {
-    flags: { port: { kind: "parsed", parse: portOf, default: "0", placeholder: "number", brief: "Port of the page on this machine. 0 picks a free one" }, heraldNamespace, kubeconfig, context },
+    flags: {
+      port: {
+        kind: "parsed",
+        parse: portOf,
+        default: "0",
+        placeholder: "number",
+        brief: "Port of the page on this machine. 0 picks a free one",
+      },
+      heraldNamespace,
+      kubeconfig,
+      context,
+    },
   },
-  docs: { brief: "Show the cluster live in your browser", fullDescription: "Shows the cluster live in your browser: problems, moves of addresses, pools, nodes, and BGP sessions.\nThe page is served on this machine only, and reads the cluster with your own credentials." },
+  docs: {
+    brief: "Show the cluster live in your browser",
+    fullDescription:
+      "Shows the cluster live in your browser: problems, moves of addresses, pools, nodes, and BGP sessions.\nThe page is served on this machine only, and reads the cluster with your own credentials.",
+  },
 });
 
 function portOf(text: string): number {
   const port = Number(text);
-  if (!Number.isInteger(port) || port < 0 || port > 65_535) throw new Error("expected a number from 0 to 65535");
+  if (!Number.isInteger(port) || port < 0 || port > 65_535) {
+    throw new Error("expected a number from 0 to 65535");
+  }
   return port;
 }

@@ -9,19 +9,40 @@ describe("kubectl herald who-has", () => {
       return '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"}]\n';
     };
     const { code, out } = await herald("who-has 10.0.0.1", {}, { kubectl });
-    expect(asked.join(" ")).toBe("exec --namespace metallb-system speaker-node2 --container speaker -- node /opt/herald/who-has.mjs 10.0.0.1");
-    expect(out).toBe("node1 answers for 10.0.0.1, as it should.\n\nMAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nnode2 asked the local network for a second.\n");
+    expect(asked.join(" ")).toBe(
+      "exec --namespace metallb-system speaker-node2 --container speaker -- node /opt/herald/who-has.mjs 10.0.0.1",
+    );
+    expect(out).toBe(
+      "node1 answers for 10.0.0.1, as it should.\n\nMAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nnode2 asked the local network for a second.\n",
+    );
     expect(code).toBe(0);
   });
 
   it("ends with 1 if another host answers", async () => {
-    const kubectl = (): string => '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"},{"address":"10.0.0.1","mac":"02:00:00:00:00:99"}]';
-    expect(await herald("who-has 10.0.0.1", {}, { kubectl })).toMatchObject({ code: 1, out: expect.stringMatching(/^1 host outside the cluster answers .*\nFind the machine with this MAC address/) });
+    const kubectl = (): string =>
+      '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"},{"address":"10.0.0.1","mac":"02:00:00:00:00:99"}]';
+    expect(await herald("who-has 10.0.0.1", {}, { kubectl })).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(
+        /^1 host outside the cluster answers .*\nFind the machine with this MAC address/,
+      ),
+    });
   });
 
   it("ends with 2 if it can't ask", async () => {
-    expect(await herald("who-has 10.0.0")).toMatchObject({ code: 2, err: expect.stringContaining('"10.0.0" isn\'t an IP address') });
-    expect(await herald("who-has 10.0.0.1")).toMatchObject({ code: 2, err: expect.stringContaining("The speaker on node2 couldn't ask the local network: kubectl isn't installed") });
-    expect(await herald("who-has 10.0.0.1", { pods: [] })).toMatchObject({ code: 2, err: expect.stringContaining("No speaker is ready") });
+    expect(await herald("who-has 10.0.0")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('"10.0.0" isn\'t an IP address'),
+    });
+    expect(await herald("who-has 10.0.0.1")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining(
+        "The speaker on node2 couldn't ask the local network: kubectl isn't installed",
+      ),
+    });
+    expect(await herald("who-has 10.0.0.1", { pods: [] })).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("No speaker is ready"),
+    });
   });
 });

@@ -1,6 +1,14 @@
-/** `kubectl herald who-has ADDRESS`: the hosts that answer for an address on the local network, and the node that should. */
+/**
+ * `kubectl herald who-has ADDRESS`: the hosts that answer for an address on the local network, and
+ * the node that should.
+ */
 import { buildCommand } from "@stricli/core";
-import { type AddressReport, type HostAnswer, planInquiry, readAnswers } from "../../lib/diagnosis/address-answers.ts";
+import {
+  type AddressReport,
+  type HostAnswer,
+  planInquiry,
+  readAnswers,
+} from "../../lib/diagnosis/address-answers.ts";
 import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
 import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
@@ -15,20 +23,52 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
   async func({ output, heraldNamespace, ...flags }, address) {
     checkAddress(address);
     const { client } = this.connect(flags);
-    const view = viewOf(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }));
+    const view = viewOf(
+      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
+    );
     const inquiry = planInquiry(view, address);
-    if (inquiry === undefined) throw new CliError("No speaker is ready, so none can ask the local network. Run 'kubectl herald status' for the reason.");
+    if (inquiry === undefined) {
+      throw new CliError(
+        "No speaker is ready, so none can ask the local network. Run 'kubectl herald status' for the reason.",
+      );
+    }
     const { asker, nodes } = inquiry;
-    const answers = await this.kubectl(flags, ["exec", "--namespace", view.snapshot.namespace, asker.pod, "--container", "speaker", "--", ...PROGRAM, inquiry.address, ...nodes.keys()]).catch((error: unknown) => {
-      throw new CliError(`The speaker on ${asker.node} couldn't ask the local network: ${error instanceof Error ? error.message : String(error)}\nCheck that you have the right to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`);
+    const answers = await this.kubectl(flags, [
+      "exec",
+      "--namespace",
+      view.snapshot.namespace,
+      asker.pod,
+      "--container",
+      "speaker",
+      "--",
+      ...PROGRAM,
+      inquiry.address,
+      ...nodes.keys(),
+    ]).catch((error: unknown) => {
+      throw new CliError(
+        `The speaker on ${asker.node} couldn't ask the local network: ${error instanceof Error ? error.message : String(error)}\nCheck that you have the right to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
+      );
     });
     // The program prints a list of this type.
     const report = readAnswers(inquiry, JSON.parse(answers) as HostAnswer[], view);
     print(this, output, { data: report, text: () => describe(report) });
-    if (report.isRight !== true) this.process.exitCode = report.isRight === undefined ? COULD_NOT_FIND_OUT : PROBLEMS_FOUND;
+    if (report.isRight !== true) {
+      this.process.exitCode = report.isRight === undefined ? COULD_NOT_FIND_OUT : PROBLEMS_FOUND;
+    }
   },
-  parameters: { flags: clusterFlags, aliases: clusterAliases, positional: { kind: "tuple", parameters: [{ parse: String, placeholder: "address", brief: "IPv4 or IPv6 address" }] } },
-  docs: { brief: "Ask the local network which host answers for an address", fullDescription: "Asks the local network which host answers for an address, and compares it with the node that should.\nThe question comes from a speaker, so you need the right to run 'kubectl exec' in Herald's namespace.\nExit codes: 0 if only the right node answers, 1 if not, 2 if the plugin couldn't ask." },
+  parameters: {
+    flags: clusterFlags,
+    aliases: clusterAliases,
+    positional: {
+      kind: "tuple",
+      parameters: [{ parse: String, placeholder: "address", brief: "IPv4 or IPv6 address" }],
+    },
+  },
+  docs: {
+    brief: "Ask the local network which host answers for an address",
+    fullDescription:
+      "Asks the local network which host answers for an address, and compares it with the node that should.\nThe question comes from a speaker, so you need the right to run 'kubectl exec' in Herald's namespace.\nExit codes: 0 if only the right node answers, 1 if not, 2 if the plugin couldn't ask.",
+  },
 });
 
 /** @throws CliError */
@@ -36,12 +76,21 @@ function checkAddress(text: string): void {
   try {
     parseIpAddress(text);
   } catch (error) {
-    if (error instanceof AddressError) throw new CliError(`"${text}" isn't an IP address. 'kubectl get services' lists the addresses of your Services.`);
+    if (error instanceof AddressError) {
+      throw new CliError(
+        `"${text}" isn't an IP address. 'kubectl get services' lists the addresses of your Services.`,
+      );
+    }
     throw error;
   }
 }
 
 function describe({ answers, message, nextStep, askedFrom }: AddressReport): string {
   const rows = answers.map(({ mac, node = "not a known node" }) => [mac, node]);
-  return [`${message}\n`, ...(nextStep === "" ? [] : [`${nextStep}\n`]), ...(rows.length === 0 ? [] : [`\n${tableOf(["MAC ADDRESS", "HOST"], rows)}`]), `\n${askedFrom} asked the local network for a second.\n`].join("");
+  return [
+    `${message}\n`,
+    ...(nextStep === "" ? [] : [`${nextStep}\n`]),
+    ...(rows.length === 0 ? [] : [`\n${tableOf(["MAC ADDRESS", "HOST"], rows)}`]),
+    `\n${askedFrom} asked the local network for a second.\n`,
+  ].join("");
 }

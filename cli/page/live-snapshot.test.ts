@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
 import { snapshotWith } from "../../lib/diagnosis/snapshot-fake.ts";
 import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/snapshot.ts";
-import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { LiveSnapshot } from "./live-snapshot.ts";
@@ -12,7 +12,11 @@ it("follows the cluster, and notices when the API server doesn't answer", async 
   const client = new FakeKubeClient();
   const clock = new FakeClock();
   const snapshot = snapshotWith({});
-  for (const [name, { type }] of Object.entries(SNAPSHOT_SOURCES)) for (const object of snapshot[name as keyof typeof SNAPSHOT_SOURCES]) client.put<KubeObject>(type, object);
+  for (const [name, { type }] of Object.entries(SNAPSHOT_SOURCES)) {
+    for (const object of snapshot[name as keyof typeof SNAPSHOT_SOURCES]) {
+      client.put<KubeObject>(type, object);
+    }
+  }
   const live = new LiveSnapshot({ client, clock, namespace: snapshot.namespace });
   const started = live.start();
   await clock.advance(100);
@@ -21,7 +25,12 @@ it("follows the cluster, and notices when the API server doesn't answer", async 
   expect(live.isConnected).toBe(true);
 
   const before = live.version;
-  for (const { metadata } of snapshot.endpointSlices) await client.delete(endpointSlices, { name: metadata.name, namespace: metadata.namespace ?? "" });
+  for (const { metadata } of snapshot.endpointSlices) {
+    await client.delete(endpointSlices, {
+      name: metadata.name,
+      namespace: metadata.namespace ?? "",
+    });
+  }
   await clock.advance(100);
   expect(live.version).toBeGreaterThan(before);
   expect(live.read().endpointSlices).toEqual([]);
@@ -37,7 +46,11 @@ it("follows the cluster, and notices when the API server doesn't answer", async 
 it("starts with the custom resource definitions of MetalLB, which lack the BGP sessions", async () => {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
-  client.failNext({ plural: "bgpsessionstates", times: Infinity, error: new KubeError({ code: 404, reason: "NotFound", message: "x" }) });
+  client.failNext({
+    plural: "bgpsessionstates",
+    times: Infinity,
+    error: new KubeError({ code: 404, reason: "NotFound", message: "x" }),
+  });
   const live = new LiveSnapshot({ client, clock, namespace: "metallb-system" });
   let hasStarted = false;
   void live.start().then(() => (hasStarted = true));

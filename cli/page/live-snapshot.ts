@@ -1,5 +1,13 @@
-/** Follows all objects that the model reads, so that a page shows changes at once, without new lists. */
-import { selectionOf, SNAPSHOT_SOURCES, type Snapshot, type SnapshotLists } from "../../lib/diagnosis/snapshot.ts";
+/**
+ * Follows all objects that the model reads, so that a page shows changes at once, without new
+ * lists.
+ */
+import {
+  selectionOf,
+  SNAPSHOT_SOURCES,
+  type Snapshot,
+  type SnapshotLists,
+} from "../../lib/diagnosis/snapshot.ts";
 import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
@@ -8,7 +16,10 @@ import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
-/** Longest wait for the BGP sessions (milliseconds). Clusters with MetalLB's custom resource definitions have none. */
+/**
+ * Longest wait for the BGP sessions (milliseconds). Clusters with MetalLB's custom resource
+ * definitions have none.
+ */
 const SESSIONS_WITHIN_MS = 1_000;
 
 export interface LiveSnapshotOptions {
@@ -30,10 +41,19 @@ export class LiveSnapshot {
     const { client, clock, namespace } = options;
     const common = { client, clock, random, log: createLogger("none") };
     const onChange = (): void => void (this.#changes += 1);
-    this.#informers = new Map(Object.entries(SNAPSHOT_SOURCES).map(([name, source]) => [name, new Informer({
-      // The model reads more fields than the speakers and the controller do.
-      ...common, ...selectionOf(source, namespace), type: source.type, onChange, transform: (object) => object,
-    })]));
+    this.#informers = new Map(
+      Object.entries(SNAPSHOT_SOURCES).map(([name, source]) => [
+        name,
+        new Informer({
+          // The model reads more fields than the speakers and the controller do.
+          ...common,
+          ...selectionOf(source, namespace),
+          type: source.type,
+          onChange,
+          transform: (object) => object,
+        }),
+      ]),
+    );
     this.#freshness = new ApiFreshness({ ...common, followed: this.#certain(), onChange });
   }
 
@@ -42,12 +62,17 @@ export class LiveSnapshot {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
     await Promise.all(this.#certain().map((informer) => informer.whenSynced()));
-    await Promise.race([this.#informers.get("bgpSessions")?.whenSynced(), sleep(this.#options.clock, SESSIONS_WITHIN_MS)]);
+    await Promise.race([
+      this.#informers.get("bgpSessions")?.whenSynced(),
+      sleep(this.#options.clock, SESSIONS_WITHIN_MS),
+    ]);
   }
 
   /** The informers of the kinds that every cluster has. */
   #certain(): readonly Informer<KubeObject>[] {
-    return [...this.#informers].flatMap(([name, informer]) => (name === "bgpSessions" ? [] : [informer]));
+    return [...this.#informers].flatMap(([name, informer]) =>
+      name === "bgpSessions" ? [] : [informer],
+    );
   }
 
   async stop(): Promise<void> {
@@ -66,7 +91,13 @@ export class LiveSnapshot {
 
   read(): Snapshot {
     // Each list has objects of the type in SNAPSHOT_SOURCES.
-    const lists = Object.fromEntries([...this.#informers].map(([name, informer]) => [name, informer.list()])) as unknown as SnapshotLists;
-    return { ...lists, namespace: this.#options.namespace, at: rfc3339Seconds(this.#options.clock.wallMs()) };
+    const lists = Object.fromEntries(
+      [...this.#informers].map(([name, informer]) => [name, informer.list()]),
+    ) as unknown as SnapshotLists;
+    return {
+      ...lists,
+      namespace: this.#options.namespace,
+      at: rfc3339Seconds(this.#options.clock.wallMs()),
+    };
   }
 }

@@ -1,7 +1,10 @@
 /** Addresses that machines outside of the cluster use. They are assigned last. */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 
-/** Most addresses that are avoided because of one machine, and because of all. So a faulty machine can't drive Services through a whole pool. */
+/**
+ * Most addresses that are avoided because of one machine, and because of all. So a faulty machine
+ * can't drive Services through a whole pool.
+ */
 const MAX_AVOIDED = { perMachine: 3, total: 100 } as const;
 
 export class Avoided {
@@ -11,7 +14,9 @@ export class Avoided {
   /** The machine with this MAC address uses the address. */
   add(address: IpAddress, mac: string): void {
     const ofMachine = [...this.#machines.values()].filter((other) => other === mac).length;
-    if (ofMachine < MAX_AVOIDED.perMachine && this.#machines.size < MAX_AVOIDED.total) this.#machines.set(formatIpAddress(address), mac);
+    if (ofMachine < MAX_AVOIDED.perMachine && this.#machines.size < MAX_AVOIDED.total) {
+      this.#machines.set(formatIpAddress(address), mac);
+    }
   }
 
   /** The MAC address of the machine because of which this address is avoided. */

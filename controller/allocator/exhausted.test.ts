@@ -10,36 +10,84 @@ const IPV4 = { families: ["IPv4"], oneIsEnough: false } as const;
 const IPV6 = { families: ["IPv6"], oneIsEnough: false } as const;
 
 function allocatorWith(...addresses: string[]): Allocator {
-  const pool: Pool = { name: "p", ranges: addresses.map(parseIpRange), autoAssign: true, avoidBuggyIps: false };
+  const pool: Pool = {
+    name: "p",
+    ranges: addresses.map(parseIpRange),
+    autoAssign: true,
+    avoidBuggyIps: false,
+  };
   const allocator = new Allocator();
   allocator.setPools(new Map([["p", pool]]));
   return allocator;
 }
 
-function ask(allocator: Allocator, service: string, rest: Pick<AllocationRequest, "families" | "oneIsEnough" | "pool"> & { readonly key?: string }): AllocationResult {
+function ask(
+  allocator: Allocator,
+  service: string,
+  rest: Pick<AllocationRequest, "families" | "oneIsEnough" | "pool"> & { readonly key?: string },
+): AllocationResult {
   const { key, ...families } = rest;
-  return allocator.allocate({ service, addresses: [], admits: () => true, ...families, ...(key === undefined ? {} : { sharing: sharingTerms(key, "", ["TCP/80"]) }) });
+  return allocator.allocate({
+    service,
+    addresses: [],
+    admits: () => true,
+    ...families,
+    ...(key === undefined ? {} : { sharing: sharingTerms(key, "", ["TCP/80"]) }),
+  });
 }
 
 it("a Service on a free family isn't named as a conflict when the other family has run out", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
   ask(allocator, "holder-of-ipv6", IPV6);
   ask(allocator, "namesake", { ...IPV4, key: "k" });
-  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toEqual({ kind: "refused", reason: "NoFreeAddress", message: "No pool that can serve this Service has free IPv4 and IPv6 addresses. Add a range to a pool, or delete a Service that you don't need." });
+  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toEqual({
+    kind: "refused",
+    reason: "NoFreeAddress",
+    message:
+      "No pool that can serve this Service has free IPv4 and IPv6 addresses. Add a range to a pool, or delete a Service that you don't need.",
+  });
 });
 
 it("a Service on the family that has run out is named", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
   ask(allocator, "namesake", { ...DUAL, key: "k" });
-  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({ kind: "refused", reason: "SharingConflict", message: "No free address is left. Port TCP/80 of fd00::1 is used by namesake. Change the port, or request another address." });
+  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({
+    kind: "refused",
+    reason: "SharingConflict",
+    message:
+      "No free address is left. Port TCP/80 of fd00::1 is used by namesake. Change the port, or request another address.",
+  });
 });
 
 it("pools without the family are not exhausted: no address that becomes free would help", () => {
   const ofIpv4 = allocatorWith("10.0.0.1/32");
-  expect(ask(ofIpv4, "six", IPV6)).toEqual({ kind: "refused", reason: "PoolHasNoSuchFamily", message: "No pool that can serve this Service has IPv6 addresses. Add a range to a pool, or request another pool." });
-  expect(ask(ofIpv4, "both", DUAL)).toEqual({ kind: "refused", reason: "PoolHasNoSuchFamily", message: "No pool that can serve this Service has IPv4 and IPv6 addresses. Add a range to a pool, or request another pool." });
-  expect(ask(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({ kind: "refused", reason: "PoolHasNoSuchFamily", message: 'Pool "p" doesn\'t have IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.' });
-  expect(ask(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({ kind: "refused", reason: "PoolHasNoSuchFamily", message: 'Pool "p" doesn\'t have IPv6 addresses. Add a range to a pool, or request another pool.' });
+  expect(ask(ofIpv4, "six", IPV6)).toEqual({
+    kind: "refused",
+    reason: "PoolHasNoSuchFamily",
+    message:
+      "No pool that can serve this Service has IPv6 addresses. Add a range to a pool, or request another pool.",
+  });
+  expect(ask(ofIpv4, "both", DUAL)).toEqual({
+    kind: "refused",
+    reason: "PoolHasNoSuchFamily",
+    message:
+      "No pool that can serve this Service has IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.",
+  });
+  expect(ask(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
+    kind: "refused",
+    reason: "PoolHasNoSuchFamily",
+    message:
+      'Pool "p" doesn\'t have IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.',
+  });
+  expect(ask(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
+    kind: "refused",
+    reason: "PoolHasNoSuchFamily",
+    message:
+      'Pool "p" doesn\'t have IPv6 addresses. Add a range to a pool, or request another pool.',
+  });
   ask(ofIpv4, "holder", IPV4);
-  expect(ask(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({ kind: "refused", reason: "NoFreeAddress" });
+  expect(ask(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
+    kind: "refused",
+    reason: "NoFreeAddress",
+  });
 });

@@ -1,4 +1,7 @@
-/** One range of a pool. It finds its lowest free address without walking the range, which may be a /8 or a /64. */
+/**
+ * One range of a pool. It finds its lowest free address without walking the range, which may be a
+ * /8 or a /64.
+ */
 import type { Pool } from "../../lib/config/config.ts";
 import type { IpAddress, IpFamily, IpRange } from "../../lib/net/ip-address.ts";
 
@@ -24,13 +27,17 @@ export class PoolRange {
     this.#last = last;
     this.#next = first;
     this.#avoidsBuggyIps = pool.avoidBuggyIps && family === "IPv4";
-    const buggy = this.#avoidsBuggyIps ? countEndingIn(0n, first, last) + countEndingIn(255n, first, last) : 0n;
+    const buggy = this.#avoidsBuggyIps
+      ? countEndingIn(0n, first, last) + countEndingIn(255n, first, last)
+      : 0n;
     this.usable = last - first + 1n - buggy;
   }
 
   /** Whether the address is in the range and can be assigned. */
   owns({ family, value }: IpAddress): boolean {
-    return family === this.family && this.#first <= value && value <= this.#last && !this.#isBuggy(value);
+    return (
+      family === this.family && this.#first <= value && value <= this.#last && !this.#isBuggy(value)
+    );
   }
 
   /** The lowest address that isn't taken, or undefined when the range is full. */
@@ -40,7 +47,12 @@ export class PoolRange {
       if (!isTaken({ family, value })) return { family, value };
       this.#freed.pop();
     }
-    while (this.#next <= this.#last && (this.#isBuggy(this.#next) || isTaken({ family, value: this.#next }))) this.#next += 1n;
+    while (
+      this.#next <= this.#last &&
+      (this.#isBuggy(this.#next) || isTaken({ family, value: this.#next }))
+    ) {
+      this.#next += 1n;
+    }
     return this.#next <= this.#last ? { family, value: this.#next } : undefined;
   }
 

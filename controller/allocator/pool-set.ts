@@ -16,12 +16,17 @@ export interface AddressCount {
 export class PoolSet {
   /** By name. */
   readonly pools: ReadonlyMap<string, Pool>;
-  /** In the order of the specs. The ranges of different pools never overlap, which lib/config/ checks. */
+  /**
+   * In the order of the specs. The ranges of different pools never overlap, which lib/config/
+   * checks.
+   */
   readonly #ranges: readonly PoolRange[];
 
   constructor(pools: ReadonlyMap<string, Pool>) {
     this.pools = pools;
-    this.#ranges = [...pools.values()].flatMap((pool) => pool.ranges.map((range) => new PoolRange(pool, range)));
+    this.#ranges = [...pools.values()].flatMap((pool) =>
+      pool.ranges.map((range) => new PoolRange(pool, range)),
+    );
   }
 
   /** The range that has the address, or undefined. */
@@ -40,11 +45,16 @@ export class PoolSet {
     return this.#ranges.filter((range) => range.pool === pool && range.family === family);
   }
 
-  /** The pools that assign addresses without a request for them, first those made for some Services, then those for all. */
+  /**
+   * The pools that assign addresses without a request for them, first those made for some Services,
+   * then those for all.
+   */
   automatic(admits: (pool: Pool) => boolean): readonly (readonly Pool[])[] {
     const pools = [...this.pools.values()].filter((pool) => pool.autoAssign && admits(pool));
     // The sort is stable: pools with the same priority stay in the order of their names.
-    const restricted = pools.filter(({ serviceAllocation }) => serviceAllocation !== undefined).sort((a, b) => priorityOf(a) - priorityOf(b));
+    const restricted = pools
+      .filter(({ serviceAllocation }) => serviceAllocation !== undefined)
+      .sort((a, b) => priorityOf(a) - priorityOf(b));
     return [restricted, pools.filter(({ serviceAllocation }) => serviceAllocation === undefined)];
   }
 

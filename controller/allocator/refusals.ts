@@ -16,24 +16,51 @@ export function addressList(addresses: readonly IpAddress[]): string {
   return addresses.map(formatIpAddress).join(" and ");
 }
 
-/** @param pools all of them. One may avoid the address, and one with an error may be meant to contain it */
+/**
+ * @param pools all of them. One may avoid the address, and one with an error may be meant to
+ *   contain it
+ */
 export function refuseStray(address: IpAddress, pools: readonly Pool[]): Refusal {
   const text = formatIpAddress(address);
-  const avoiding = pools.find(({ ranges }) => ranges.some((range) => rangeContains(range, address)));
-  if (avoiding !== undefined) return refuse("AddressNotInPool", `Pool "${avoiding.name}" doesn't assign ${text}, because its avoidBuggyIPs is true. Request a different address, or set avoidBuggyIPs to false.`);
+  const avoiding = pools.find(({ ranges }) =>
+    ranges.some((range) => rangeContains(range, address)),
+  );
+  if (avoiding !== undefined) {
+    return refuse(
+      "AddressNotInPool",
+      `Pool "${avoiding.name}" doesn't assign ${text}, because its avoidBuggyIPs is true. Request a different address, or set avoidBuggyIPs to false.`,
+    );
+  }
   const wrong = pools.find(({ hasError }) => hasError);
-  const correction = wrong === undefined ? "or add this one to a pool" : `add this one to a pool, or correct pool "${wrong.name}", which has an error`;
-  return refuse("AddressNotInPool", `${text} isn't in any IPAddressPool. Request a different address, ${correction}.`);
+  const correction =
+    wrong === undefined
+      ? "or add this one to a pool"
+      : `add this one to a pool, or correct pool "${wrong.name}", which has an error`;
+  return refuse(
+    "AddressNotInPool",
+    `${text} isn't in any IPAddressPool. Request a different address, ${correction}.`,
+  );
 }
 
 /** @param wrong the requested pool, if it has an error */
 export function refuseUnknownPool(name: string, wrong: Pool | undefined): Refusal {
-  if (wrong !== undefined) return refuse("UnknownPool", `Pool "${name}" has an error, so Herald can't use it. Correct the pool.`);
-  return refuse("UnknownPool", `There is no IPAddressPool "${name}". Create it, or correct the annotation metallb.io/address-pool.`);
+  if (wrong !== undefined) {
+    return refuse(
+      "UnknownPool",
+      `Pool "${name}" has an error, so Herald can't use it. Correct the pool.`,
+    );
+  }
+  return refuse(
+    "UnknownPool",
+    `There is no IPAddressPool "${name}". Create it, or correct the annotation metallb.io/address-pool.`,
+  );
 }
 
 export function refusePool({ name }: Pool): Refusal {
-  return refuse("PoolNotAllowed", `Pool "${name}" can't be used by this Service: its serviceAllocation doesn't include the namespace or the labels of the Service. Request another pool, or change the serviceAllocation.`);
+  return refuse(
+    "PoolNotAllowed",
+    `Pool "${name}" can't be used by this Service: its serviceAllocation doesn't include the namespace or the labels of the Service. Request another pool, or change the serviceAllocation.`,
+  );
 }
 
 interface Refused {
@@ -44,38 +71,79 @@ interface Refused {
 }
 
 /** The Service can't join the others on the address. */
-export function refuseAddress({ address, occupants, service, terms }: Refused, conflict: SharingConflict): Refusal {
+export function refuseAddress(
+  { address, occupants, service, terms }: Refused,
+  conflict: SharingConflict,
+): Refusal {
   // One more than are named, because the Service itself may be there.
   const others = occupants.names(MAX_NAMES + 1).filter((name) => name !== service);
   const named = conflict.kind === "port" ? [conflict.user] : others.slice(0, MAX_NAMES);
   const more = occupants.size - named.length - Number(occupants.has(service));
-  const names = named.join(", ") + (more > 0 && conflict.kind !== "port" ? ` and ${more} more` : "");
+  const names =
+    named.join(", ") + (more > 0 && conflict.kind !== "port" ? ` and ${more} more` : "");
   const text = formatIpAddress(address);
   const reason = terms === undefined ? "AddressInUse" : "SharingConflict";
   switch (conflict.kind) {
     case "exclusive":
-      return refuse(reason, `${text} is used by ${names}${terms === undefined ? "" : " without a sharing key"}. Request another address, or set the same metallb.io/allow-shared-ip value on all Services that use this one.`);
+      return refuse(
+        reason,
+        `${text} is used by ${names}${terms === undefined ? "" : " without a sharing key"}. Request another address, or set the same metallb.io/allow-shared-ip value on all Services that use this one.`,
+      );
     case "key":
-      return refuse(reason, `${text} is used by ${names} with a different sharing key. Set the same metallb.io/allow-shared-ip value on all Services that use this address, or request another address.`);
+      return refuse(
+        reason,
+        `${text} is used by ${names} with a different sharing key. Set the same metallb.io/allow-shared-ip value on all Services that use this address, or request another address.`,
+      );
     case "backend":
-      return refuse(reason, `${text} is used by ${names}, whose traffic goes to other nodes. To share the address, set externalTrafficPolicy to Cluster on all Services that use it, or use Local and the same selector on all of them.`);
+      return refuse(
+        reason,
+        `${text} is used by ${names}, whose traffic goes to other nodes. To share the address, set externalTrafficPolicy to Cluster on all Services that use it, or use Local and the same selector on all of them.`,
+      );
     case "port":
-      return refuse(reason, `Port ${conflict.port} of ${text} is used by ${names}. Change the port, or request another address.`);
+      return refuse(
+        reason,
+        `Port ${conflict.port} of ${text} is used by ${names}. Change the port, or request another address.`,
+      );
   }
 }
 
 /** None of the pools can serve the Service, whatever is free. */
 export function refuseWithoutPools(pools: readonly Pool[]): Refusal {
   const wrong = pools.find(({ hasError }) => hasError);
-  if (wrong !== undefined) return refuse("NoPools", `No other pool serves this Service automatically. Correct pool "${wrong.name}", which has an error.`);
-  if (pools.length === 0) return refuse("NoPools", "There is no IPAddressPool yet. Create one in the namespace that Herald runs in.");
-  return refuse("NoPools", "None of the pools serves this Service automatically. Request one with the annotation metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.");
+  if (wrong !== undefined) {
+    return refuse(
+      "NoPools",
+      `No other pool serves this Service automatically. Correct pool "${wrong.name}", which has an error.`,
+    );
+  }
+  if (pools.length === 0) {
+    return refuse(
+      "NoPools",
+      "There is no IPAddressPool yet. Create one in the namespace that Herald runs in.",
+    );
+  }
+  return refuse(
+    "NoPools",
+    "None of the pools serves this Service automatically. Request one with the annotation metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.",
+  );
 }
 
 /** The pools that can serve the Service have no free address, or none of the family at all. */
-export function refuseExhausted({ pool, families, oneIsEnough }: AllocationRequest, hasFamilies: boolean): Refusal {
-  const where = pool === undefined ? "No pool that can serve this Service has" : `Pool "${pool}" doesn't have`;
+export function refuseExhausted(
+  { pool, families, oneIsEnough }: AllocationRequest,
+  hasFamilies: boolean,
+): Refusal {
+  const where =
+    pool === undefined ? "No pool that can serve this Service has" : `Pool "${pool}" doesn't have`;
   const wanted = `${families.join(oneIsEnough ? " or " : " and ")} addresses`;
-  if (!hasFamilies) return refuse("PoolHasNoSuchFamily", `${where} ${wanted}. Add a range to a pool, or request another pool.`);
-  return refuse("NoFreeAddress", `${where} free ${wanted}. Add a range to a pool, or delete a Service that you don't need.`);
+  if (!hasFamilies) {
+    return refuse(
+      "PoolHasNoSuchFamily",
+      `${where} ${wanted}. Add a range to a pool, or request another pool.`,
+    );
+  }
+  return refuse(
+    "NoFreeAddress",
+    `${where} free ${wanted}. Add a range to a pool, or delete a Service that you don't need.`,
+  );
 }

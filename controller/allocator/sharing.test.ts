@@ -1,7 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Pool } from "../../lib/config/config.ts";
-import { formatIpAddress, type IpAddress, parseIpAddress, parseIpRange } from "../../lib/net/ip-address.ts";
+import {
+  formatIpAddress,
+  type IpAddress,
+  parseIpAddress,
+  parseIpRange,
+} from "../../lib/net/ip-address.ts";
 import { Allocator } from "./allocator.ts";
 import { type SharingTerms, sharingTerms } from "./sharing.ts";
 
@@ -28,26 +33,60 @@ class Model {
     return this.parts.find((part) => part.service === service && !part.leaving);
   }
 
-  fits(address: string, service: string, terms: SharingTerms | undefined, isThere: boolean): boolean {
-    const others = this.parts.filter((part) => part.address === address && part.service !== service && !(isThere && part.leaving));
+  fits(
+    address: string,
+    service: string,
+    terms: SharingTerms | undefined,
+    isThere: boolean,
+  ): boolean {
+    const others = this.parts.filter(
+      (part) => part.address === address && part.service !== service && !(isThere && part.leaving),
+    );
     return others.every((other) => !other.leaving && mayShare(other.terms, terms));
   }
 
-  allocate(service: string, terms: SharingTerms | undefined, asked: { address?: string; pool?: string }): string | undefined {
+  allocate(
+    service: string,
+    terms: SharingTerms | undefined,
+    asked: { address?: string; pool?: string },
+  ): string | undefined {
     const mine = this.held(service);
     let found: string | undefined;
     if (asked.address !== undefined) {
       const pool = this.poolOf(asked.address);
-      const isMet = pool !== undefined && (asked.pool ?? pool) === pool && this.fits(asked.address, service, terms, mine?.address === asked.address);
+      const isMet =
+        pool !== undefined &&
+        (asked.pool ?? pool) === pool &&
+        this.fits(asked.address, service, terms, mine?.address === asked.address);
       found = isMet ? asked.address : undefined;
     } else {
       const current = mine === undefined ? undefined : this.poolOf(mine.address);
-      const pools = this.pools.filter(({ name }) => (asked.pool ?? name) === name).toSorted((a, b) => Number(b.name === current) - Number(a.name === current));
+      const pools = this.pools
+        .filter(({ name }) => (asked.pool ?? name) === name)
+        .toSorted((a, b) => Number(b.name === current) - Number(a.name === current));
       for (const { name, addresses } of pools) {
-        if (name === current && mine !== undefined && this.fits(mine.address, service, terms, true)) found ??= mine.address;
-        found ??= addresses.toSorted().find((address) => this.parts.some((part) => part.address === address && part.service !== service) && this.fits(address, service, terms, false));
+        if (
+          name === current &&
+          mine !== undefined &&
+          this.fits(mine.address, service, terms, true)
+        ) {
+          found ??= mine.address;
+        }
+        found ??= addresses
+          .toSorted()
+          .find(
+            (address) =>
+              this.parts.some((part) => part.address === address && part.service !== service) &&
+              this.fits(address, service, terms, false),
+          );
         // An address that the Service alone is leaving is neither free nor shared.
-        found ??= addresses.find((address) => this.fits(address, service, terms, false) && this.parts.filter((part) => part.address === address).every((part, _, { length }) => part.service !== service || length > 1));
+        found ??= addresses.find(
+          (address) =>
+            this.fits(address, service, terms, false) &&
+            this.parts
+              .filter((part) => part.address === address)
+              .every((part, _, { length }) => part.service !== service || length > 1),
+        );
       }
     }
     if (found !== undefined) this.hold(service, found, terms);
@@ -56,11 +95,16 @@ class Model {
 
   hold(service: string, address: string, terms: SharingTerms | undefined): void {
     this.leave(service);
-    this.parts = [...this.parts.filter((part) => part.service !== service || part.address !== address), { service, address, terms, leaving: false }];
+    this.parts = [
+      ...this.parts.filter((part) => part.service !== service || part.address !== address),
+      { service, address, terms, leaving: false },
+    ];
   }
 
   leave(service: string): void {
-    this.parts = this.parts.map((part) => (part.service === service ? { ...part, leaving: true } : part));
+    this.parts = this.parts.map((part) =>
+      part.service === service ? { ...part, leaving: true } : part,
+    );
   }
 
   settle(service: string): void {
@@ -69,12 +113,20 @@ class Model {
 
   setPools(pools: ModelPools): void {
     this.pools = pools;
-    this.parts = this.parts.map((part) => (this.poolOf(part.address) === undefined ? { ...part, leaving: true } : part));
+    this.parts = this.parts.map((part) =>
+      this.poolOf(part.address) === undefined ? { ...part, leaving: true } : part,
+    );
   }
 }
 
 function mayShare(a: SharingTerms | undefined, b: SharingTerms | undefined): boolean {
-  return a !== undefined && b !== undefined && a.key === b.key && a.backend === b.backend && ![...a.ports].some((port) => b.ports.has(port));
+  return (
+    a !== undefined &&
+    b !== undefined &&
+    a.key === b.key &&
+    a.backend === b.backend &&
+    ![...a.ports].some((port) => b.ports.has(port))
+  );
 }
 
 const LAYOUTS: readonly Readonly<Record<string, readonly string[]>>[] = [
@@ -85,35 +137,106 @@ const LAYOUTS: readonly Readonly<Record<string, readonly string[]>>[] = [
   {},
 ];
 
-function poolsOf(layout: Readonly<Record<string, readonly string[]>>): { real: Map<string, Pool>; model: ModelPools } {
+function poolsOf(layout: Readonly<Record<string, readonly string[]>>): {
+  real: Map<string, Pool>;
+  model: ModelPools;
+} {
   const names = Object.keys(layout).sort();
   const ranges = (name: string): Pool["ranges"] => (layout[name] ?? []).map(parseIpRange);
   return {
-    real: new Map(names.map((name) => [name, { name, ranges: ranges(name), autoAssign: true, avoidBuggyIps: false }])),
+    real: new Map(
+      names.map((name) => [
+        name,
+        { name, ranges: ranges(name), autoAssign: true, avoidBuggyIps: false },
+      ]),
+    ),
     model: names.map((name) => ({
       name,
-      addresses: ranges(name).flatMap(({ family, first, last }) => Array.from({ length: Number(last - first) + 1 }, (_, index) => formatIpAddress({ family, value: first + BigInt(index) }))),
+      addresses: ranges(name).flatMap(({ family, first, last }) =>
+        Array.from({ length: Number(last - first) + 1 }, (_, index) =>
+          formatIpAddress({ family, value: first + BigInt(index) }),
+        ),
+      ),
     })),
   };
 }
 
 const services = fc.constantFrom("a", "b", "c", "d", "e", "f", "g");
-const addresses = fc.constantFrom("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.1.1", "10.0.1.2", "192.0.2.1");
+const addresses = fc.constantFrom(
+  "10.0.0.1",
+  "10.0.0.2",
+  "10.0.0.3",
+  "10.0.1.1",
+  "10.0.1.2",
+  "192.0.2.1",
+);
 const terms = fc.oneof(
   { weight: 1, arbitrary: fc.constant(undefined) },
-  { weight: 5, arbitrary: fc.record({ key: fc.constantFrom("k", "k", "k", "k", "j"), backend: fc.constantFrom("", "", "", "", "app=a"), ports: fc.constantFrom(["TCP/80"], ["TCP/80"], ["TCP/443"], ["TCP/443", "TCP/80"]) }).map(({ key, backend, ports }) => sharingTerms(key, backend, ports)) },
+  {
+    weight: 5,
+    arbitrary: fc
+      .record({
+        key: fc.constantFrom("k", "k", "k", "k", "j"),
+        backend: fc.constantFrom("", "", "", "", "app=a"),
+        ports: fc.constantFrom(["TCP/80"], ["TCP/80"], ["TCP/443"], ["TCP/443", "TCP/80"]),
+      })
+      .map(({ key, backend, ports }) => sharingTerms(key, backend, ports)),
+  },
 );
 const operations = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant("allocate" as const), service: services, terms }) },
-  { weight: 3, arbitrary: fc.record({ kind: fc.constant("allocate" as const), service: services, terms, address: addresses }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("allocate" as const), service: services, terms, pool: fc.constantFrom("p", "q", "none") }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("keep" as const), service: services, terms }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("adopt" as const), service: services, terms, address: addresses }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("guard" as const), service: services, address: addresses }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({ kind: fc.constant("allocate" as const), service: services, terms }),
+  },
+  {
+    weight: 3,
+    arbitrary: fc.record({
+      kind: fc.constant("allocate" as const),
+      service: services,
+      terms,
+      address: addresses,
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant("allocate" as const),
+      service: services,
+      terms,
+      pool: fc.constantFrom("p", "q", "none"),
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant("keep" as const), service: services, terms }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant("adopt" as const),
+      service: services,
+      terms,
+      address: addresses,
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      kind: fc.constant("guard" as const),
+      service: services,
+      address: addresses,
+    }),
+  },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("leave" as const), service: services }) },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("settle" as const), service: services }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("release" as const), service: services }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("pools" as const), layout: fc.constantFrom(...LAYOUTS) }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      kind: fc.constant("pools" as const),
+      layout: fc.constantFrom(...LAYOUTS),
+    }),
+  },
 );
 type Operation = typeof operations extends fc.Arbitrary<infer O> ? O : never;
 
@@ -122,31 +245,64 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
   switch (step.kind) {
     case "allocate": {
       const { service, terms: sharing } = step;
-      const asked = { ...("address" in step ? { address: step.address } : {}), ...("pool" in step ? { pool: step.pool } : {}) };
+      const asked = {
+        ...("address" in step ? { address: step.address } : {}),
+        ...("pool" in step ? { pool: step.pool } : {}),
+      };
       const result = allocator.allocate({
-        service, families: ["IPv4"], oneIsEnough: false, admits: () => true,
+        service,
+        families: ["IPv4"],
+        oneIsEnough: false,
+        admits: () => true,
         addresses: asked.address === undefined ? [] : [parseIpAddress(asked.address)],
         ...(asked.pool === undefined ? {} : { pool: asked.pool }),
         ...(sharing === undefined ? {} : { sharing }),
       });
-      expect(result.kind === "assigned" ? texts(result.addresses) : []).toEqual([model.allocate(service, sharing, asked)].filter((found) => found !== undefined));
+      expect(result.kind === "assigned" ? texts(result.addresses) : []).toEqual(
+        [model.allocate(service, sharing, asked)].filter((found) => found !== undefined),
+      );
       return;
     }
     case "keep": {
       const mine = model.held(step.service);
-      allocator.keep({ service: step.service, families: ["IPv4"], oneIsEnough: false, admits: () => true, ...(step.terms === undefined ? {} : { sharing: step.terms }) });
-      if (mine !== undefined && model.fits(mine.address, step.service, step.terms, true)) model.hold(step.service, mine.address, step.terms);
-      else model.leave(step.service);
+      allocator.keep({
+        service: step.service,
+        families: ["IPv4"],
+        oneIsEnough: false,
+        admits: () => true,
+        ...(step.terms === undefined ? {} : { sharing: step.terms }),
+      });
+      if (mine !== undefined && model.fits(mine.address, step.service, step.terms, true)) {
+        model.hold(step.service, mine.address, step.terms);
+      } else {
+        model.leave(step.service);
+      }
       return;
     }
     case "adopt":
       if (model.held(step.service) !== undefined) return;
       allocator.adopt(step.service, [parseIpAddress(step.address)], { sharing: step.terms });
-      if (model.poolOf(step.address) !== undefined && model.fits(step.address, step.service, step.terms, true)) model.hold(step.service, step.address, step.terms);
+      if (
+        model.poolOf(step.address) !== undefined &&
+        model.fits(step.address, step.service, step.terms, true)
+      ) {
+        model.hold(step.service, step.address, step.terms);
+      }
       return;
     case "guard":
       allocator.guard(step.service, [parseIpAddress(step.address)]);
-      if (!model.parts.some(({ service, address }) => service === step.service && address === step.address)) model.parts.push({ service: step.service, address: step.address, terms: undefined, leaving: true });
+      if (
+        !model.parts.some(
+          ({ service, address }) => service === step.service && address === step.address,
+        )
+      ) {
+        model.parts.push({
+          service: step.service,
+          address: step.address,
+          terms: undefined,
+          leaving: true,
+        });
+      }
       return;
     case "leave":
       allocator.leave(step.service);
@@ -161,7 +317,15 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
     case "pools": {
       const next = poolsOf(step.layout);
       allocator.setPools(next.real);
-      for (const [service, { sharing }] of allocator.holdings()) allocator.keep({ service, families: ["IPv4"], oneIsEnough: false, admits: () => true, ...(sharing === undefined ? {} : { sharing }) });
+      for (const [service, { sharing }] of allocator.holdings()) {
+        allocator.keep({
+          service,
+          families: ["IPv4"],
+          oneIsEnough: false,
+          admits: () => true,
+          ...(sharing === undefined ? {} : { sharing }),
+        });
+      }
       return model.setPools(next.model);
     }
   }
@@ -182,14 +346,39 @@ describe("sharing, against a model of one list", () => {
         model.setPools(start.model);
         for (const step of steps) {
           perform(step, allocator, model);
-          const held = [...allocator.holdings()].map(([service, { addresses: held, pool }]) => `${service} ${texts(held).join()} ${pool}`);
-          expect(held.toSorted()).toEqual(model.parts.filter(({ leaving }) => !leaving).map(({ service, address }) => `${service} ${address} ${model.poolOf(address)}`).toSorted());
+          const held = [...allocator.holdings()].map(
+            ([service, { addresses: held, pool }]) => `${service} ${texts(held).join()} ${pool}`,
+          );
+          expect(held.toSorted()).toEqual(
+            model.parts
+              .filter(({ leaving }) => !leaving)
+              .map(({ service, address }) => `${service} ${address} ${model.poolOf(address)}`)
+              .toSorted(),
+          );
           for (const { name, addresses: all } of model.pools) {
-            for (const address of all) expect(allocator.occupantsOf(parseIpAddress(address))).toEqual(model.parts.filter((part) => part.address === address).map(({ service }) => service).toSorted());
-            expect(allocator.count(name, "IPv4")?.inUse).toBe(BigInt(all.filter((address) => model.parts.some((part) => part.address === address)).length));
+            for (const address of all) {
+              expect(allocator.occupantsOf(parseIpAddress(address))).toEqual(
+                model.parts
+                  .filter((part) => part.address === address)
+                  .map(({ service }) => service)
+                  .toSorted(),
+              );
+            }
+            expect(allocator.count(name, "IPv4")?.inUse).toBe(
+              BigInt(
+                all.filter((address) => model.parts.some((part) => part.address === address))
+                  .length,
+              ),
+            );
           }
           const holders = model.parts.filter(({ leaving }) => !leaving);
-          for (const one of holders) for (const other of holders) expect(one === other || one.address !== other.address || mayShare(one.terms, other.terms)).toBe(true);
+          for (const one of holders) {
+            for (const other of holders) {
+              expect(
+                one === other || one.address !== other.address || mayShare(one.terms, other.terms),
+              ).toBe(true);
+            }
+          }
         }
       }),
       { numRuns: Number(globalThis.process.env["SHARING_RUNS"] ?? 100) },
@@ -201,10 +390,21 @@ it("a refusal names the first five Services, and says how many more there are", 
   const allocator = new Allocator();
   allocator.setPools(poolsOf({ p: ["10.0.0.1/32"] }).real);
   const ask = (service: string, sharing?: SharingTerms): string => {
-    const result = allocator.allocate({ service, families: ["IPv4"], oneIsEnough: false, admits: () => true, addresses: [parseIpAddress("10.0.0.1")], ...(sharing === undefined ? {} : { sharing }) });
+    const result = allocator.allocate({
+      service,
+      families: ["IPv4"],
+      oneIsEnough: false,
+      admits: () => true,
+      addresses: [parseIpAddress("10.0.0.1")],
+      ...(sharing === undefined ? {} : { sharing }),
+    });
     return result.kind === "assigned" ? "assigned" : result.message;
   };
-  for (let port = 1; port <= 3000; port++) expect(ask(`sharer-${port}`, sharingTerms("k", "", [`TCP/${port}`]))).toBe("assigned");
-  expect(ask("asking")).toMatch(/^10\.0\.0\.1 is used by sharer-1, sharer-2, sharer-3, sharer-4, sharer-5 and 2995 more\. /);
+  for (let port = 1; port <= 3000; port++) {
+    expect(ask(`sharer-${port}`, sharingTerms("k", "", [`TCP/${port}`]))).toBe("assigned");
+  }
+  expect(ask("asking")).toMatch(
+    /^10\.0\.0\.1 is used by sharer-1, sharer-2, sharer-3, sharer-4, sharer-5 and 2995 more\. /,
+  );
   expect(ask("sharer-1")).toMatch(/ is used by sharer-2, .*, sharer-6 and 2994 more\. /);
 });

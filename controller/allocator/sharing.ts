@@ -1,6 +1,6 @@
 /**
- * One address for several Services. They may share it if they have the same sharing key, if their traffic can go to the same
- * nodes, and if no port is used twice.
+ * One address for several Services. They may share it if they have the same sharing key, if their
+ * traffic can go to the same nodes, and if no port is used twice.
  */
 
 /** The terms on which a Service shares its addresses. A Service without terms doesn't share. */
@@ -14,7 +14,9 @@ export interface SharingTerms {
 }
 
 /** Why a Service can't be on an address. "exclusive": it doesn't share, or the others there don't. */
-export type SharingConflict = { readonly kind: "exclusive" | "key" | "backend" } | { readonly kind: "port"; readonly port: string; readonly user: string };
+export type SharingConflict =
+  | { readonly kind: "exclusive" | "key" | "backend" }
+  | { readonly kind: "port"; readonly port: string; readonly user: string };
 
 export function sharingTerms(key: string, backend: string, ports: readonly string[]): SharingTerms {
   return { key, backend, ports: new Set(ports) };
@@ -23,7 +25,11 @@ export function sharingTerms(key: string, backend: string, ports: readonly strin
 /** Whether the terms are equal. */
 export function sameTerms(a: SharingTerms | undefined, b: SharingTerms | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return sameGroup(a, b) && a.ports.size === b.ports.size && [...a.ports].every((port) => b.ports.has(port));
+  return (
+    sameGroup(a, b) &&
+    a.ports.size === b.ports.size &&
+    [...a.ports].every((port) => b.ports.has(port))
+  );
 }
 
 /** Whether the terms are equal except for the ports. */
@@ -32,8 +38,9 @@ function sameGroup(a: SharingTerms | undefined, b: SharingTerms | undefined): bo
 }
 
 /**
- * The Services on one address. Thousands may share it, so nothing here looks at each of them. If their terms don't fit together, the
- * Service that took a port, key or backend last is in conflict with the others.
+ * The Services on one address. Thousands may share it, so nothing here looks at each of them. If
+ * their terms don't fit together, the Service that took a port, key or backend last is in conflict
+ * with the others.
  */
 export class Occupants {
   /** The Services that hold the address. The one whose key and backend are the oldest comes first. */
@@ -99,7 +106,9 @@ export class Occupants {
   }
 
   #freePorts(service: string): void {
-    for (const port of this.#holders.get(service)?.ports ?? []) if (this.#ports.get(port) === service) this.#ports.delete(port);
+    for (const port of this.#holders.get(service)?.ports ?? []) {
+      if (this.#ports.get(port) === service) this.#ports.delete(port);
+    }
   }
 
   #takePorts(service: string): void {
@@ -122,7 +131,10 @@ export class Occupants {
     return this.#leavers.size > Number(this.#leavers.has(service));
   }
 
-  /** Why the Service can't hold the address on these terms together with the other holders; undefined when it can. */
+  /**
+   * Why the Service can't hold the address on these terms together with the other holders;
+   * undefined when it can.
+   */
   conflict(service: string, terms: SharingTerms | undefined): SharingConflict | undefined {
     const [first, second] = this.#holders;
     const isFirst = first?.[0] === service;

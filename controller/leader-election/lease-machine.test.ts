@@ -1,7 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { seededRandom, type Random } from "../../lib/runtime/random.ts";
-import { LEASE_TIMINGS as timings, LeaseMachine, type LeaseInput, type LeaseOutput, type LeaseTimings, type ObservedLease } from "./lease-machine.ts";
+import {
+  LEASE_TIMINGS as timings,
+  LeaseMachine,
+  type LeaseInput,
+  type LeaseOutput,
+  type LeaseTimings,
+  type ObservedLease,
+} from "./lease-machine.ts";
 
 interface Weather {
   /** Probability that a request or its answer is lost. */
@@ -43,7 +50,11 @@ class Simulation {
     this.weather = options.weather;
     for (let index = 0; index < options.count; index += 1) {
       const candidate: Candidate = {
-        machine: new LeaseMachine({ identity: `c${index}`, timings: options.timings ?? timings, random: this.#random }),
+        machine: new LeaseMachine({
+          identity: `c${index}`,
+          timings: options.timings ?? timings,
+          random: this.#random,
+        }),
         rate: 1 + (this.#random.next() * 2 - 1) * options.weather.drift,
         offset: this.#random.next() * 1e6,
         alive: true,
@@ -55,7 +66,9 @@ class Simulation {
 
   input(candidate: Candidate, input: LeaseInput): void {
     if (!candidate.alive) return;
-    for (const output of candidate.machine.handle(input, this.#local(candidate))) this.#perform(candidate, output);
+    for (const output of candidate.machine.handle(input, this.#local(candidate))) {
+      this.#perform(candidate, output);
+    }
     this.worst = Math.max(this.worst, this.leaders.length);
   }
 
@@ -69,7 +82,10 @@ class Simulation {
       const happening = this.#happenings.toSorted((a, b) => a.at - b.at || a.order - b.order)[0];
       const timeouts = this.candidates
         .filter(({ alive }) => alive)
-        .map((candidate) => ({ candidate, at: this.#trueTime(candidate, candidate.machine.nextTimeout()) }))
+        .map((candidate) => ({
+          candidate,
+          at: this.#trueTime(candidate, candidate.machine.nextTimeout()),
+        }))
         .toSorted((a, b) => a.at - b.at)[0];
       const at = Math.min(happening?.at ?? Infinity, timeouts?.at ?? Infinity);
       if (at > end) break;
@@ -77,7 +93,9 @@ class Simulation {
       if (happening !== undefined && happening.at <= at) {
         this.#happenings = this.#happenings.filter((other) => other !== happening);
         happening.run();
-      } else if (timeouts !== undefined) this.input(timeouts.candidate, { kind: "timeout" });
+      } else if (timeouts !== undefined) {
+        this.input(timeouts.candidate, { kind: "timeout" });
+      }
     }
     this.#moveTo(end);
   }
@@ -108,16 +126,29 @@ class Simulation {
     const { request } = output;
     if (this.#random.next() < loss) return;
     this.#at(this.#random.next() * maxLatencyMs, () => {
-      const answer: LeaseInput = output.kind === "write" ? this.#serve(output) : { kind: "answered", request, lease: this.lease };
-      if (this.#random.next() >= loss) this.#at(this.#random.next() * maxLatencyMs, () => this.input(candidate, answer));
+      const answer: LeaseInput =
+        output.kind === "write"
+          ? this.#serve(output)
+          : { kind: "answered", request, lease: this.lease };
+      if (this.#random.next() >= loss) {
+        this.#at(this.#random.next() * maxLatencyMs, () => this.input(candidate, answer));
+      }
     });
   }
 
   #serve(output: LeaseOutput & { kind: "write" }): LeaseInput {
     const { request, write, resourceVersion } = output;
-    if (resourceVersion !== this.lease?.resourceVersion) return { kind: "failed", request, conflict: true };
+    if (resourceVersion !== this.lease?.resourceVersion) {
+      return { kind: "failed", request, conflict: true };
+    }
     const version = String(Number(resourceVersion ?? 0) + 1);
-    this.lease = { holder: write.holder, durationMs: write.durationMs, transitions: write.transitions, resourceVersion: version, fingerprint: version };
+    this.lease = {
+      holder: write.holder,
+      durationMs: write.durationMs,
+      transitions: write.transitions,
+      resourceVersion: version,
+      fingerprint: version,
+    };
     return { kind: "answered", request, lease: this.lease };
   }
 }
@@ -125,16 +156,26 @@ class Simulation {
 describe("LeaseMachine", () => {
   test("never two leaders, whatever is lost, late or drifts by 10 %", () => {
     fc.assert(
-      fc.property(fc.integer(), fc.integer({ min: 2, max: 4 }), fc.double({ min: 0, max: 0.9, noNaN: true }), fc.integer({ min: 1, max: 20_000 }), (seed, count, loss, maxLatencyMs) => {
-        const simulation = new Simulation({ seed, count, weather: { loss, maxLatencyMs, drift: 0.1 } });
-        simulation.runFor(120_000);
-        expect(simulation.worst).toBeLessThanOrEqual(1);
-        // Liveness: once the weather is good, a candidate leads within one duration and a look.
-        simulation.weather = { loss: 0, maxLatencyMs: 10, drift: 0.1 };
-        simulation.runFor(50_000);
-        expect(simulation.leaders).toHaveLength(1);
-        expect(simulation.worst).toBe(1);
-      }),
+      fc.property(
+        fc.integer(),
+        fc.integer({ min: 2, max: 4 }),
+        fc.double({ min: 0, max: 0.9, noNaN: true }),
+        fc.integer({ min: 1, max: 20_000 }),
+        (seed, count, loss, maxLatencyMs) => {
+          const simulation = new Simulation({
+            seed,
+            count,
+            weather: { loss, maxLatencyMs, drift: 0.1 },
+          });
+          simulation.runFor(120_000);
+          expect(simulation.worst).toBeLessThanOrEqual(1);
+          // Liveness: once the weather is good, a candidate leads within one duration and a look.
+          simulation.weather = { loss: 0, maxLatencyMs: 10, drift: 0.1 };
+          simulation.runFor(50_000);
+          expect(simulation.leaders).toHaveLength(1);
+          expect(simulation.worst).toBe(1);
+        },
+      ),
       { numRuns: 150 },
     );
   });
@@ -142,7 +183,12 @@ describe("LeaseMachine", () => {
   test("the checker can fail: a leader that clings to a Lease for longer than it lasts", () => {
     const worst = Array.from({ length: 40 }, (_, seed) => {
       const clinging = { ...timings, renewDeadlineMs: 60_000 };
-      const simulation = new Simulation({ seed, count: 3, timings: clinging, weather: { loss: 0.3, maxLatencyMs: 1_000, drift: 0.1 } });
+      const simulation = new Simulation({
+        seed,
+        count: 3,
+        timings: clinging,
+        weather: { loss: 0.3, maxLatencyMs: 1_000, drift: 0.1 },
+      });
       simulation.runFor(300_000);
       return simulation.worst;
     });
@@ -150,7 +196,11 @@ describe("LeaseMachine", () => {
   });
 
   test("in good weather leadership stays where it is", () => {
-    const simulation = new Simulation({ seed: 1, count: 3, weather: { loss: 0, maxLatencyMs: 20, drift: 0.01 } });
+    const simulation = new Simulation({
+      seed: 1,
+      count: 3,
+      weather: { loss: 0, maxLatencyMs: 20, drift: 0.01 },
+    });
     simulation.runFor(10_000);
     const first = simulation.leaders[0];
     simulation.runFor(3_600_000);
@@ -160,7 +210,11 @@ describe("LeaseMachine", () => {
 
   test("a killed leader is followed within 20 s, a cleanly stopped one within 2 s", () => {
     for (let seed = 0; seed < 50; seed += 1) {
-      const simulation = new Simulation({ seed, count: 3, weather: { loss: 0, maxLatencyMs: 50, drift: 0.01 } });
+      const simulation = new Simulation({
+        seed,
+        count: 3,
+        weather: { loss: 0, maxLatencyMs: 50, drift: 0.01 },
+      });
       simulation.runFor(20_000);
       const first = simulation.leaders[0];
       if (first === undefined) throw new Error("there is no leader");
@@ -183,16 +237,36 @@ describe("LeaseMachine", () => {
 
   test("a leader that can't renew steps down 10 s after it sent its last renewal", () => {
     const machine = new LeaseMachine({ identity: "me", timings, random: seededRandom(1) });
-    const lease: ObservedLease = { holder: "me", durationMs: 15_000, transitions: 0, resourceVersion: "1", fingerprint: "1" };
+    const lease: ObservedLease = {
+      holder: "me",
+      durationMs: 15_000,
+      transitions: 0,
+      resourceVersion: "1",
+      fingerprint: "1",
+    };
     expect(machine.handle({ kind: "start" }, 0)).toEqual([{ kind: "read", request: 1 }]);
-    expect(machine.handle({ kind: "answered", request: 1, lease: undefined }, 0)).toMatchObject([{ kind: "write", request: 2, resourceVersion: undefined }]);
-    expect(machine.handle({ kind: "answered", request: 2, lease }, 900)).toEqual([{ kind: "newLeader", identity: "me" }, { kind: "startedLeading" }]);
+    expect(machine.handle({ kind: "answered", request: 1, lease: undefined }, 0)).toMatchObject([
+      { kind: "write", request: 2, resourceVersion: undefined },
+    ]);
+    expect(machine.handle({ kind: "answered", request: 2, lease }, 900)).toEqual([
+      { kind: "newLeader", identity: "me" },
+      { kind: "startedLeading" },
+    ]);
     // Sent at 0 though answered at 900: the deadline is 10,000.
-    for (let now = machine.nextTimeout(); now !== undefined && now < 10_000; now = machine.nextTimeout()) {
-      for (const output of machine.handle({ kind: "timeout" }, now)) expect(output.kind).not.toBe("stoppedLeading");
+    for (
+      let now = machine.nextTimeout();
+      now !== undefined && now < 10_000;
+      now = machine.nextTimeout()
+    ) {
+      for (const output of machine.handle({ kind: "timeout" }, now)) {
+        expect(output.kind).not.toBe("stoppedLeading");
+      }
     }
     expect(machine.nextTimeout()).toBe(10_000);
-    expect(machine.handle({ kind: "timeout" }, 10_000)).toContainEqual({ kind: "stoppedLeading", reason: "lost" });
+    expect(machine.handle({ kind: "timeout" }, 10_000)).toContainEqual({
+      kind: "stoppedLeading",
+      reason: "lost",
+    });
   });
 
   test("an answer to a forgotten request changes nothing", () => {

@@ -1,10 +1,12 @@
 /**
- * Leader election by a Lease, with the rules of client-go. A leader renews the Lease. Another candidate takes it when its content
- * hasn't changed for the Lease's whole duration. Each process uses its own monotonic clock only.
+ * Leader election by a Lease, with the rules of client-go. A leader renews the Lease. Another
+ * candidate takes it when its content hasn't changed for the Lease's whole duration. Each process
+ * uses its own monotonic clock only.
  *
- * There are never two leaders. The leader's deadline (10 s) starts when it *sends* its last successful write. A candidate's
- * wait (15 s) starts later, when it *receives* that write. Only clocks whose rates differ by more than half can break this. Writes
- * are conditional on the version that was read, so one of two candidates wins.
+ * There are never two leaders. The leader's deadline (10 s) starts when it _sends_ its last
+ * successful write. A candidate's wait (15 s) starts later, when it _receives_ that write. Only
+ * clocks whose rates differ by more than half can break this. Writes are conditional on the version
+ * that was read, so one of two candidates wins.
  */
 
 /** Monotonic milliseconds. */
@@ -13,14 +15,24 @@ type Instant = number;
 export interface LeaseTimings {
   /** A candidate takes a Lease that wasn't renewed for this time. */
   readonly leaseDurationMs: number;
-  /** A leader that can't renew steps down after this time. It must be shorter than `leaseDurationMs`. */
+  /**
+   * A leader that can't renew steps down after this time. It must be shorter than
+   * `leaseDurationMs`.
+   */
   readonly renewDeadlineMs: number;
-  /** Time between renewals. A candidate looks twice as often, to take a released Lease within about a second. */
+  /**
+   * Time between renewals. A candidate looks twice as often, to take a released Lease within about
+   * a second.
+   */
   readonly retryPeriodMs: number;
 }
 
 /** The defaults of client-go. */
-export const LEASE_TIMINGS: LeaseTimings = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 };
+export const LEASE_TIMINGS: LeaseTimings = {
+  leaseDurationMs: 15_000,
+  renewDeadlineMs: 10_000,
+  retryPeriodMs: 2_000,
+};
 
 /** A Lease as the machine sees it. */
 export interface ObservedLease {
@@ -33,7 +45,10 @@ export interface ObservedLease {
   readonly fingerprint: string;
 }
 
-/** The content to write. The caller adds the time of day as renewTime, and as acquireTime when `acquired`. */
+/**
+ * The content to write. The caller adds the time of day as renewTime, and as acquireTime when
+ * `acquired`.
+ */
 export interface LeaseWrite {
   readonly holder: string;
   readonly durationMs: number;
@@ -46,7 +61,11 @@ export type LeaseInput =
   | { readonly kind: "start" }
   | { readonly kind: "timeout" }
   /** The answer to a read or write; `lease` is undefined when it doesn't exist. */
-  | { readonly kind: "answered"; readonly request: number; readonly lease: ObservedLease | undefined }
+  | {
+      readonly kind: "answered";
+      readonly request: number;
+      readonly lease: ObservedLease | undefined;
+    }
   /** `conflict`: another candidate wrote in between. */
   | { readonly kind: "failed"; readonly request: number; readonly conflict: boolean }
   | { readonly kind: "stop" };
@@ -54,7 +73,12 @@ export type LeaseInput =
 export type LeaseOutput =
   | { readonly kind: "read"; readonly request: number }
   /** Creates the Lease when `resourceVersion` is undefined, else changes that version of it. */
-  | { readonly kind: "write"; readonly request: number; readonly write: LeaseWrite; readonly resourceVersion: string | undefined }
+  | {
+      readonly kind: "write";
+      readonly request: number;
+      readonly write: LeaseWrite;
+      readonly resourceVersion: string | undefined;
+    }
   | { readonly kind: "startedLeading" }
   | { readonly kind: "stoppedLeading"; readonly reason: "lost" | "released" }
   | { readonly kind: "newLeader"; readonly identity: string }
@@ -87,7 +111,11 @@ export class LeaseMachine {
   #stopping = false;
   #stopped = false;
 
-  constructor(options: { readonly identity: string; readonly timings: LeaseTimings; readonly random: { next(): number } }) {
+  constructor(options: {
+    readonly identity: string;
+    readonly timings: LeaseTimings;
+    readonly random: { next(): number };
+  }) {
     this.#identity = options.identity;
     this.#timings = options.timings;
     this.#random = options.random;
@@ -102,7 +130,9 @@ export class LeaseMachine {
     const out: LeaseOutput[] = [];
     if (this.#stopped) return out;
     // This comes first: after the deadline no late answer can help.
-    if (this.#leading && now >= this.#renewedAt + this.#timings.renewDeadlineMs) this.#stepDown("lost", out);
+    if (this.#leading && now >= this.#renewedAt + this.#timings.renewDeadlineMs) {
+      this.#stepDown("lost", out);
+    }
     switch (input.kind) {
       case "start":
         this.#nextAttemptAt = now;
@@ -122,7 +152,14 @@ export class LeaseMachine {
     if (this.#pending !== undefined && now >= this.#pending.sentAt + this.#requestTimeoutMs) {
       this.#failed({ request: this.#pending.request, conflict: false }, now, out);
     }
-    if (!this.#stopping && this.#pending === undefined && this.#nextAttemptAt !== undefined && now >= this.#nextAttemptAt) this.#attempt(now, out);
+    if (
+      !this.#stopping &&
+      this.#pending === undefined &&
+      this.#nextAttemptAt !== undefined &&
+      now >= this.#nextAttemptAt
+    ) {
+      this.#attempt(now, out);
+    }
     return out;
   }
 
@@ -130,8 +167,11 @@ export class LeaseMachine {
     if (this.#stopped) return undefined;
     const deadlines: Instant[] = [];
     if (this.#leading) deadlines.push(this.#renewedAt + this.#timings.renewDeadlineMs);
-    if (this.#pending !== undefined) deadlines.push(this.#pending.sentAt + this.#requestTimeoutMs);
-    else if (!this.#stopping && this.#nextAttemptAt !== undefined) deadlines.push(this.#nextAttemptAt);
+    if (this.#pending !== undefined) {
+      deadlines.push(this.#pending.sentAt + this.#requestTimeoutMs);
+    } else if (!this.#stopping && this.#nextAttemptAt !== undefined) {
+      deadlines.push(this.#nextAttemptAt);
+    }
     return deadlines.length === 0 ? undefined : Math.min(...deadlines);
   }
 
@@ -184,17 +224,25 @@ export class LeaseMachine {
     });
   }
 
-  #answered(input: { request: number; lease: ObservedLease | undefined }, now: Instant, out: LeaseOutput[]): void {
+  #answered(
+    input: { request: number; lease: ObservedLease | undefined },
+    now: Instant,
+    out: LeaseOutput[],
+  ): void {
     const pending = this.#pending;
     if (pending?.request !== input.request) return;
     this.#pending = undefined;
     this.#observe(input.lease, now, out);
-    if (this.#stopping) return pending.kind === "release" ? this.#end(out) : this.#release(now, out);
+    if (this.#stopping) {
+      return pending.kind === "release" ? this.#end(out) : this.#release(now, out);
+    }
     if (pending.kind === "write") {
       this.#wrote(pending.sentAt, now, out);
       return;
     }
-    if (this.#leading && this.#observed !== undefined && this.#observed.holder !== this.#identity) this.#stepDown("lost", out);
+    if (this.#leading && this.#observed !== undefined && this.#observed.holder !== this.#identity) {
+      this.#stepDown("lost", out);
+    }
     if (this.#mayTake(now)) this.#write(now, out);
     else this.#schedule(now);
   }
@@ -217,7 +265,8 @@ export class LeaseMachine {
     this.#pending = undefined;
     // A Lease that can't be released is free after its duration.
     if (this.#stopping) this.#end(out);
-    // The write may have succeeded, so the Lease's version is unknown. A leader continues to lead until its deadline.
+    // The write may have succeeded, so the Lease's version is unknown. A leader continues to lead
+    // until its deadline.
     else if (pending.kind === "write" && (this.#leading || input.conflict)) this.#read(now, out);
     else this.#schedule(now);
   }
@@ -238,7 +287,9 @@ export class LeaseMachine {
 
   #schedule(now: Instant): void {
     const { retryPeriodMs } = this.#timings;
-    this.#nextAttemptAt = now + (this.#leading ? retryPeriodMs : (retryPeriodMs / 2) * (1 + jitter * this.#random.next()));
+    this.#nextAttemptAt =
+      now +
+      (this.#leading ? retryPeriodMs : (retryPeriodMs / 2) * (1 + jitter * this.#random.next()));
   }
 
   #stepDown(reason: "lost" | "released", out: LeaseOutput[]): void {

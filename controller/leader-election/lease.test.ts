@@ -1,14 +1,19 @@
 import { describe, expect, test } from "vitest";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { leases } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { LeaderElector } from "./lease.ts";
-import { leases } from "../../lib/kube/objects.ts";
 
 const name = { namespace: "metallb-system", name: "herald" };
 
-function elector(options: { client: FakeKubeClient; clock: FakeClock; identity: string; told: string[] }): LeaderElector {
+function elector(options: {
+  client: FakeKubeClient;
+  clock: FakeClock;
+  identity: string;
+  told: string[];
+}): LeaderElector {
   const { client, clock, identity, told } = options;
   return new LeaderElector({
     client,
@@ -35,15 +40,26 @@ describe("LeaderElector", () => {
     await clock.advance(30_000);
     expect(told).toEqual(["a started"]);
     const held = client.peek(leases, name);
-    expect(held?.spec).toMatchObject({ holderIdentity: "a", leaseDurationSeconds: 15, leaseTransitions: 0, acquireTime: "2026-01-01T00:00:00.000000Z" });
+    expect(held?.spec).toMatchObject({
+      holderIdentity: "a",
+      leaseDurationSeconds: 15,
+      leaseTransitions: 0,
+      acquireTime: "2026-01-01T00:00:00.000000Z",
+    });
     expect(Date.parse(held?.spec?.renewTime ?? "")).toBeGreaterThan(clock.wallMs() - 2_500);
     const stopping = first.stop();
     await clock.advance(0);
     await stopping;
-    expect(client.peek(leases, name)?.spec).toMatchObject({ holderIdentity: "", leaseDurationSeconds: 1 });
+    expect(client.peek(leases, name)?.spec).toMatchObject({
+      holderIdentity: "",
+      leaseDurationSeconds: 1,
+    });
     await clock.advance(2_000);
     expect(told).toEqual(["a started", "a released", "b started"]);
-    expect(client.peek(leases, name)?.spec).toMatchObject({ holderIdentity: "b", leaseTransitions: 1 });
+    expect(client.peek(leases, name)?.spec).toMatchObject({
+      holderIdentity: "b",
+      leaseTransitions: 1,
+    });
     expect(second.isLeader).toBe(true);
     const last = second.stop();
     await clock.advance(0);

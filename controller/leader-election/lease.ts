@@ -1,13 +1,21 @@
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { leases, type Lease } from "../../lib/kube/objects.ts";
 /**
- * Takes part in an election by a Lease (coordination.k8s.io), as `lease-machine.ts` decides. The Lease has no owner: if the
- * garbage collector deleted it while its holder still runs, there would be two leaders.
+ * Takes part in an election by a Lease (coordination.k8s.io), as `lease-machine.ts` decides. The
+ * Lease has no owner: if the garbage collector deleted it while its holder still runs, there would
+ * be two leaders.
  */
 import { type Clock, rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
-import { LEASE_TIMINGS, LeaseMachine, type LeaseInput, type LeaseOutput, type LeaseWrite, type ObservedLease } from "./lease-machine.ts";
-import { leases, type Lease } from "../../lib/kube/objects.ts";
+import {
+  LEASE_TIMINGS,
+  LeaseMachine,
+  type LeaseInput,
+  type LeaseOutput,
+  type LeaseWrite,
+  type ObservedLease,
+} from "./lease-machine.ts";
 
 export interface LeaderElectorOptions {
   readonly client: KubeClient;
@@ -20,7 +28,10 @@ export interface LeaderElectorOptions {
   /** Name of this candidate, different for each process. */
   readonly identity: string;
   readonly onStartedLeading: () => void;
-  /** Called once per onStartedLeading: the process must not act as the leader any more. After a loss it stays a candidate. */
+  /**
+   * Called once per onStartedLeading: the process must not act as the leader any more. After a loss
+   * it stays a candidate.
+   */
   readonly onStoppedLeading: (reason: "lost" | "released") => void;
   /** Called when another candidate, or this one, has taken the Lease. */
   readonly onNewLeader?: (identity: string) => void;
@@ -48,12 +59,18 @@ export class LeaderElector {
     this.#input({ kind: "start" });
   }
 
-  /** Calls onStoppedLeading if this candidate leads, and releases the Lease. Stop the leader's work first. Never rejects. */
+  /**
+   * Calls onStoppedLeading if this candidate leads, and releases the Lease. Stop the leader's work
+   * first. Never rejects.
+   */
   async stop(): Promise<void> {
     if (!this.#isStarted) return;
     this.#input({ kind: "stop" });
     const waiting = new AbortController();
-    await Promise.race([this.#stopped.promise, sleep(this.#options.clock, stopTimeoutMs, waiting.signal)]);
+    await Promise.race([
+      this.#stopped.promise,
+      sleep(this.#options.clock, stopTimeoutMs, waiting.signal),
+    ]);
     waiting.abort();
     this.#timer?.cancel();
   }
@@ -67,7 +84,10 @@ export class LeaderElector {
     for (const output of this.#machine.handle(input, clock.now())) this.#perform(output);
     this.#timer?.cancel();
     const next = this.#machine.nextTimeout();
-    this.#timer = next === undefined ? undefined : clock.after(next - clock.now(), () => this.#input({ kind: "timeout" }));
+    this.#timer =
+      next === undefined
+        ? undefined
+        : clock.after(next - clock.now(), () => this.#input({ kind: "timeout" }));
   }
 
   #perform(output: LeaseOutput): void {
@@ -92,11 +112,23 @@ export class LeaderElector {
     let input: LeaseInput;
     try {
       const lease = await answer;
-      input = { kind: "answered", request, lease: lease === undefined ? undefined : observed(lease) };
+      input = {
+        kind: "answered",
+        request,
+        lease: lease === undefined ? undefined : observed(lease),
+      };
     } catch (error) {
-      this.#options.log.debug("leaseRequestFailed", { msg: "Couldn't read or write the Lease; trying again", lease: this.#options.name, error });
+      this.#options.log.debug("leaseRequestFailed", {
+        msg: "Couldn't read or write the Lease; trying again",
+        lease: this.#options.name,
+        error,
+      });
       // 404 on a write: the Lease was deleted after it was read.
-      input = { kind: "failed", request, conflict: error instanceof KubeError && (error.code === 409 || error.code === 404) };
+      input = {
+        kind: "failed",
+        request,
+        conflict: error instanceof KubeError && (error.code === 409 || error.code === 404),
+      };
     }
     this.#input(input);
   }
@@ -122,7 +154,12 @@ export class LeaderElector {
       ...(write.acquired ? { acquireTime: now } : {}),
     };
     if (resourceVersion === undefined) {
-      return client.create(leases, { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata: { namespace, name }, spec });
+      return client.create(leases, {
+        apiVersion: "coordination.k8s.io/v1",
+        kind: "Lease",
+        metadata: { namespace, name },
+        spec,
+      });
     }
     return client.patch(leases, { namespace, name }, { metadata: { resourceVersion }, spec });
   }
@@ -135,6 +172,13 @@ function observed(lease: Lease): ObservedLease {
     durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
     transitions: spec.leaseTransitions ?? 0,
     resourceVersion: metadata.resourceVersion ?? "",
-    fingerprint: JSON.stringify([metadata.uid, spec.holderIdentity, spec.renewTime, spec.acquireTime, spec.leaseDurationSeconds, spec.leaseTransitions]),
+    fingerprint: JSON.stringify([
+      metadata.uid,
+      spec.holderIdentity,
+      spec.renewTime,
+      spec.acquireTime,
+      spec.leaseDurationSeconds,
+      spec.leaseTransitions,
+    ]),
   };
 }

@@ -1,4 +1,7 @@
-/** Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md lists all reasons. */
+/**
+ * Sets one condition in a list and leaves the others alone. docs/reference/conditions-and-events.md
+ * lists all reasons.
+ */
 import type { Condition } from "../../lib/kube/objects.ts";
 
 /** The conditions that Herald sets on Services. All others in the list belong to other programs. */
@@ -17,29 +20,54 @@ export function clipMessage(text: string): string {
 }
 
 /** The condition of this type, or undefined. */
-export function conditionOf(conditions: readonly Condition[] | null | undefined, type: string): Condition | undefined {
+export function conditionOf(
+  conditions: readonly Condition[] | null | undefined,
+  type: string,
+): Condition | undefined {
   return conditions?.find((condition) => condition.type === type);
 }
 
 /**
- * The list with this condition in it; the same list when it is there already, word for word. `lastTransitionTime` moves
- * only when the status does.
+ * The list with this condition in it; the same list when it is there already, word for word.
+ * `lastTransitionTime` moves only when the status does.
+ *
  * @param now RFC 3339, whole seconds.
  */
-export function withCondition(conditions: readonly Condition[], condition: NewCondition, now: string): readonly Condition[] {
+export function withCondition(
+  conditions: readonly Condition[],
+  condition: NewCondition,
+  now: string,
+): readonly Condition[] {
   const old = conditionOf(conditions, condition.type);
   if (old !== undefined && isSame(old, condition)) return conditions;
-  const next: Condition = { ...condition, lastTransitionTime: old?.status === condition.status ? old.lastTransitionTime : now };
-  return old === undefined ? [...conditions, next] : conditions.map((condition) => (condition === old ? next : condition));
+  const next: Condition = {
+    ...condition,
+    lastTransitionTime: old?.status === condition.status ? old.lastTransitionTime : now,
+  };
+  return old === undefined
+    ? [...conditions, next]
+    : conditions.map((condition) => (condition === old ? next : condition));
 }
 
-/** Whether no node has announced the Service since it got its address: the condition from that moment is still there. */
+/**
+ * Whether no node has announced the Service since it got its address: the condition from that
+ * moment is still there.
+ */
 export function wasNeverAnnounced(conditions: readonly Condition[] | null | undefined): boolean {
   const announced = conditionOf(conditions, ANNOUNCED);
   const assigned = conditionOf(conditions, ADDRESS_ASSIGNED);
-  return announced?.status === "False" && assigned !== undefined && announced.lastTransitionTime <= assigned.lastTransitionTime;
+  return (
+    announced?.status === "False" &&
+    assigned !== undefined &&
+    announced.lastTransitionTime <= assigned.lastTransitionTime
+  );
 }
 
 function isSame(a: NewCondition, b: NewCondition): boolean {
-  return a.status === b.status && a.reason === b.reason && a.message === b.message && a.observedGeneration === b.observedGeneration;
+  return (
+    a.status === b.status &&
+    a.reason === b.reason &&
+    a.message === b.message &&
+    a.observedGeneration === b.observedGeneration
+  );
 }

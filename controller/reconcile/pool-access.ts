@@ -10,15 +10,23 @@ export interface PoolClient {
 }
 
 /**
- * Whether the pool may serve the Service. The namespace must be listed or matched by a namespace selector, and the labels must be
- * matched by a service selector. An absent restriction admits every Service. Selectors that match no namespace admit none.
+ * Whether the pool may serve the Service. The namespace must be listed or matched by a namespace
+ * selector, and the labels must be matched by a service selector. An absent restriction admits
+ * every Service. Selectors that match no namespace admit none.
  */
 export function poolAdmits(pool: Pool, client: PoolClient): boolean {
   const allocation = pool.serviceAllocation;
   if (allocation === undefined) return true;
   const { namespaces, namespaceSelectors } = allocation;
   // An empty list of selectors matches everything, unless there is a list of names.
-  const bySelector = namespaceSelectors.length > 0 ? matchesAny(namespaceSelectors, client.namespaceLabels) : namespaces.length === 0;
+  const bySelector =
+    namespaceSelectors.length > 0
+      ? matchesAny(namespaceSelectors, client.namespaceLabels)
+      : namespaces.length === 0;
   const namespaceFits = bySelector || namespaces.includes(client.namespace);
-  return namespaceFits && (allocation.serviceSelectors.length === 0 || matchesAny(allocation.serviceSelectors, client.labels));
+  return (
+    namespaceFits &&
+    (allocation.serviceSelectors.length === 0 ||
+      matchesAny(allocation.serviceSelectors, client.labels))
+  );
 }

@@ -10,8 +10,19 @@ function allocatorWith(...addresses: string[]): Allocator {
   return allocatorOf({ addresses, avoidBuggyIps: false });
 }
 
-function allocatorOf({ addresses, avoidBuggyIps }: { addresses: readonly string[]; avoidBuggyIps: boolean }): Allocator {
-  const pool: Pool = { name: "p", ranges: addresses.map(parseIpRange), autoAssign: true, avoidBuggyIps };
+function allocatorOf({
+  addresses,
+  avoidBuggyIps,
+}: {
+  addresses: readonly string[];
+  avoidBuggyIps: boolean;
+}): Allocator {
+  const pool: Pool = {
+    name: "p",
+    ranges: addresses.map(parseIpRange),
+    autoAssign: true,
+    avoidBuggyIps,
+  };
   const allocator = new Allocator();
   allocator.setPools(new Map([["p", pool]]));
   return allocator;
@@ -23,9 +34,17 @@ describe("a pool's status", () => {
     allocator.adopt("n/a", [parseIpAddress("fd00::1")]);
     const patch = poolStatusPatch({ metadata: { name: "p" } }, { allocator, errors: [] }, NOW);
     const text = JSON.stringify(patch);
-    expect(text).toContain('"assignedIPv6":1,"availableIPv4":256,"availableIPv6":9223372036854775806,');
+    expect(text).toContain(
+      '"assignedIPv6":1,"availableIPv4":256,"availableIPv6":9223372036854775806,',
+    );
     const shown: { status: object } = JSON.parse(text);
-    expect(poolStatusPatch({ metadata: { name: "p" }, status: shown.status }, { allocator, errors: [] }, NOW)).toBeUndefined();
+    expect(
+      poolStatusPatch(
+        { metadata: { name: "p" }, status: shown.status },
+        { allocator, errors: [] },
+        NOW,
+      ),
+    ).toBeUndefined();
   });
 
   const MAX = "9223372036854775807";
@@ -35,7 +54,12 @@ describe("a pool's status", () => {
     ["a range over a border", ["10.0.0.250-10.0.1.5"], "12", "0"],
     ["a /8", ["10.0.0.0/8"], "16777216", "0"],
     ["everything that IPv4 has", ["0.0.0.0/0"], "4294967296", "0"],
-    ["the largest that a double says exactly, and one more", ["fd00::-fd00::1f:ffff:ffff:ffff", "fe00::/128"], "0", "9007199254740993"],
+    [
+      "the largest that a double says exactly, and one more",
+      ["fd00::-fd00::1f:ffff:ffff:ffff", "fe00::/128"],
+      "0",
+      "9007199254740993",
+    ],
     ["a /66", ["fd00::/66"], "0", "4611686018427387904"],
     ["one short of the largest", ["fd00::-fd00::7fff:ffff:ffff:fffd"], "0", "9223372036854775806"],
     ["the largest count", ["fd00::-fd00::7fff:ffff:ffff:fffe"], "0", MAX],
@@ -49,13 +73,28 @@ describe("a pool's status", () => {
   ])("counts %s", (_title, addresses, ipv4, ipv6) => {
     const allocator = allocatorWith(...addresses);
     const view = { allocator, errors: [] };
-    const shown = (): string => JSON.stringify(poolStatusPatch({ metadata: { name: "p" } }, view, NOW));
-    expect(shown()).toContain(`{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":${ipv4},"availableIPv6":${ipv6},`);
+    const shown = (): string =>
+      JSON.stringify(poolStatusPatch({ metadata: { name: "p" } }, view, NOW));
+    expect(shown()).toContain(
+      `{"assignedIPv4":0,"assignedIPv6":0,"availableIPv4":${ipv4},"availableIPv6":${ipv6},`,
+    );
     // The difference is exactly one, also in large numbers.
     const family = addresses.some((address) => address.includes(":")) ? "IPv6" : "IPv4";
-    expect(allocator.allocate({ service: "n/a", families: [family], oneIsEnough: false, addresses: [], admits: () => true }).kind).toBe("assigned");
+    expect(
+      allocator.allocate({
+        service: "n/a",
+        families: [family],
+        oneIsEnough: false,
+        addresses: [],
+        admits: () => true,
+      }).kind,
+    ).toBe("assigned");
     const less = String(BigInt(family === "IPv6" ? ipv6 : ipv4) - 1n);
-    expect(shown()).toContain(family === "IPv6" ? `"assignedIPv6":1,"availableIPv4":${ipv4},"availableIPv6":${less},` : `"assignedIPv6":0,"availableIPv4":${less},`);
+    expect(shown()).toContain(
+      family === "IPv6"
+        ? `"assignedIPv6":1,"availableIPv4":${ipv4},"availableIPv6":${less},`
+        : `"assignedIPv6":0,"availableIPv4":${less},`,
+    );
   });
 
   it.each<[string[], string, string]>([
@@ -72,14 +111,23 @@ describe("a pool's status", () => {
     [["fd00::/120", "10.0.0.0/30"], "3", "256"],
   ])("leaves out what avoidBuggyIPs does: %s", (addresses, ipv4, ipv6) => {
     const allocator = allocatorOf({ addresses, avoidBuggyIps: true });
-    expect(JSON.stringify(poolStatusPatch({ metadata: { name: "p" } }, { allocator, errors: [] }, NOW))).toContain(`"availableIPv4":${ipv4},"availableIPv6":${ipv6},`);
+    expect(
+      JSON.stringify(poolStatusPatch({ metadata: { name: "p" } }, { allocator, errors: [] }, NOW)),
+    ).toContain(`"availableIPv4":${ipv4},"availableIPv6":${ipv6},`);
   });
 
   it("names the error in the pool that has it, and in no other", () => {
     const allocator = allocatorWith("10.0.0.0/24");
-    const errors = [{ kind: "IPAddressPool", name: "q", path: "spec.addresses[0]", message: "invalid CIDR" }];
-    const of = (name: string): string => JSON.stringify(poolStatusPatch({ metadata: { name, generation: 3 } }, { allocator, errors }, NOW));
-    expect(of("q")).toMatch(/"observedGeneration":3,"status":"False","reason":"ConfigurationError","message":"spec.addresses\[0\]: invalid CIDR\. Herald assigns no addresses of this pool until you correct it\."/);
+    const errors = [
+      { kind: "IPAddressPool", name: "q", path: "spec.addresses[0]", message: "invalid CIDR" },
+    ];
+    const of = (name: string): string =>
+      JSON.stringify(
+        poolStatusPatch({ metadata: { name, generation: 3 } }, { allocator, errors }, NOW),
+      );
+    expect(of("q")).toMatch(
+      /"observedGeneration":3,"status":"False","reason":"ConfigurationError","message":"spec.addresses\[0\]: invalid CIDR\. Herald assigns no addresses of this pool until you correct it\."/,
+    );
     expect(of("p")).toContain('"status":"True","reason":"Accepted"');
   });
 });

@@ -12,7 +12,10 @@ export interface PoolView {
   readonly errors: readonly FieldError[];
 }
 
-/** A JSON merge patch for ipaddresspools/status. Counters beyond 2^53 are raw JSON, exact to the last digit. */
+/**
+ * A JSON merge patch for ipaddresspools/status. Counters beyond 2^53 are raw JSON, exact to the
+ * last digit.
+ */
 export interface PoolStatusPatch {
   readonly status: Readonly<Record<string, unknown>>;
 }
@@ -26,11 +29,18 @@ interface CurrentStatus {
 }
 
 /**
- * The patch from what the pool shows to what it should, or undefined when there is nothing to write.
+ * The patch from what the pool shows to what it should, or undefined when there is nothing to
+ * write.
+ *
  * @param now RFC 3339, whole seconds.
  */
-export function poolStatusPatch(object: CustomResource, view: PoolView, now: string): PoolStatusPatch | undefined {
-  const current: CurrentStatus = typeof object.status === "object" && object.status !== null ? object.status : {};
+export function poolStatusPatch(
+  object: CustomResource,
+  view: PoolView,
+  now: string,
+): PoolStatusPatch | undefined {
+  const current: CurrentStatus =
+    typeof object.status === "object" && object.status !== null ? object.status : {};
   const name = object.metadata.name;
   const ipv4 = view.allocator.count(name, "IPv4");
   const ipv6 = view.allocator.count(name, "IPv6");
@@ -49,25 +59,44 @@ export function poolStatusPatch(object: CustomResource, view: PoolView, now: str
   const before = Array.isArray(current.conditions) ? current.conditions : [];
   const conditions = withCondition(before, conditionFor(object, view), now);
   if (sameCounters && conditions === before) return undefined;
-  const numbers = Object.fromEntries(Object.entries(counters).map(([field, value]) => [field, exactInteger(value)]));
+  const numbers = Object.fromEntries(
+    Object.entries(counters).map(([field, value]) => [field, exactInteger(value)]),
+  );
   return { status: { ...numbers, conditions } };
 }
 
 function conditionFor(object: CustomResource, view: PoolView): NewCondition {
   const { name, generation } = object.metadata;
-  const base = { type: VALID, ...(generation === undefined ? {} : { observedGeneration: generation }) };
+  const base = {
+    type: VALID,
+    ...(generation === undefined ? {} : { observedGeneration: generation }),
+  };
   const own = view.errors.filter((error) => error.kind === "IPAddressPool" && error.name === name);
-  if (own.length === 0) return { ...base, status: "True", reason: "Accepted", message: "Herald uses this pool" };
-  return { ...base, status: "False", reason: "ConfigurationError", message: clipMessage(`${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${effectOf(own, view.allocator.pools.get(name))}`) };
+  if (own.length === 0) {
+    return { ...base, status: "True", reason: "Accepted", message: "Herald uses this pool" };
+  }
+  return {
+    ...base,
+    status: "False",
+    reason: "ConfigurationError",
+    message: clipMessage(
+      `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${effectOf(own, view.allocator.pools.get(name))}`,
+    ),
+  };
 }
 
 function effectOf(errors: readonly FieldError[], inUse: Pool | undefined): string {
-  if (inUse === undefined || inUse.ranges.length === 0) return "Herald assigns no addresses of this pool until you correct it.";
+  if (inUse === undefined || inUse.ranges.length === 0) {
+    return "Herald assigns no addresses of this pool until you correct it.";
+  }
   if (errors.every(({ isConflict }) => isConflict)) return "Herald uses the rest of this pool.";
   return "Herald uses the pool as it was before this change, but only until it restarts.";
 }
 
-/** An integer that JSON.stringify writes digit by digit. The compiler's library doesn't know `JSON.rawJSON` (Node 22 and later) yet. */
+/**
+ * An integer that JSON.stringify writes digit by digit. The compiler's library doesn't know
+ * `JSON.rawJSON` (Node 22 and later) yet.
+ */
 function exactInteger(value: bigint): unknown {
   if (value <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(value);
   return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(String(value));

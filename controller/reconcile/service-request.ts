@@ -1,12 +1,16 @@
 /** What a Service requests, read from its spec and annotations. Pure. */
-import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS, readServiceAnnotations } from "../../lib/config/annotations.ts";
+import {
+  ANNOTATION_PREFIX,
+  LOAD_BALANCER_IPS,
+  readServiceAnnotations,
+} from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
 import { keyOf } from "../../lib/kube/informer.ts";
 import type { Service } from "../../lib/kube/objects.ts";
-import { addressList } from "../allocator/refusals.ts";
-import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
-import { sharingTerms } from "../allocator/sharing.ts";
 import { type IpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
+import { addressList } from "../allocator/refusals.ts";
+import { sharingTerms } from "../allocator/sharing.ts";
 import { poolAdmits } from "./pool-access.ts";
 
 export type ServiceRequest =
@@ -15,40 +19,81 @@ export type ServiceRequest =
   /** The Service isn't of type LoadBalancer and holds no address. */
   | { readonly kind: "none" }
   /** The Service can't have an address as long as it looks like this, not even the one that it has. */
-  | { readonly kind: "impossible"; readonly reason: "NoClusterIp" | "NotEnoughClusterIps"; readonly message: string }
+  | {
+      readonly kind: "impossible";
+      readonly reason: "NoClusterIp" | "NotEnoughClusterIps";
+      readonly message: string;
+    }
   /** The request can't be read. The Service keeps what it has. */
   | { readonly kind: "unreadable"; readonly message: string; readonly request: KeepRequest }
   | { readonly kind: "wanted"; readonly request: AllocationRequest };
 
 /** Reads a Service. `lbClass` is the class that Herald serves; empty means Services without a class. */
-export function readServiceRequest(service: Service, lbClass: string, namespaceLabels: Labels): ServiceRequest {
+export function readServiceRequest(
+  service: Service,
+  lbClass: string,
+  namespaceLabels: Labels,
+): ServiceRequest {
   if (service.spec.type !== "LoadBalancer") return { kind: "none" };
   if ((service.spec.loadBalancerClass ?? "") !== lbClass) return { kind: "foreign" };
   const families = familiesOf(service);
-  if (families.length === 0) return { kind: "impossible", reason: "NoClusterIp", message: "The Service has no cluster IP yet. Herald assigns an address as soon as it has one." };
+  if (families.length === 0) {
+    return {
+      kind: "impossible",
+      reason: "NoClusterIp",
+      message:
+        "The Service has no cluster IP yet. Herald assigns an address as soon as it has one.",
+    };
+  }
   const policy = service.spec.ipFamilyPolicy ?? "SingleStack";
   if (policy === "RequireDualStack" && families.length < 2) {
-    return { kind: "impossible", reason: "NotEnoughClusterIps", message: "The ipFamilyPolicy is RequireDualStack, but the Service has a cluster IP of one family only. Change the policy, or turn on dual-stack networking in the cluster." };
+    return {
+      kind: "impossible",
+      reason: "NotEnoughClusterIps",
+      message:
+        "The ipFamilyPolicy is RequireDualStack, but the Service has a cluster IP of one family only. Change the policy, or turn on dual-stack networking in the cluster.",
+    };
   }
   const annotations = readServiceAnnotations(service.metadata);
-  const client = { namespace: service.metadata.namespace ?? "", namespaceLabels, labels: service.metadata.labels };
-  const keep: KeepRequest = { service: keyOf(service), families, oneIsEnough: policy === "PreferDualStack", admits: (pool) => poolAdmits(pool, client), ...readSharing(service, annotations.allowSharedIp) };
+  const client = {
+    namespace: service.metadata.namespace ?? "",
+    namespaceLabels,
+    labels: service.metadata.labels,
+  };
+  const keep: KeepRequest = {
+    service: keyOf(service),
+    families,
+    oneIsEnough: policy === "PreferDualStack",
+    admits: (pool) => poolAdmits(pool, client),
+    ...readSharing(service, annotations.allowSharedIp),
+  };
   try {
     const addresses = readAddresses(service.spec.loadBalancerIP, annotations.loadBalancerIps);
     const { addressPool: pool = "" } = annotations;
     return { kind: "wanted", request: { ...keep, addresses, ...(pool === "" ? {} : { pool }) } };
   } catch (error) {
-    return { kind: "unreadable", message: `Herald can't use the requested address: ${error instanceof Error ? error.message : String(error)}. Correct the request.`, request: keep };
+    return {
+      kind: "unreadable",
+      message: `Herald can't use the requested address: ${error instanceof Error ? error.message : String(error)}. Correct the request.`,
+      request: keep,
+    };
   }
 }
 
-/** For a Service with traffic policy Local, the pods that it selects decide which nodes take its traffic. */
+/**
+ * For a Service with traffic policy Local, the pods that it selects decide which nodes take its
+ * traffic.
+ */
 function readSharing({ spec }: Service, key: string | undefined): Pick<KeepRequest, "sharing"> {
   if (key === undefined || key === "") return {};
   const isLocal = spec.externalTrafficPolicy === "Local";
-  const selector = isLocal ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => (a < b ? -1 : 1)) : [];
+  const selector = isLocal
+    ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
+    : [];
   const ports = (spec.ports ?? []).map(({ protocol, port }) => `${protocol ?? "TCP"}/${port}`);
-  return { sharing: sharingTerms(key, selector.length === 0 ? "" : JSON.stringify(selector), ports) };
+  return {
+    sharing: sharingTerms(key, selector.length === 0 ? "" : JSON.stringify(selector), ports),
+  };
 }
 
 /** The families of the cluster IPs, the primary one (ipFamilies[0]) first. */
@@ -65,12 +110,20 @@ function familiesOf(service: Service): IpFamily[] {
 /** @throws Error with a clause for the user. */
 function readAddresses(specIp: string | undefined, annotation: string | undefined): IpAddress[] {
   const hasSpecIp = specIp !== undefined && specIp !== "";
-  if (annotation === undefined || annotation === "") return hasSpecIp ? [parseIpAddress(specIp)] : [];
-  if (hasSpecIp) throw new Error(`the Service has both spec.loadBalancerIP and the annotation ${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}, and only one is allowed`);
+  if (annotation === undefined || annotation === "") {
+    return hasSpecIp ? [parseIpAddress(specIp)] : [];
+  }
+  if (hasSpecIp) {
+    throw new Error(
+      `the Service has both spec.loadBalancerIP and the annotation ${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}, and only one is allowed`,
+    );
+  }
   // Three addresses are too many already, and the annotation may have thousands.
   const addresses = annotation.split(",", 3).map((text) => parseIpAddress(text.trim()));
   if (new Set(addresses.map(({ family }) => family)).size !== addresses.length) {
-    throw new Error(`${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} takes one address, or one IPv4 and one IPv6 address, not ${addressList(addresses)}`);
+    throw new Error(
+      `${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} takes one address, or one IPv4 and one IPv6 address, not ${addressList(addresses)}`,
+    );
   }
   return addresses;
 }

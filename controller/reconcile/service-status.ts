@@ -1,16 +1,42 @@
-/** The difference between the status of a Service and the status that it should have, as one patch. Pure. */
-import { IP_ALLOCATED_FROM_POOL, LEGACY_IP_ALLOCATED_FROM_POOL } from "../../lib/config/annotations.ts";
+/**
+ * The difference between the status of a Service and the status that it should have, as one patch.
+ * Pure.
+ */
+import {
+  IP_ALLOCATED_FROM_POOL,
+  LEGACY_IP_ALLOCATED_FROM_POOL,
+} from "../../lib/config/annotations.ts";
 import type { Condition, LoadBalancerIngress, Service } from "../../lib/kube/objects.ts";
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { ADDRESS_ASSIGNED, ANNOUNCED, conditionOf, type NewCondition, withCondition } from "./conditions.ts";
+import {
+  ADDRESS_ASSIGNED,
+  ANNOUNCED,
+  conditionOf,
+  type NewCondition,
+  withCondition,
+} from "./conditions.ts";
 
 /** Comes with the first address. `wasNeverAnnounced` depends on it. */
-const NOT_ANNOUNCED_YET: NewCondition = { type: ANNOUNCED, status: "False", reason: "NotAnnouncedYet", message: "The address is new, and no node has announced it yet." };
+const NOT_ANNOUNCED_YET: NewCondition = {
+  type: ANNOUNCED,
+  status: "False",
+  reason: "NotAnnouncedYet",
+  message: "The address is new, and no node has announced it yet.",
+};
 
-/** A JSON merge patch for services/status. It applies only to the version of the Service that it was made from. */
+/**
+ * A JSON merge patch for services/status. It applies only to the version of the Service that it was
+ * made from.
+ */
 export interface ServiceStatusPatch {
-  readonly metadata: { readonly resourceVersion?: string; readonly annotations?: Readonly<Record<string, string | null>> };
-  readonly status: { readonly loadBalancer?: { readonly ingress: readonly LoadBalancerIngress[] | null }; readonly conditions?: readonly Condition[] | null };
+  readonly metadata: {
+    readonly resourceVersion?: string;
+    readonly annotations?: Readonly<Record<string, string | null>>;
+  };
+  readonly status: {
+    readonly loadBalancer?: { readonly ingress: readonly LoadBalancerIngress[] | null };
+    readonly conditions?: readonly Condition[] | null;
+  };
 }
 
 export interface DesiredStatus {
@@ -21,7 +47,10 @@ export interface DesiredStatus {
   readonly condition?: NewCondition;
 }
 
-/** The addresses in a Service's status. Host names and invalid texts, which another program wrote, are left out. */
+/**
+ * The addresses in a Service's status. Host names and invalid texts, which another program wrote,
+ * are left out.
+ */
 export function statusAddresses(service: Service): IpAddress[] {
   return (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => {
     try {
@@ -34,51 +63,96 @@ export function statusAddresses(service: Service): IpAddress[] {
 
 /**
  * Returns undefined when there is nothing to write.
+ *
  * @param now RFC 3339, whole seconds.
  */
-export function statusPatch(service: Service, desired: DesiredStatus, now: string): ServiceStatusPatch | undefined {
+export function statusPatch(
+  service: Service,
+  desired: DesiredStatus,
+  now: string,
+): ServiceStatusPatch | undefined {
   const annotations = annotationsPatch(service, desired.pool);
   const ingress = ingressPatch(service, desired.addresses);
   const conditions = conditionsPatch(service, desired.condition, now);
-  if (annotations === undefined && ingress === undefined && conditions === undefined) return undefined;
+  if (annotations === undefined && ingress === undefined && conditions === undefined) {
+    return undefined;
+  }
   const { resourceVersion } = service.metadata;
   return {
-    metadata: { ...(resourceVersion === undefined ? {} : { resourceVersion }), ...(annotations === undefined ? {} : { annotations }) },
+    metadata: {
+      ...(resourceVersion === undefined ? {} : { resourceVersion }),
+      ...(annotations === undefined ? {} : { annotations }),
+    },
     status: {
-      ...(ingress === undefined ? {} : { loadBalancer: { ingress: ingress.length === 0 ? null : ingress } }),
-      ...(conditions === undefined ? {} : { conditions: conditions.length === 0 ? null : conditions }),
+      ...(ingress === undefined
+        ? {}
+        : { loadBalancer: { ingress: ingress.length === 0 ? null : ingress } }),
+      ...(conditions === undefined
+        ? {}
+        : { conditions: conditions.length === 0 ? null : conditions }),
     },
   };
 }
 
 /** The value null removes an annotation. Undefined: nothing to change. */
-function annotationsPatch({ metadata: { annotations } }: Service, pool: string | undefined): Record<string, string | null> | undefined {
+function annotationsPatch(
+  { metadata: { annotations } }: Service,
+  pool: string | undefined,
+): Record<string, string | null> | undefined {
   const changesPool = annotations?.[IP_ALLOCATED_FROM_POOL] !== pool;
   const dropsFormer = annotations?.[LEGACY_IP_ALLOCATED_FROM_POOL] !== undefined;
   if (!changesPool && !dropsFormer) return undefined;
-  return { ...(changesPool ? { [IP_ALLOCATED_FROM_POOL]: pool ?? null } : {}), ...(dropsFormer ? { [LEGACY_IP_ALLOCATED_FROM_POOL]: null } : {}) };
+  return {
+    ...(changesPool ? { [IP_ALLOCATED_FROM_POOL]: pool ?? null } : {}),
+    ...(dropsFormer ? { [LEGACY_IP_ALLOCATED_FROM_POOL]: null } : {}),
+  };
 }
 
-function ingressPatch(service: Service, addresses: readonly IpAddress[]): LoadBalancerIngress[] | undefined {
+function ingressPatch(
+  service: Service,
+  addresses: readonly IpAddress[],
+): LoadBalancerIngress[] | undefined {
   const current = service.status?.loadBalancer?.ingress ?? [];
-  const desired = addresses.map((address): LoadBalancerIngress => ({ ip: formatIpAddress(address), ipMode: "VIP" }));
-  const isSame = current.length === desired.length && current.every((entry, index) => isSameIngress(entry, desired[index]));
+  const desired = addresses.map((address): LoadBalancerIngress => ({
+    ip: formatIpAddress(address),
+    ipMode: "VIP",
+  }));
+  const isSame =
+    current.length === desired.length &&
+    current.every((entry, index) => isSameIngress(entry, desired[index]));
   return isSame ? undefined : desired;
 }
 
-/** API servers before Kubernetes 1.29 drop the mode, which means VIP. Writing it again would change nothing. */
-function isSameIngress(current: LoadBalancerIngress, desired: LoadBalancerIngress | undefined): boolean {
-  return current.ip === desired?.ip && current.hostname === undefined && (current.ipMode ?? "VIP") === "VIP";
+/**
+ * API servers before Kubernetes 1.29 drop the mode, which means VIP. Writing it again would change
+ * nothing.
+ */
+function isSameIngress(
+  current: LoadBalancerIngress,
+  desired: LoadBalancerIngress | undefined,
+): boolean {
+  return (
+    current.ip === desired?.ip &&
+    current.hostname === undefined &&
+    (current.ipMode ?? "VIP") === "VIP"
+  );
 }
 
-function conditionsPatch(service: Service, condition: NewCondition | undefined, now: string): readonly Condition[] | undefined {
+function conditionsPatch(
+  service: Service,
+  condition: NewCondition | undefined,
+  now: string,
+): readonly Condition[] | undefined {
   const current = service.status?.conditions ?? [];
   if (condition === undefined) {
     const others = current.filter(({ type }) => type !== ADDRESS_ASSIGNED && type !== ANNOUNCED);
     return others.length === current.length ? undefined : others;
   }
   const desired = withCondition(current, condition, now);
-  const isNew = condition.status === "True" && statusAddresses(service).length === 0 && conditionOf(current, ANNOUNCED) === undefined;
+  const isNew =
+    condition.status === "True" &&
+    statusAddresses(service).length === 0 &&
+    conditionOf(current, ANNOUNCED) === undefined;
   if (isNew) return withCondition(desired, NOT_ANNOUNCED_YET, now);
   return desired === current ? undefined : desired;
 }

@@ -1,31 +1,70 @@
-/** The condition of a Service that says whether clients can use its address. docs/reference/conditions-and-events.md lists all reasons. */
+/**
+ * The condition of a Service that says whether clients can use its address.
+ * docs/reference/conditions-and-events.md lists all reasons.
+ */
 import { isOnPurpose, type Reachability } from "../../lib/diagnosis/reachability.ts";
 import type { EventBody } from "../../lib/kube/event-recorder.ts";
 import type { Condition, Service } from "../../lib/kube/objects.ts";
-import { ANNOUNCED, clipMessage, conditionOf, type NewCondition, wasNeverAnnounced, withCondition } from "../reconcile/conditions.ts";
+import {
+  ANNOUNCED,
+  clipMessage,
+  conditionOf,
+  type NewCondition,
+  wasNeverAnnounced,
+  withCondition,
+} from "../reconcile/conditions.ts";
 
-/** Time for which an answer must stay the same before it is written (milliseconds). So a move of an address makes one write. */
+/**
+ * Time for which an answer must stay the same before it is written (milliseconds). So a move of an
+ * address makes one write.
+ */
 export const SETTLE_MS = 1_500;
 /**
- * The same for states that usually end by themselves: a speaker that restarts, and the number of nodes that announce over BGP while
- * the speakers are updated one by one.
+ * The same for states that usually end by themselves: a speaker that restarts, and the number of
+ * nodes that announce over BGP while the speakers are updated one by one.
  */
 export const PATIENCE_MS = 30_000;
 /** The same for an address that another node is about to test. */
 const TEST_MS = 10_000;
 
 /** Undefined if the Service should have no such condition. */
-export function announcedCondition(reachability: Reachability | undefined): NewCondition | undefined {
+export function announcedCondition(
+  reachability: Reachability | undefined,
+): NewCondition | undefined {
   if (reachability === undefined) return undefined;
-  if (reachability.kind !== "unreachable") return { type: ANNOUNCED, status: "True", reason: reachability.kind === "reachable" ? "Reachable" : "Announced", message: clipMessage(reachability.message) };
+  if (reachability.kind !== "unreachable") {
+    return {
+      type: ANNOUNCED,
+      status: "True",
+      reason: reachability.kind === "reachable" ? "Reachable" : "Announced",
+      message: clipMessage(reachability.message),
+    };
+  }
   const { reason, message, nextStep, command } = reachability;
-  return { type: ANNOUNCED, status: "False", reason, message: clipMessage([message, nextStep, ...(command === undefined ? [] : [`Command: ${command}`])].join(" ")) };
+  return {
+    type: ANNOUNCED,
+    status: "False",
+    reason,
+    message: clipMessage(
+      [message, nextStep, ...(command === undefined ? [] : [`Command: ${command}`])].join(" "),
+    ),
+  };
 }
 
-/** The same as an event, because `kubectl describe` shows no conditions of Services. Undefined if the Service is reachable. */
-export function announcedEvent(reachability: Reachability | undefined, condition: NewCondition | undefined): EventBody | undefined {
+/**
+ * The same as an event, because `kubectl describe` shows no conditions of Services. Undefined if
+ * the Service is reachable.
+ */
+export function announcedEvent(
+  reachability: Reachability | undefined,
+  condition: NewCondition | undefined,
+): EventBody | undefined {
   if (reachability?.kind !== "unreachable" || condition === undefined) return undefined;
-  return { type: isOnPurpose(reachability) ? "Normal" : "Warning", reason: reachability.isAnnounced === true ? "NotReachable" : "NotAnnounced", message: condition.message };
+  return {
+    type: isOnPurpose(reachability) ? "Normal" : "Warning",
+    reason: reachability.isAnnounced === true ? "NotReachable" : "NotAnnounced",
+    message: condition.message,
+  };
 }
 
 export function settleMs(reachability: Reachability | undefined, { status }: Service): number {
@@ -36,23 +75,43 @@ export function settleMs(reachability: Reachability | undefined, { status }: Ser
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
-    return isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker" ? PATIENCE_MS : SETTLE_MS;
+    return isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker"
+      ? PATIENCE_MS
+      : SETTLE_MS;
   }
   if (reachability?.proof === "untested") return TEST_MS;
   return known?.status === "True" && reachability?.protocol === "bgp" ? PATIENCE_MS : SETTLE_MS;
 }
 
 /**
- * A strategic merge patch for services/status. It changes only this condition, so that it can't conflict with another program.
- * Undefined if there is nothing to write.
+ * A strategic merge patch for services/status. It changes only this condition, so that it can't
+ * conflict with another program. Undefined if there is nothing to write.
+ *
  * @param now RFC 3339, whole seconds
  * @param isAnnounced a node announces the Service, although clients may fail
  */
-export function announcedPatch({ status }: Service, condition: NewCondition | undefined, { now, isAnnounced }: { readonly now: string; readonly isAnnounced: boolean }): { readonly status: { readonly conditions: readonly object[] } } | undefined {
+export function announcedPatch(
+  { status }: Service,
+  condition: NewCondition | undefined,
+  { now, isAnnounced }: { readonly now: string; readonly isAnnounced: boolean },
+): { readonly status: { readonly conditions: readonly object[] } } | undefined {
   const current: readonly Condition[] = status?.conditions ?? [];
-  if (condition === undefined) return conditionOf(current, ANNOUNCED) === undefined ? undefined : { status: { conditions: [{ type: ANNOUNCED, $patch: "delete" }] } };
+  if (condition === undefined) {
+    return conditionOf(current, ANNOUNCED) === undefined
+      ? undefined
+      : { status: { conditions: [{ type: ANNOUNCED, $patch: "delete" }] } };
+  }
   const next = withCondition(current, condition, now);
-  // The status stays False, so only the time can show from now on that a node has announced the address. Then the Service keeps it.
+  // The status stays False, so only the time can show from now on that a node has announced the
+  // address. Then the Service keeps it.
   const since = isAnnounced && wasNeverAnnounced(current) ? { lastTransitionTime: now } : {};
-  return next === current ? undefined : { status: { conditions: next.filter(({ type }) => type === ANNOUNCED).map((each) => ({ ...each, ...since })) } };
+  return next === current
+    ? undefined
+    : {
+        status: {
+          conditions: next
+            .filter(({ type }) => type === ANNOUNCED)
+            .map((each) => ({ ...each, ...since })),
+        },
+      };
 }

@@ -1,10 +1,31 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, expect, it } from "vitest";
-import { endpoints, l2Status, node, pod, resource, service, session, bgpStatus } from "../../lib/diagnosis/snapshot-fake.ts";
-import { KubeError } from "../../lib/kube/client.ts";
+import {
+  endpoints,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+  session,
+  bgpStatus,
+} from "../../lib/diagnosis/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import { bgpAdvertisements, bgpSessionStates, endpointSlices, ipAddressPools, l2Advertisements, nodes, pods, type Service, serviceBgpStatuses, serviceL2Statuses, services } from "../../lib/kube/objects.ts";
+import {
+  bgpAdvertisements,
+  bgpSessionStates,
+  endpointSlices,
+  ipAddressPools,
+  l2Advertisements,
+  nodes,
+  pods,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
+} from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
@@ -29,9 +50,21 @@ class Scene {
   constructor() {
     const { client, clock } = this;
     const common = { client, clock, log, random: seededRandom(1) };
-    const shared = { services: new Informer({ ...common, type: services }), pools: new Informer({ ...common, namespace, type: ipAddressPools }) };
+    const shared = {
+      services: new Informer({ ...common, type: services }),
+      pools: new Informer({ ...common, namespace, type: ipAddressPools }),
+    };
     this.#shared = Object.values(shared);
-    this.#reporter = new AnnouncedReporter({ ...common, ...shared, namespace, recorder: { event: (_service, { type, reason, message }) => void this.events.push(`${type} ${reason}: ${message}`) }, isBusy: () => this.isBusy });
+    this.#reporter = new AnnouncedReporter({
+      ...common,
+      ...shared,
+      namespace,
+      recorder: {
+        event: (_service, { type, reason, message }) =>
+          void this.events.push(`${type} ${reason}: ${message}`),
+      },
+      isBusy: () => this.isBusy,
+    });
     for (const name of ["node1", "node2", "node3"]) {
       client.put(nodes, node(name));
       client.put(pods, pod("speaker", name));
@@ -61,7 +94,9 @@ class Scene {
 
   /** "status reason: message" of the condition. */
   get condition(): string | undefined {
-    const found = this.client.peek(services, WEB)?.status?.conditions?.find(({ type }) => type === ANNOUNCED);
+    const found = this.client
+      .peek(services, WEB)
+      ?.status?.conditions?.find(({ type }) => type === ANNOUNCED);
     return found === undefined ? undefined : `${found.status} ${found.reason}: ${found.message}`;
   }
 
@@ -84,20 +119,30 @@ describe("the condition metallb.io/Announced", () => {
     const { client } = await begin();
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(2 * SETTLE_MS);
-    expect(scene.condition).toBe("True Reachable: node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.");
+    expect(scene.condition).toBe(
+      "True Reachable: node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.",
+    );
     await scene.pass(10 * PATIENCE_MS);
     expect(scene.patches).toBe(1);
   });
 
   it("works with the custom resource definitions of MetalLB 0.14, which lack ServiceBGPStatus", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.failNext({ plural: "servicebgpstatuses", times: Infinity, error: new KubeError({ code: 404, reason: "NotFound", message: "x" }) }));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.failNext({
+        plural: "servicebgpstatuses",
+        times: Infinity,
+        error: new KubeError({ code: 404, reason: "NotFound", message: "x" }),
+      }),
+    );
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(10_000);
     expect(scene.condition).toMatch(/^True Reachable: /);
   });
 
   it("makes one write of a move, also while no node reports the address for some seconds", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(serviceL2Statuses, l2Status("web", "node1")),
+    );
     await scene.pass(2 * SETTLE_MS);
     client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
     await scene.pass(10_000);
@@ -108,19 +153,28 @@ describe("the condition metallb.io/Announced", () => {
   });
 
   it("says why no node announces the Service, and what to do", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.remove(l2Advertisements, { namespace, name: "layer2" }));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.remove(l2Advertisements, { namespace, name: "layer2" }),
+    );
     await scene.pass(2 * SETTLE_MS);
-    expect(scene.condition).toMatch(/^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool".*Create an advertisement\..* Command: echo/);
+    expect(scene.condition).toMatch(
+      /^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool".*Create an advertisement\..* Command: echo/,
+    );
     client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));
     client.put(endpointSlices, endpoints("web"));
     await scene.pass(3 * SETTLE_MS);
     expect(scene.condition).toMatch(/^False NoPods: /);
-    expect(scene.events).toEqual([expect.stringMatching(/^Warning NotAnnounced: No L2Advertisement /), expect.stringMatching(/^Normal NotAnnounced: The Service has no running pods/)]);
+    expect(scene.events).toEqual([
+      expect.stringMatching(/^Warning NotAnnounced: No L2Advertisement /),
+      expect.stringMatching(/^Normal NotAnnounced: The Service has no running pods/),
+    ]);
   });
 
   it("knows Herald's loadBalancerClass while no speaker has a pod", async () => {
     await begin(({ client }) => {
-      for (const name of ["node1", "node2", "node3"]) client.remove(pods, { namespace, name: `speaker-${name}` });
+      for (const name of ["node1", "node2", "node3"]) {
+        client.remove(pods, { namespace, name: `speaker-${name}` });
+      }
       client.put(pods, pod("controller", "node1", ["--lb-class=own"]));
       client.put(services, service("web", "10.0.0.1", { loadBalancerClass: "own" }));
     });
@@ -129,10 +183,14 @@ describe("the condition metallb.io/Announced", () => {
   });
 
   it("says why a connection from another node failed, and when it works again", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused")));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused")),
+    );
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^False ConnectionRefused: /);
-    expect(scene.events).toEqual([expect.stringMatching(/^Warning NotReachable: node1 answers for 10\.0\.0\.1, but /)]);
+    expect(scene.events).toEqual([
+      expect.stringMatching(/^Warning NotReachable: node1 answers for 10\.0\.0\.1, but /),
+    ]);
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^True Reachable: /);
@@ -140,8 +198,14 @@ describe("the condition metallb.io/Announced", () => {
 
   it("remembers that a node has announced the Service, although all tests fail", async () => {
     const { client } = await begin(({ client: fresh, clock }) => {
-      const since = { lastTransitionTime: new Date(clock.wallMs()).toISOString().replace(/\.\d+/, ""), message: "" };
-      const conditions = [{ type: ADDRESS_ASSIGNED, status: "True", reason: "Assigned", ...since }, { type: ANNOUNCED, status: "False", reason: "NotAnnouncedYet", ...since }] as const;
+      const since = {
+        lastTransitionTime: new Date(clock.wallMs()).toISOString().replace(/\.\d+/, ""),
+        message: "",
+      };
+      const conditions = [
+        { type: ADDRESS_ASSIGNED, status: "True", reason: "Assigned", ...since },
+        { type: ANNOUNCED, status: "False", reason: "NotAnnouncedYet", ...since },
+      ] as const;
       const web = service("web", "10.0.0.1");
       fresh.put(services, { ...web, status: { ...web.status, conditions: [...conditions] } });
     });
@@ -150,7 +214,10 @@ describe("the condition metallb.io/Announced", () => {
     await scene.pass(1_000);
     client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Refused"));
     await scene.pass(2 * SETTLE_MS);
-    expect([scene.condition, isNew()]).toEqual([expect.stringMatching(/^False ConnectionRefused: /), false]);
+    expect([scene.condition, isNew()]).toEqual([
+      expect.stringMatching(/^False ConnectionRefused: /),
+      false,
+    ]);
     client.put(endpointSlices, endpoints("web"));
     client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
     await scene.pass(2 * PATIENCE_MS);
@@ -176,7 +243,9 @@ describe("the condition metallb.io/Announced", () => {
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^False NoBgpSession: .*Connection refused\./);
     client.put(bgpSessionStates, session("node1", "Established"));
-    for (const name of ["node1", "node2", "node3"]) client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
+    for (const name of ["node1", "node2", "node3"]) {
+      client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
+    }
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toBe("True Announced: 3 nodes announce 10.0.0.1 over BGP.");
     const before = scene.patches;
@@ -201,9 +270,17 @@ describe("the condition metallb.io/Announced", () => {
   });
 
   it("doesn't insist when another program removes it, and keeps that program's conditions", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(serviceL2Statuses, l2Status("web", "node1")),
+    );
     await scene.pass(2 * SETTLE_MS);
-    const theirs = { type: "example.com/Theirs", status: "True" as const, reason: "R", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" };
+    const theirs = {
+      type: "example.com/Theirs",
+      status: "True" as const,
+      reason: "R",
+      message: "",
+      lastTransitionTime: "2026-01-01T00:00:00Z",
+    };
     for (let minute = 0; minute < 5; minute += 1) {
       const stored = client.peek(services, WEB);
       assert.ok(stored !== undefined);
@@ -212,11 +289,16 @@ describe("the condition metallb.io/Announced", () => {
     }
     expect(scene.patches).toBeLessThanOrEqual(6);
     await scene.pass(120_000);
-    expect(client.peek(services, WEB)?.status?.conditions?.map(({ type }) => type)).toEqual([theirs.type, ANNOUNCED]);
+    expect(client.peek(services, WEB)?.status?.conditions?.map(({ type }) => type)).toEqual([
+      theirs.type,
+      ANNOUNCED,
+    ]);
   });
 
   it("disappears when the Service isn't Herald's any more", async () => {
-    const { client } = await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(serviceL2Statuses, l2Status("web", "node1")),
+    );
     await scene.pass(2 * SETTLE_MS);
     const stored = client.peek(services, WEB);
     assert.ok(stored !== undefined);

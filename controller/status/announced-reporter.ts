@@ -1,9 +1,4 @@
-/**
- * Writes on every Service whether it is reachable, and if not, why. The answer comes from `lib/diagnosis/`, and so from the rules of the
- * speakers. This is less urgent than addresses, so it waits for them.
- */
-import { isNotReady, nodeFacts, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
-import { isNextHop } from "../../lib/placement/next-hops.ts";
+import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
@@ -11,22 +6,52 @@ import { ClusterInfo } from "../../lib/diagnosis/cluster-info.ts";
 import { nextHopsIn } from "../../lib/diagnosis/next-hops.ts";
 import { backendsOf, type Reachability, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
 import { speakersOf } from "../../lib/diagnosis/speaker-settings.ts";
-import { leaderStatus, type LeaderStatus, routeStatus, sessionStatus } from "../../lib/diagnosis/speaker-statuses.ts";
+import {
+  leaderStatus,
+  type LeaderStatus,
+  routeStatus,
+  sessionStatus,
+} from "../../lib/diagnosis/speaker-statuses.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer, keyOf } from "../../lib/kube/informer.ts";
+import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import {
-  bgpAdvertisements, bgpSessionStates, type CustomResource, type EndpointSlice, endpointSlices, type KubeObject, l2Advertisements, type Node, nodes, type Pod, pods, type Service,
-  serviceBgpStatuses, serviceL2Statuses, services,
+  bgpAdvertisements,
+  bgpSessionStates,
+  type CustomResource,
+  type EndpointSlice,
+  endpointSlices,
+  type KubeObject,
+  l2Advertisements,
+  type Node,
+  nodes,
+  type Pod,
+  pods,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
 } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
+import { isNextHop } from "../../lib/placement/next-hops.ts";
+/**
+ * Writes on every Service whether it is reachable, and if not, why. The answer comes from
+ * `lib/diagnosis/`, and so from the rules of the speakers. This is less urgent than addresses, so
+ * it waits for them.
+ */
+import { isNotReady, nodeFacts, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { compareText } from "../../lib/compare-text.ts";
 import { ANNOUNCED, conditionOf } from "../reconcile/conditions.ts";
-import { announcedEvent, announcedPatch, announcedCondition, PATIENCE_MS, settleMs } from "./announced-condition.ts";
-import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
+import {
+  announcedEvent,
+  announcedPatch,
+  announcedCondition,
+  PATIENCE_MS,
+  settleMs,
+} from "./announced-condition.ts";
 
 /** Time between two looks while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
@@ -35,7 +60,10 @@ const GATHER_MS = 1_000;
 const CONCURRENCY = 4;
 /** Longest wait for the nodes that announce Services over BGP (milliseconds). */
 const ANNOUNCERS_WITHIN_MS = 5_000;
-/** The key in the queue that stands for everything but a single Service. Keys of Services contain a slash. */
+/**
+ * The key in the queue that stands for everything but a single Service. Keys of Services contain a
+ * slash.
+ */
 const CLUSTER = "cluster";
 
 export interface AnnouncedReporterOptions {
@@ -62,7 +90,9 @@ export class AnnouncedReporter {
   readonly #options: AnnouncedReporterOptions;
   readonly #queue: WorkQueue;
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
-  readonly #leaders = new ObjectsByService<CustomResource>((object) => leaderStatus(object).service);
+  readonly #leaders = new ObjectsByService<CustomResource>(
+    (object) => leaderStatus(object).service,
+  );
   readonly #routes = new ObjectsByService<CustomResource>((object) => routeStatus(object).service);
   readonly #nodes: Informer<Node>;
   readonly #pods: Informer<Pod>;
@@ -84,33 +114,92 @@ export class AnnouncedReporter {
     const { client, clock, random, log, namespace } = options;
     const common = { client, clock, random, log };
     this.#queue = new WorkQueue({ name: "announced", clock, random, log });
-    const touch = (keys: readonly string[]): void => keys.forEach((key) => (isNextHop(key) ? this.#queue.addAfter(CLUSTER, GATHER_MS) : this.#queue.add(key)));
+    const touch = (keys: readonly string[]): void =>
+      keys.forEach((key) =>
+        isNextHop(key) ? this.#queue.addAfter(CLUSTER, GATHER_MS) : this.#queue.add(key),
+      );
     // Nodes and pods change often, but rarely in what counts here.
-    const onChangeOf = <T extends KubeObject>(read: (object: T) => unknown) => ({ object, previous }: Change<T>): void => {
-      if (previous === undefined || JSON.stringify(read(object)) !== JSON.stringify(read(previous))) this.#queue.addAfter(CLUSTER, GATHER_MS);
-    };
+    const onChangeOf =
+      <T extends KubeObject>(read: (object: T) => unknown) =>
+      ({ object, previous }: Change<T>): void => {
+        if (
+          previous === undefined ||
+          JSON.stringify(read(object)) !== JSON.stringify(read(previous))
+        ) {
+          this.#queue.addAfter(CLUSTER, GATHER_MS);
+        }
+      };
     const own = { ...common, namespace };
-    this.#nodes = new Informer({ ...common, type: nodes, onChange: onChangeOf((node) => [nodeFacts(node), isNotReady(node)]) });
-    this.#pods = new Informer({ ...own, type: pods, labelSelector: "app.kubernetes.io/component in (controller,speaker)", onChange: onChangeOf((pod) => pod) });
-    this.#l2Advertisements = new Informer({ ...own, type: l2Advertisements, onChange: onChangeOf(({ spec }) => spec) });
-    this.#bgpAdvertisements = new Informer({ ...own, type: bgpAdvertisements, onChange: onChangeOf(({ spec }) => spec) });
-    this.#sessions = new Informer({ ...own, type: bgpSessionStates, onChange: onChangeOf((session) => sessionStatus(session).state) });
-    this.#announcers = new Informer({ ...own, type: serviceBgpStatuses, onChange: (change) => touch(this.#routes.apply(change)) });
+    this.#nodes = new Informer({
+      ...common,
+      type: nodes,
+      onChange: onChangeOf((node) => [nodeFacts(node), isNotReady(node)]),
+    });
+    this.#pods = new Informer({
+      ...own,
+      type: pods,
+      labelSelector: "app.kubernetes.io/component in (controller,speaker)",
+      onChange: onChangeOf((pod) => pod),
+    });
+    this.#l2Advertisements = new Informer({
+      ...own,
+      type: l2Advertisements,
+      onChange: onChangeOf(({ spec }) => spec),
+    });
+    this.#bgpAdvertisements = new Informer({
+      ...own,
+      type: bgpAdvertisements,
+      onChange: onChangeOf(({ spec }) => spec),
+    });
+    this.#sessions = new Informer({
+      ...own,
+      type: bgpSessionStates,
+      onChange: onChangeOf((session) => sessionStatus(session).state),
+    });
+    this.#announcers = new Informer({
+      ...own,
+      type: serviceBgpStatuses,
+      onChange: (change) => touch(this.#routes.apply(change)),
+    });
     this.#informers = [
-      this.#nodes, this.#pods, this.#l2Advertisements, this.#bgpAdvertisements, this.#sessions, this.#announcers,
-      new Informer({ ...common, type: endpointSlices, onChange: (change) => touch(this.#slices.apply(change)) }),
-      new Informer({ ...own, type: serviceL2Statuses, onChange: (change) => touch(this.#leaders.apply(change)) }),
+      this.#nodes,
+      this.#pods,
+      this.#l2Advertisements,
+      this.#bgpAdvertisements,
+      this.#sessions,
+      this.#announcers,
+      new Informer({
+        ...common,
+        type: endpointSlices,
+        onChange: (change) => touch(this.#slices.apply(change)),
+      }),
+      new Informer({
+        ...own,
+        type: serviceL2Statuses,
+        onChange: (change) => touch(this.#leaders.apply(change)),
+      }),
     ];
     options.pools.listen({ onChange: onChangeOf(({ metadata, spec }) => [metadata.labels, spec]) });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
   }
 
-  /** Follows the cluster, and writes as soon as it knows everything. Call it once, while this process leads. */
+  /**
+   * Follows the cluster, and writes as soon as it knows everything. Call it once, while this
+   * process leads.
+   */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
-    // The sessions only add details. Clusters with MetalLB's custom resource definitions don't have them, and some have no announcers.
-    await Promise.all(this.#informers.filter((informer) => informer !== this.#sessions && informer !== this.#announcers).map((informer) => informer.whenSynced()));
-    await Promise.race([this.#announcers.whenSynced(), sleep(this.#options.clock, ANNOUNCERS_WITHIN_MS)]);
+    // The sessions only add details. Clusters with MetalLB's custom resource definitions don't have
+    // them, and some have no announcers.
+    await Promise.all(
+      this.#informers
+        .filter((informer) => informer !== this.#sessions && informer !== this.#announcers)
+        .map((informer) => informer.whenSynced()),
+    );
+    await Promise.race([
+      this.#announcers.whenSynced(),
+      sleep(this.#options.clock, ANNOUNCERS_WITHIN_MS),
+    ]);
     if (this.#isStopped) return;
     this.#readCluster();
     this.#queue.run((key) => this.#process(key), { concurrency: CONCURRENCY });
@@ -125,7 +214,9 @@ export class AnnouncedReporter {
   #serviceChanged({ kind, object }: Change<Service>): void {
     const key = keyOf(object);
     // Most Services of a cluster aren't load balancers.
-    const concerns = object.spec.type === "LoadBalancer" || conditionOf(object.status?.conditions, ANNOUNCED) !== undefined;
+    const concerns =
+      object.spec.type === "LoadBalancer" ||
+      conditionOf(object.status?.conditions, ANNOUNCED) !== undefined;
     if (kind !== "deleted") return concerns ? this.#queue.add(key) : undefined;
     this.#pending.delete(key);
     this.#written.delete(key);
@@ -144,10 +235,15 @@ export class AnnouncedReporter {
     const service = cache.get(key);
     const written = this.#written.get(key);
     // The next change of the cache queues the Service again.
-    if (service === undefined || (written !== undefined && isOlder(service, written.version))) return "done";
+    if (service === undefined || (written !== undefined && isOlder(service, written.version))) {
+      return "done";
+    }
     const reachability = this.#judge(key, service);
     const condition = announcedCondition(reachability);
-    const patch = announcedPatch(service, condition, { now: rfc3339Seconds(clock.wallMs()), isAnnounced: reachability?.kind === "unreachable" && reachability.isAnnounced === true });
+    const patch = announcedPatch(service, condition, {
+      now: rfc3339Seconds(clock.wallMs()),
+      isAnnounced: reachability?.kind === "unreachable" && reachability.isAnnounced === true,
+    });
     if (patch === undefined) {
       this.#pending.delete(key);
       return "done";
@@ -158,18 +254,26 @@ export class AnnouncedReporter {
     const since = pending?.text === text ? pending.since : now;
     this.#pending.set(key, { text, since });
     // Another program removed or changed what we wrote. It may insist, so Herald doesn't.
-    const due = since + (written?.text === text ? 2 * PATIENCE_MS : settleMs(reachability, service));
+    const due =
+      since + (written?.text === text ? 2 * PATIENCE_MS : settleMs(reachability, service));
     if (now < due) return { kind: "retryAfter", ms: due - now };
     try {
       const { namespace = "", name } = service.metadata;
-      const updated = await client.patch(services, { namespace, name }, patch, { subresource: "status", type: "strategic" });
+      const updated = await client.patch(services, { namespace, name }, patch, {
+        subresource: "status",
+        type: "strategic",
+      });
       this.#written.set(key, { text, version: updated.metadata.resourceVersion ?? "" });
       this.#pending.delete(key);
       const event = announcedEvent(reachability, condition);
       if (event !== undefined) recorder.event(referenceTo(services, service), event);
     } catch (error) {
       if (error instanceof KubeError && error.code === 404) return "done";
-      log.debug("announcedNotWritten", { msg: "Couldn't write whether a Service is reachable; trying again", key, error });
+      log.debug("announcedNotWritten", {
+        msg: "Couldn't write whether a Service is reachable; trying again",
+        key,
+        error,
+      });
       throw error;
     }
     return "done";
@@ -178,20 +282,36 @@ export class AnnouncedReporter {
   #judge(key: string, service: Service): Reachability | undefined {
     if (service.spec.type !== "LoadBalancer" || this.#cluster === undefined) return undefined;
     const leader = this.#leaderOf(key);
-    const routes = this.#routes.of(key).map(routeStatus).filter(({ peers }) => peers.length > 0);
-    return reachabilityOf({ ...backendsOf(service, this.#slices.of(key)), leader, routes }, this.#cluster);
+    const routes = this.#routes
+      .of(key)
+      .map(routeStatus)
+      .filter(({ peers }) => peers.length > 0);
+    return reachabilityOf(
+      { ...backendsOf(service, this.#slices.of(key)), leader, routes },
+      this.#cluster,
+    );
   }
 
   #leaderOf(key: string): LeaderStatus | undefined {
-    return this.#leaders.of(key).map(leaderStatus).sort((a, b) => compareText(b.since, a.since))[0];
+    return this.#leaders
+      .of(key)
+      .map(leaderStatus)
+      .sort((a, b) => compareText(b.since, a.since))[0];
   }
 
   #readCluster(): void {
     const all = this.#nodes.list();
     const pools = this.#options.pools.list();
-    this.#config = parseConfig({ pools, l2Advertisements: this.#l2Advertisements.list() }, this.#config).config;
+    this.#config = parseConfig(
+      { pools, l2Advertisements: this.#l2Advertisements.list() },
+      this.#config,
+    ).config;
     const facts = all.map(nodeFacts);
-    this.#bgp = parseBgp({ advertisements: this.#bgpAdvertisements.list(), pools }, facts.map(({ labels }) => labels), this.#bgp).config;
+    this.#bgp = parseBgp(
+      { advertisements: this.#bgpAdvertisements.list(), pools },
+      facts.map(({ labels }) => labels),
+      this.#bgp,
+    ).config;
     this.#cluster = new ClusterInfo({
       namespace: this.#options.namespace,
       nodes: facts,
@@ -202,11 +322,17 @@ export class AnnouncedReporter {
       speakers: speakersOf(this.#pods.list()),
       nextHops: nextHopsIn(this.#config, (key) => this.#leaderOf(key)),
     });
-    for (const service of this.#options.services.list()) if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
+    for (const service of this.#options.services.list()) {
+      if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
+    }
   }
 }
 
 /** Whether the cache has yet to receive this version, which we wrote. */
 function isOlder({ metadata: { resourceVersion = "" } }: Service, version: string): boolean {
-  return /^\d+$/.test(resourceVersion) && /^\d+$/.test(version) && BigInt(resourceVersion) < BigInt(version);
+  return (
+    /^\d+$/.test(resourceVersion) &&
+    /^\d+$/.test(version) &&
+    BigInt(resourceVersion) < BigInt(version)
+  );
 }

@@ -58,7 +58,14 @@ export class PoolWriter {
   async #write(name: string): Promise<WorkResult> {
     const { client, clock, log, allocator, namespace, pools } = this.#options;
     const object = pools.get(`${namespace}/${name}`);
-    const patch = object === undefined ? undefined : poolStatusPatch(object, { allocator, errors: this.#errors }, rfc3339Seconds(clock.wallMs()));
+    const patch =
+      object === undefined
+        ? undefined
+        : poolStatusPatch(
+            object,
+            { allocator, errors: this.#errors },
+            rfc3339Seconds(clock.wallMs()),
+          );
     if (patch === undefined) return "done";
     try {
       await client.patch(ipAddressPools, { namespace, name }, patch, { subresource: "status" });
@@ -66,7 +73,11 @@ export class PoolWriter {
     } catch (error) {
       // The pool was deleted.
       if (error instanceof KubeError && error.code === 404) return "done";
-      log.warn("statusUpdateFailed", { msg: "Couldn't update the status of a pool; trying again", name, error });
+      log.warn("statusUpdateFailed", {
+        msg: "Couldn't update the status of a pool; trying again",
+        name,
+        error,
+      });
       throw error;
     }
   }

@@ -4,7 +4,16 @@ import { connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
-import { HttpRefusal, type JsonRoute, type JsonServer, type JsonServerOptions, MAX_BODIES_BYTES, MAX_BODY_BYTES, MAX_VALUES, startJsonServer } from "./json-server.ts";
+import {
+  HttpRefusal,
+  type JsonRoute,
+  type JsonServer,
+  type JsonServerOptions,
+  MAX_BODIES_BYTES,
+  MAX_BODY_BYTES,
+  MAX_VALUES,
+  startJsonServer,
+} from "./json-server.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
 
@@ -14,7 +23,11 @@ let server: JsonServer | undefined;
 
 beforeAll(async () => {
   // OpenSSL looks for an issuer by name, so their first names differ.
-  certificates = await Promise.all(["one", "two"].map((name) => makeCertificate({ names: [name, HOST], wallMs: Date.now(), days: 1 })));
+  certificates = await Promise.all(
+    ["one", "two"].map((name) =>
+      makeCertificate({ names: [name, HOST], wallMs: Date.now(), days: 1 }),
+    ),
+  );
 });
 afterEach(async () => {
   await server?.close();
@@ -27,8 +40,17 @@ function certificate(index: number): IssuedCertificate {
   return found;
 }
 
-async function start(routes: Record<string, JsonRoute>, rest: Partial<JsonServerOptions> = {}): Promise<JsonServer> {
-  server = await startJsonServer({ host: HOST, port: 0, certificate: certificate(0), routes: new Map(Object.entries(routes)), ...rest });
+async function start(
+  routes: Record<string, JsonRoute>,
+  rest: Partial<JsonServerOptions> = {},
+): Promise<JsonServer> {
+  server = await startJsonServer({
+    host: HOST,
+    port: 0,
+    certificate: certificate(0),
+    routes: new Map(Object.entries(routes)),
+    ...rest,
+  });
   return server;
 }
 
@@ -41,13 +63,31 @@ interface Sent {
   readonly hold?: Promise<unknown>;
 }
 
-async function send({ path = "/", method = "POST", type = "application/json", body = "{}", hold }: Sent = {}): Promise<{ code: number; text: string }> {
+async function send({
+  path = "/",
+  method = "POST",
+  type = "application/json",
+  body = "{}",
+  hold,
+}: Sent = {}): Promise<{ code: number; text: string }> {
   return new Promise((resolve, reject) => {
-    const call = httpsRequest({ host: HOST, port: server?.port, path, method, ca: certificates.map(({ certificatePem }) => certificatePem), headers: { "content-type": type, "content-length": Buffer.byteLength(body) } }, (response) => {
-      const chunks: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => chunks.push(chunk));
-      response.on("end", () => resolve({ code: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }));
-    });
+    const call = httpsRequest(
+      {
+        host: HOST,
+        port: server?.port,
+        path,
+        method,
+        ca: certificates.map(({ certificatePem }) => certificatePem),
+        headers: { "content-type": type, "content-length": Buffer.byteLength(body) },
+      },
+      (response) => {
+        const chunks: Buffer[] = [];
+        response.on("data", (chunk: Buffer) => chunks.push(chunk));
+        response.on("end", () =>
+          resolve({ code: response.statusCode ?? 0, text: Buffer.concat(chunks).toString() }),
+        );
+      },
+    );
     call.on("error", reject);
     call.flushHeaders();
     void (hold ?? Promise.resolve()).then(() => call.end(body));
@@ -57,8 +97,13 @@ async function send({ path = "/", method = "POST", type = "application/json", bo
 describe("the JSON server", () => {
   it("answers what a route says to what was sent", async () => {
     await start({ "/double": async (body) => ({ doubled: 2 * (body as { n: number }).n }) });
-    expect(await send({ path: "/double?timeout=5s", body: '{"n":21}' })).toEqual({ code: 200, text: '{"doubled":42}' });
-    expect(await send({ path: "/double", type: "application/json; charset=utf-8", body: '{"n":1}' })).toMatchObject({ code: 200 });
+    expect(await send({ path: "/double?timeout=5s", body: '{"n":21}' })).toEqual({
+      code: 200,
+      text: '{"doubled":42}',
+    });
+    expect(
+      await send({ path: "/double", type: "application/json; charset=utf-8", body: '{"n":1}' }),
+    ).toMatchObject({ code: 200 });
   });
 
   it.each<[Sent, number, string]>([
@@ -109,7 +154,9 @@ describe("the JSON server", () => {
     const port = server?.port ?? 0;
     for (let client = 0; client < 4; client++) {
       const socket = await open(port);
-      socket.write(`POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: ${MAX_BODY_BYTES}\r\n\r\n${"x".repeat(MAX_BODY_BYTES - 1)}`);
+      socket.write(
+        `POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: ${MAX_BODY_BYTES}\r\n\r\n${"x".repeat(MAX_BODY_BYTES - 1)}`,
+      );
       await new Promise<void>((resolve) => void socket.once("drain", resolve));
       socket.destroy();
     }
@@ -121,11 +168,18 @@ describe("the JSON server", () => {
     await start({ "/": () => ({}) }, { requestMs: 100 });
     const letGo = async (begin: string): Promise<void> => {
       const socket = await open(server?.port ?? 0);
-      const closed = new Promise<void>((resolve) => void socket.on("error", () => socket.destroy()).once("close", () => resolve()));
+      const closed = new Promise<void>(
+        (resolve) => void socket.on("error", () => socket.destroy()).once("close", () => resolve()),
+      );
       socket.resume().write(begin);
       await closed;
     };
-    await Promise.all([letGo("POST / HTTP/1.1\r\nhost: x\r\nx-slow: "), letGo("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{")]);
+    await Promise.all([
+      letGo("POST / HTTP/1.1\r\nhost: x\r\nx-slow: "),
+      letGo(
+        "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{",
+      ),
+    ]);
   });
 
   it("shows a new certificate to new connections, and keeps the open ones", async () => {
@@ -135,10 +189,14 @@ describe("the JSON server", () => {
     server?.setCertificate(certificate(1));
     const late = await open(server?.port ?? 0);
     assert.equal(shown(late), 1);
-    early.write("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}");
+    early.write(
+      "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}",
+    );
     const answer = await new Promise<Buffer>((resolve) => void early.once("data", resolve));
     assert.match(answer.toString(), /^HTTP\/1.1 200/);
-    assert.throws(() => server?.setCertificate({ certificatePem: "nonsense", privateKeyPem: "nonsense" }));
+    assert.throws(() =>
+      server?.setCertificate({ certificatePem: "nonsense", privateKeyPem: "nonsense" }),
+    );
     assert.equal(shown(await open(server?.port ?? 0)), 1);
     early.destroy();
     late.destroy();
@@ -146,19 +204,33 @@ describe("the JSON server", () => {
 
   it("closes a connection that sends a request before the last one is answered", async () => {
     let asked = 0;
-    await start({ "/": () => {
-      asked++;
-      return new Promise(() => {});
-    } });
+    await start({
+      "/": () => {
+        asked++;
+        return new Promise(() => {});
+      },
+    });
     const socket = await open(server?.port ?? 0);
-    const closed = new Promise<void>((resolve) => void socket.on("error", () => {}).once("close", () => resolve()));
-    socket.resume().write("POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}".repeat(100));
+    const closed = new Promise<void>(
+      (resolve) => void socket.on("error", () => {}).once("close", () => resolve()),
+    );
+    socket
+      .resume()
+      .write(
+        "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}".repeat(
+          100,
+        ),
+      );
     await closed;
     assert.ok(asked <= 1);
   });
 
   it("keeps to the TLS version that is asked for", async () => {
-    const settings = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256", ecdhCurve: "X25519" } as const;
+    const settings = {
+      minVersion: "TLSv1.3",
+      ciphers: "TLS_AES_128_GCM_SHA256",
+      ecdhCurve: "X25519",
+    } as const;
     await start({ "/": () => ({}) }, { tls: settings });
     await expect(open(server?.port ?? 0, "TLSv1.2")).rejects.toThrow(/protocol version/);
     const socket = await open(server?.port ?? 0);
@@ -168,13 +240,23 @@ describe("the JSON server", () => {
 
   it("says which port it can't have", async () => {
     const { port } = await start({});
-    await expect(startJsonServer({ host: HOST, port, certificate: certificate(0), routes: new Map() })).rejects.toThrow(`Cannot serve webhooks on ${HOST}:${port}`);
+    await expect(
+      startJsonServer({ host: HOST, port, certificate: certificate(0), routes: new Map() }),
+    ).rejects.toThrow(`Cannot serve webhooks on ${HOST}:${port}`);
   });
 });
 
 function open(port: number, maxVersion?: "TLSv1.2"): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: HOST, port, ca: certificates.map(({ certificatePem }) => certificatePem), ...(maxVersion === undefined ? {} : { maxVersion }) }, () => resolve(socket));
+    const socket = connect(
+      {
+        host: HOST,
+        port,
+        ca: certificates.map(({ certificatePem }) => certificatePem),
+        ...(maxVersion === undefined ? {} : { maxVersion }),
+      },
+      () => resolve(socket),
+    );
     socket.once("error", reject);
   });
 }

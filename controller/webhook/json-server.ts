@@ -1,6 +1,7 @@
 /**
- * An HTTPS server that takes JSON by POST and answers with JSON: what the API server calls for admission and conversion.
- * Anyone who reaches the port can talk to it, so every size, time and number has a bound.
+ * An HTTPS server that takes JSON by POST and answers with JSON: what the API server calls for
+ * admission and conversion. Anyone who reaches the port can talk to it, so every size, time and
+ * number has a bound.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
@@ -18,7 +19,10 @@ export const MAX_VALUES = 200_000;
 export const MAX_BODIES_BYTES = 16 * 1024 * 1024;
 /** Time to send a whole request (milliseconds). */
 const REQUEST_MS = 10_000;
-/** The API server closes an idle connection after 90 s. Waiting longer avoids closing it while a request is on its way. */
+/**
+ * The API server closes an idle connection after 90 s. Waiting longer avoids closing it while a
+ * request is on its way.
+ */
 const KEEP_ALIVE_MS = 120_000;
 
 /** An answer other than 200; the message goes to the client as plain text. */
@@ -51,20 +55,42 @@ export interface JsonServerOptions {
 }
 
 export interface JsonServer extends HttpServer {
-  /** New connections see this certificate; open ones continue. @throws Error when it isn't a certificate */
+  /**
+   * New connections see this certificate; open ones continue.
+   *
+   * @throws Error when it isn't a certificate
+   */
   setCertificate(certificate: IssuedCertificate): void;
 }
 
-/** Starts to listen. Rejects with an Error whose message is a sentence when the port or the certificate can't be used. */
+/**
+ * Starts to listen. Rejects with an Error whose message is a sentence when the port or the
+ * certificate can't be used.
+ */
 export async function startJsonServer(options: JsonServerOptions): Promise<JsonServer> {
   const { host, port, certificate, tls, requestMs = REQUEST_MS } = options;
-  const contextOf = ({ certificatePem, privateKeyPem }: IssuedCertificate): SecureContextOptions => ({
-    cert: certificatePem, key: privateKeyPem,
-    ...(tls === undefined ? {} : { minVersion: tls.minVersion, ciphers: tls.ciphers, ecdhCurve: tls.ecdhCurve }),
+  const contextOf = ({
+    certificatePem,
+    privateKeyPem,
+  }: IssuedCertificate): SecureContextOptions => ({
+    cert: certificatePem,
+    key: privateKeyPem,
+    ...(tls === undefined
+      ? {}
+      : { minVersion: tls.minVersion, ciphers: tls.ciphers, ecdhCurve: tls.ecdhCurve }),
   });
-  const times = { handshakeTimeout: REQUEST_MS, requestTimeout: requestMs, headersTimeout: requestMs, connectionsCheckingInterval: 1_000, keepAliveTimeout: KEEP_ALIVE_MS };
+  const times = {
+    handshakeTimeout: REQUEST_MS,
+    requestTimeout: requestMs,
+    headersTimeout: requestMs,
+    connectionsCheckingInterval: 1_000,
+    keepAliveTimeout: KEEP_ALIVE_MS,
+  };
   const responder = new Responder(options);
-  const server = createServer({ ...contextOf(certificate), ...times }, (request, response) => void responder.respond(request, response));
+  const server = createServer(
+    { ...contextOf(certificate), ...times },
+    (request, response) => void responder.respond(request, response),
+  );
   const listening = await listen({ purpose: "webhooks", host, port, server });
   return { ...listening, setCertificate: (next) => server.setSecureContext(contextOf(next)) };
 }
@@ -100,7 +126,11 @@ class Responder {
     this.#busy.delete(socket);
     // The rest of a body that was refused isn't worth reading.
     if (!request.readableEnded) response.setHeader("connection", "close");
-    response.writeHead(code, { "content-type": type, "content-length": Buffer.byteLength(text), "x-content-type-options": "nosniff" });
+    response.writeHead(code, {
+      "content-type": type,
+      "content-length": Buffer.byteLength(text),
+      "x-content-type-options": "nosniff",
+    });
     response.end(text);
     request.resume();
   }
@@ -110,7 +140,9 @@ class Responder {
     const route = this.#options.routes.get(path);
     if (route === undefined) throw new HttpRefusal(404, "not found");
     if (request.method !== "POST") throw new HttpRefusal(405, "only POST");
-    if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) throw new HttpRefusal(415, "content-type must be application/json");
+    if (!/^application\/json\b/i.test(request.headers["content-type"] ?? "")) {
+      throw new HttpRefusal(415, "content-type must be application/json");
+    }
     const chunks: Buffer[] = [];
     let bytes = 0;
     try {
@@ -118,7 +150,9 @@ class Responder {
         chunks.push(chunk);
         bytes += chunk.length;
         this.#bytes += chunk.length;
-        if (bytes > MAX_BODY_BYTES) throw new HttpRefusal(413, `the body is longer than ${MAX_BODY_BYTES} bytes`);
+        if (bytes > MAX_BODY_BYTES) {
+          throw new HttpRefusal(413, `the body is longer than ${MAX_BODY_BYTES} bytes`);
+        }
         if (this.#bytes > MAX_BODIES_BYTES) throw new HttpRefusal(503, "too many requests at once");
       }
       return JSON.stringify(await route(parse(Buffer.concat(chunks))));
@@ -133,10 +167,15 @@ function parse(body: Buffer): unknown {
   let values = 1;
   // Each value but the first follows one of these: , [ {
   for (const byte of body) if (byte === 0x2c || byte === 0x5b || byte === 0x7b) values++;
-  if (values > MAX_VALUES) throw new HttpRefusal(413, `the body has more than ${MAX_VALUES} values`);
+  if (values > MAX_VALUES) {
+    throw new HttpRefusal(413, `the body has more than ${MAX_VALUES} values`);
+  }
   try {
     return JSON.parse(body.toString("utf8"));
   } catch (error) {
-    throw new HttpRefusal(400, `the body isn't JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new HttpRefusal(
+      400,
+      `the body isn't JSON: ${error instanceof Error ? error.message : String(error)}`,
+    );
   }
 }

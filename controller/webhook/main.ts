@@ -1,15 +1,16 @@
-/**
- * The process that serves the webhooks. The controller starts it with its own flags, and again when it ends. Any pod can send
- * anything to the webhooks' port; in a process of their own they can't delay the controller's Lease or fill its memory.
- */
-import { heraldVersion } from "../../lib/runtime/version.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { ownNamespace } from "../../lib/kube/own-namespace.ts";
-import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { readStandardInput } from "../../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { commandLineArguments, environment, exit, onFatal } from "../../lib/runtime/process.ts";
+/**
+ * The process that serves the webhooks. The controller starts it with its own flags, and again when
+ * it ends. Any pod can send anything to the webhooks' port; in a process of their own they can't
+ * delay the controller's Lease or fill its memory.
+ */
+import { heraldVersion } from "../../lib/runtime/version.ts";
+import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { parseControllerFlags } from "../flags.ts";
 import { Webhooks } from "./webhooks.ts";
 
@@ -20,16 +21,30 @@ const parsed = parseControllerFlags(commandLineArguments(), environment());
 // The controller has refused wrong flags before.
 if (parsed.kind !== "run") exit(1);
 const flags = parsed.values;
-const tls = parseTlsSettings({ minVersion: flags["tls-min-version"], cipherSuites: flags["tls-cipher-suites"], curvePreferences: flags["tls-curve-preferences"] });
+const tls = parseTlsSettings({
+  minVersion: flags["tls-min-version"],
+  cipherSuites: flags["tls-cipher-suites"],
+  curvePreferences: flags["tls-curve-preferences"],
+});
 if (tls.kind === "error") exit(1);
 const log = createLogger(flags["log-level"]);
-onFatal((error) => log.error("fatal", { error, stack: error instanceof Error ? error.stack : undefined }));
+onFatal((error) =>
+  log.error("fatal", { error, stack: error instanceof Error ? error.stack : undefined }),
+);
 // The controller holds the other end of standard input. When it closes, the controller is gone.
 void readStandardInput().then(() => exit(0));
 
-const client = createKubeClient({ kubeConfig: loadKubeConfig(), userAgent: `herald-webhooks/${heraldVersion}`, clock, maxInFlight: MAX_REQUESTS });
+const client = createKubeClient({
+  kubeConfig: loadKubeConfig(),
+  userAgent: `herald-webhooks/${heraldVersion}`,
+  clock,
+  maxInFlight: MAX_REQUESTS,
+});
 const webhooks = new Webhooks({
-  client, clock, log, tls: tls.settings,
+  client,
+  clock,
+  log,
+  tls: tls.settings,
   namespace: ownNamespace(flags.namespace),
   serviceName: flags["cert-service-name"],
   secretName: flags["webhook-secret"],

@@ -1,4 +1,7 @@
-/** Tells the API server to trust the webhooks' certificate. Everything else in their registration stays as it is. */
+/**
+ * Tells the API server to trust the webhooks' certificate. Everything else in their registration
+ * stays as it is.
+ */
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { validatingWebhookConfigurations, type WebhookClientConfig } from "./registrations.ts";
 
@@ -7,13 +10,25 @@ export const WEBHOOK_CONFIGURATION = "metallb-webhook-configuration";
 
 export interface Registration {
   readonly client: KubeClient;
-  /** The Service that leads to Herald's webhooks. A webhook that calls another Service stays as it is. */
+  /**
+   * The Service that leads to Herald's webhooks. A webhook that calls another Service stays as it
+   * is.
+   */
   readonly service: { readonly namespace: string; readonly name: string };
   readonly certificatePem: string;
 }
 
-/** Writes the certificate into every webhook that calls Herald. Returns whether there was one without it. @throws KubeError */
-export async function register({ client, service, certificatePem }: Registration): Promise<boolean> {
+/**
+ * Writes the certificate into every webhook that calls Herald. Returns whether there was one
+ * without it.
+ *
+ * @throws KubeError
+ */
+export async function register({
+  client,
+  service,
+  certificatePem,
+}: Registration): Promise<boolean> {
   const name = { name: WEBHOOK_CONFIGURATION };
   const found = await client.get(validatingWebhookConfigurations, name).catch((error: unknown) => {
     if (error instanceof KubeError && error.code === 404) return undefined;
@@ -21,10 +36,24 @@ export async function register({ client, service, certificatePem }: Registration
   });
   const caBundle = Buffer.from(certificatePem).toString("base64");
   // A webhook that calls a url is Herald's too, because the configuration has Herald's name.
-  const callsHerald = ({ service: called, url }: WebhookClientConfig): boolean => (called === undefined ? url !== undefined : called.name === service.name && called.namespace === service.namespace);
-  const webhooks = found?.webhooks?.map((webhook) => (callsHerald(webhook.clientConfig) ? { ...webhook, clientConfig: { ...webhook.clientConfig, caBundle } } : webhook));
-  if (found === undefined || JSON.stringify(webhooks) === JSON.stringify(found.webhooks)) return false;
+  const callsHerald = ({ service: called, url }: WebhookClientConfig): boolean =>
+    called === undefined
+      ? url !== undefined
+      : called.name === service.name && called.namespace === service.namespace;
+  const webhooks = found?.webhooks?.map((webhook) =>
+    callsHerald(webhook.clientConfig)
+      ? { ...webhook, clientConfig: { ...webhook.clientConfig, caBundle } }
+      : webhook,
+  );
+  if (found === undefined || JSON.stringify(webhooks) === JSON.stringify(found.webhooks)) {
+    return false;
+  }
   // A merge patch replaces the whole list, so it must be of the version that was read.
-  await client.patch(validatingWebhookConfigurations, name, { metadata: { resourceVersion: found.metadata.resourceVersion }, webhooks }, { fieldManager: "herald" });
+  await client.patch(
+    validatingWebhookConfigurations,
+    name,
+    { metadata: { resourceVersion: found.metadata.resourceVersion }, webhooks },
+    { fieldManager: "herald" },
+  );
   return true;
 }

@@ -15,5 +15,9 @@ export interface ValidatingWebhookConfiguration extends KubeObject {
 }
 
 export const validatingWebhookConfigurations: ResourceType<ValidatingWebhookConfiguration> = {
-  group: "admissionregistration.k8s.io", version: "v1", plural: "validatingwebhookconfigurations", kind: "ValidatingWebhookConfiguration", namespaced: false,
+  group: "admissionregistration.k8s.io",
+  version: "v1",
+  plural: "validatingwebhookconfigurations",
+  kind: "ValidatingWebhookConfiguration",
+  namespaced: false,
 };

@@ -1,4 +1,7 @@
-/** The envelope in which the API server sends its questions: AdmissionReview (admission.k8s.io/v1). Pure. */
+/**
+ * The envelope in which the API server sends its questions: AdmissionReview (admission.k8s.io/v1).
+ * Pure.
+ */
 import * as v from "valibot";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 
@@ -29,23 +32,47 @@ const MAX_WARNING = 256;
 
 const text = v.optional(v.string());
 const texts = v.optional(v.record(v.string(), v.string()));
-/** The parts of an object that Herald reads without a further check. Everything else stays as it came. */
-const resource = v.looseObject({ metadata: v.looseObject({ name: v.optional(v.string(), ""), generateName: text, namespace: text, deletionTimestamp: text, labels: texts, annotations: texts }) });
+/**
+ * The parts of an object that Herald reads without a further check. Everything else stays as it
+ * came.
+ */
+const resource = v.looseObject({
+  metadata: v.looseObject({
+    name: v.optional(v.string(), ""),
+    generateName: text,
+    namespace: text,
+    deletionTimestamp: text,
+    labels: texts,
+    annotations: texts,
+  }),
+});
 const review = v.object({
   apiVersion: v.literal(ADMISSION),
   kind: v.literal("AdmissionReview"),
-  request: v.object({ uid: v.string(), operation: v.picklist(["CREATE", "UPDATE", "DELETE"]), namespace: text, name: text, object: v.nullish(resource), oldObject: v.nullish(resource) }),
+  request: v.object({
+    uid: v.string(),
+    operation: v.picklist(["CREATE", "UPDATE", "DELETE"]),
+    namespace: text,
+    name: text,
+    object: v.nullish(resource),
+    oldObject: v.nullish(resource),
+  }),
 });
 
 /** @throws ReviewError */
 export function decodeAdmissionReview(body: unknown): AdmissionRequest {
   const result = v.safeParse(review, body, { abortEarly: true });
-  if (!result.success) throw new ReviewError(`${v.getDotPath(result.issues[0]) ?? "the body"}: ${result.issues[0].message}`);
+  if (!result.success) {
+    throw new ReviewError(
+      `${v.getDotPath(result.issues[0]) ?? "the body"}: ${result.issues[0].message}`,
+    );
+  }
   const { uid, operation, namespace, name, object, oldObject } = result.output.request;
   if (operation !== "DELETE" && !object) throw new ReviewError("request.object: is missing");
   const metadata = (object ?? oldObject)?.metadata;
   return {
-    uid, operation,
+    uid,
+    operation,
     namespace: namespace || (metadata?.namespace ?? ""),
     name: name || metadata?.name || (metadata?.generateName ?? ""),
     // The check has found the types of all fields in it that a CustomResource declares.
@@ -55,8 +82,19 @@ export function decodeAdmissionReview(body: unknown): AdmissionRequest {
 }
 
 /** The AdmissionReview that answers. */
-export function encodeAdmissionReview(request: { readonly uid: string }, { refusal, warnings = [] }: AdmissionAnswer): object {
-  const status = refusal === undefined ? {} : { status: { code: 422, reason: "Invalid", message: refusal } };
-  const shown = warnings.length === 0 ? {} : { warnings: warnings.map((warning) => warning.slice(0, MAX_WARNING)) };
-  return { apiVersion: ADMISSION, kind: "AdmissionReview", response: { uid: request.uid, allowed: refusal === undefined, ...status, ...shown } };
+export function encodeAdmissionReview(
+  request: { readonly uid: string },
+  { refusal, warnings = [] }: AdmissionAnswer,
+): object {
+  const status =
+    refusal === undefined ? {} : { status: { code: 422, reason: "Invalid", message: refusal } };
+  const shown =
+    warnings.length === 0
+      ? {}
+      : { warnings: warnings.map((warning) => warning.slice(0, MAX_WARNING)) };
+  return {
+    apiVersion: ADMISSION,
+    kind: "AdmissionReview",
+    response: { uid: request.uid, allowed: refusal === undefined, ...status, ...shown },
+  };
 }

@@ -1,13 +1,23 @@
-/**
- * Validates a resource before the API server stores it, together with the existing ones. The parsers are those that read the
- * configuration. An error in the object leads to a refusal. A conflict with other objects leads to a warning, because the next
- * change may solve it.
- */
-import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { describeFieldError, type FieldError } from "../../lib/config/config.ts";
 import { type BgpResources, type ConfiguredNodes, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { type ConfigResources, parseConfig } from "../../lib/config/parse-config.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, communities, type CustomResource, ipAddressPools, l2Advertisements, type Node, type ResourceType } from "../../lib/kube/objects.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  communities,
+  type CustomResource,
+  ipAddressPools,
+  l2Advertisements,
+  type Node,
+  type ResourceType,
+} from "../../lib/kube/objects.ts";
+/**
+ * Validates a resource before the API server stores it, together with the existing ones. The
+ * parsers are those that read the configuration. An error in the object leads to a refusal. A
+ * conflict with other objects leads to a warning, because the next change may solve it.
+ */
+import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import type { AdmissionRequest, AdmissionAnswer } from "./review.ts";
 
@@ -23,8 +33,14 @@ export interface ExistingObjects {
 
 interface Validation {
   readonly type: ResourceType<CustomResource>;
-  readonly warnings?: (object: CustomResource, existing: ExistingObjects) => Promise<readonly string[]>;
-  readonly onDelete?: (request: AdmissionRequest, existing: ExistingObjects) => Promise<AdmissionAnswer>;
+  readonly warnings?: (
+    object: CustomResource,
+    existing: ExistingObjects,
+  ) => Promise<readonly string[]>;
+  readonly onDelete?: (
+    request: AdmissionRequest,
+    existing: ExistingObjects,
+  ) => Promise<AdmissionAnswer>;
 }
 
 /** By the path that the API server requests. */
@@ -39,51 +55,103 @@ export const validations: ReadonlyMap<string, Validation> = new Map<string, Vali
 
 type Resources = ConfigResources & Required<BgpResources>;
 
-const KINDS: Readonly<Record<keyof Resources, ResourceType<CustomResource>>> = { pools: ipAddressPools, l2Advertisements, peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles };
+const KINDS: Readonly<Record<keyof Resources, ResourceType<CustomResource>>> = {
+  pools: ipAddressPools,
+  l2Advertisements,
+  peers: bgpPeers,
+  advertisements: bgpAdvertisements,
+  communities,
+  bfdProfiles,
+};
 
 /** Errors in one refusal. */
 const MAX_ERRORS_SHOWN = 10;
 /** Longest wait for the lists that only a warning needs (milliseconds). Lists of nodes are large. */
 const WARNING_WITHIN_MS = 2_000;
 
-/** Validates one request. @param namespace Herald's own. Rejects when the existing objects can't be listed. */
-export async function validate(validation: Validation, request: AdmissionRequest, context: { readonly namespace: string; readonly existing: ExistingObjects }): Promise<AdmissionAnswer> {
+/**
+ * Validates one request.
+ *
+ * @param namespace Herald's own. Rejects when the existing objects can't be listed.
+ */
+export async function validate(
+  validation: Validation,
+  request: AdmissionRequest,
+  context: { readonly namespace: string; readonly existing: ExistingObjects },
+): Promise<AdmissionAnswer> {
   const { namespace, existing } = context;
   const { object, oldObject, name } = request;
   const { type } = validation;
-  if (request.operation === "DELETE") return request.namespace === namespace && validation.onDelete !== undefined ? validation.onDelete(request, existing) : {};
+  if (request.operation === "DELETE") {
+    return request.namespace === namespace && validation.onDelete !== undefined
+      ? validation.onDelete(request, existing)
+      : {};
+  }
   if (object === undefined) return {};
   if (request.namespace !== namespace) {
     // An existing object may be changed there, for a cleanup.
-    return request.operation === "CREATE" ? { refusal: `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} namespace, because Herald reads its configuration only there` } : {};
+    return request.operation === "CREATE"
+      ? {
+          refusal: `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} namespace, because Herald reads its configuration only there`,
+        }
+      : {};
   }
   if (oldObject !== undefined && changesNothing(oldObject, object)) return {};
   const warnings = (await validation.warnings?.(object, existing)) ?? [];
-  const lists = await Promise.all(Object.entries(KINDS).map(async ([key, each]) => [key, await existing.list(each)] as const));
+  const lists = await Promise.all(
+    Object.entries(KINDS).map(async ([key, each]) => [key, await existing.list(each)] as const),
+  );
   const resourcesWith = (version: CustomResource | undefined): Resources => {
-    const own = version === undefined ? [] : [{ ...version, metadata: { ...version.metadata, name } }];
-    return Object.fromEntries(lists.map(([key, all]) => [key, KINDS[key as keyof Resources] === type ? [...all.filter(({ metadata }) => metadata.name !== name), ...own] : all])) as unknown as Resources;
+    const own =
+      version === undefined ? [] : [{ ...version, metadata: { ...version.metadata, name } }];
+    return Object.fromEntries(
+      lists.map(([key, all]) => [
+        key,
+        KINDS[key as keyof Resources] === type
+          ? [...all.filter(({ metadata }) => metadata.name !== name), ...own]
+          : all,
+      ]),
+    ) as unknown as Resources;
   };
   const causedErrors = (nodes: ConfiguredNodes): readonly FieldError[] => {
     const [before, after] = [resourcesWith(oldObject), resourcesWith(object)];
     const [layer2, bgp] = [parseConfig(before), parseBgp(before, nodes)];
     const known = new Set([...layer2.errors, ...bgp.errors].map(describeFieldError));
-    const errors = [...parseConfig(after, layer2.config).errors, ...parseBgp(after, nodes, bgp.config).errors];
-    return errors.filter((error) => (error.kind === type.kind && error.name === name) || !known.has(describeFieldError(error)));
+    const errors = [
+      ...parseConfig(after, layer2.config).errors,
+      ...parseBgp(after, nodes, bgp.config).errors,
+    ];
+    return errors.filter(
+      (error) =>
+        (error.kind === type.kind && error.name === name) || !known.has(describeFieldError(error)),
+    );
   };
   let caused = causedErrors("any");
-  // Lists of nodes are large. They matter only if two objects conflict unless they select different nodes.
-  if (caused.some(({ kind, isConflict }) => isConflict && kind.startsWith("BGP"))) caused = causedErrors((await existing.nodes()).map(({ metadata }) => metadata.labels));
+  // Lists of nodes are large. They matter only if two objects conflict unless they select different
+  // nodes.
+  if (caused.some(({ kind, isConflict }) => isConflict && kind.startsWith("BGP"))) {
+    caused = causedErrors((await existing.nodes()).map(({ metadata }) => metadata.labels));
+  }
   const errors = caused.filter(({ isConflict }) => !isConflict);
-  const conflicts = caused.filter(({ isConflict }) => isConflict).slice(0, MAX_ERRORS_SHOWN).map(describeFieldError);
-  return { warnings: [...warnings, ...conflicts], ...(errors.length === 0 ? {} : { refusal: describe(errors) }) };
+  const conflicts = caused
+    .filter(({ isConflict }) => isConflict)
+    .slice(0, MAX_ERRORS_SHOWN)
+    .map(describeFieldError);
+  return {
+    warnings: [...warnings, ...conflicts],
+    ...(errors.length === 0 ? {} : { refusal: describe(errors) }),
+  };
 }
 
-/** Whether the change has no effect on the configuration: the object is being deleted, or its spec and labels are the same. */
+/**
+ * Whether the change has no effect on the configuration: the object is being deleted, or its spec
+ * and labels are the same.
+ */
 function changesNothing(oldObject: CustomResource, object: CustomResource): boolean {
   if (object.metadata.deletionTimestamp !== undefined) return true;
   // The API server writes the keys of both in the same order.
-  const text = ({ spec, metadata: { labels = {} } }: CustomResource): string => JSON.stringify({ spec, labels });
+  const text = ({ spec, metadata: { labels = {} } }: CustomResource): string =>
+    JSON.stringify({ spec, labels });
   return text(oldObject) === text(object);
 }
 
@@ -93,14 +161,34 @@ function describe(errors: readonly FieldError[]): string {
   return [...shown, ...(more === 0 ? [] : [`and ${more} more`])].join("; ");
 }
 
-async function refuseWhileUsed(request: AdmissionRequest, existing: ExistingObjects): Promise<AdmissionAnswer> {
+async function refuseWhileUsed(
+  request: AdmissionRequest,
+  existing: ExistingObjects,
+): Promise<AdmissionAnswer> {
   const peers = await existing.list(bgpPeers);
-  const user = peers.find(({ metadata, spec }) => metadata.deletionTimestamp === undefined && typeof spec === "object" && spec !== null && "bfdProfile" in spec && spec.bfdProfile === request.name);
-  return user === undefined ? {} : { refusal: `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first` };
+  const user = peers.find(
+    ({ metadata, spec }) =>
+      metadata.deletionTimestamp === undefined &&
+      typeof spec === "object" &&
+      spec !== null &&
+      "bfdProfile" in spec &&
+      spec.bfdProfile === request.name,
+  );
+  return user === undefined
+    ? {}
+    : {
+        refusal: `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
+      };
 }
 
-/** There is no warning if the lists can't be read, or not in time. After 5 seconds, the API server would refuse the pool. */
-async function poolWarnings(pool: CustomResource, existing: ExistingObjects): Promise<readonly string[]> {
+/**
+ * There is no warning if the lists can't be read, or not in time. After 5 seconds, the API server
+ * would refuse the pool.
+ */
+async function poolWarnings(
+  pool: CustomResource,
+  existing: ExistingObjects,
+): Promise<readonly string[]> {
   const abort = new AbortController();
   const late = sleep(systemClock, WARNING_WITHIN_MS, abort.signal).then(() => undefined);
   const lists = Promise.all([existing.nodes(), existing.serviceCidrs()]).catch(() => undefined);
@@ -110,6 +198,7 @@ async function poolWarnings(pool: CustomResource, existing: ExistingObjects): Pr
 }
 
 async function peerWarnings({ spec }: CustomResource): Promise<readonly string[]> {
-  const deprecated = typeof spec === "object" && spec !== null && "disableMP" in spec && spec.disableMP === true;
+  const deprecated =
+    typeof spec === "object" && spec !== null && "disableMP" in spec && spec.disableMP === true;
   return deprecated ? ["spec.disableMP is deprecated and has no effect. Remove it."] : [];
 }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import { type AddressInfo, createServer } from "node:net";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
-import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
+import { makeCertificate } from "../../lib/server/certificate-maker.ts";
+import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { Webhooks, type WebhooksOptions } from "./webhooks.ts";
 
 const host = "127.0.0.1";
@@ -23,8 +23,23 @@ function start(rest: Partial<WebhooksOptions>): { webhooks: Webhooks; warnings: 
   const warnings: unknown[] = [];
   const tls = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
   assert.equal(tls.kind, "settings");
-  const log = { ...silentLogger, warn: (event: string, fields: object = {}) => void warnings.push([event, fields]) };
-  const webhooks = new Webhooks({ client: new FakeKubeClient(), clock, log, namespace: "metallb-system", serviceName: "s", secretName: "c", tls: tls.settings, host, port: 0, issue: makeCertificate, ...rest });
+  const log = {
+    ...silentLogger,
+    warn: (event: string, fields: object = {}) => void warnings.push([event, fields]),
+  };
+  const webhooks = new Webhooks({
+    client: new FakeKubeClient(),
+    clock,
+    log,
+    namespace: "metallb-system",
+    serviceName: "s",
+    secretName: "c",
+    tls: tls.settings,
+    host,
+    port: 0,
+    issue: makeCertificate,
+    ...rest,
+  });
   void webhooks.run(stopping.signal);
   return { webhooks, warnings };
 }
@@ -37,12 +52,31 @@ test("a directory without a certificate, or a port that is taken, is reported on
   try {
     const { webhooks, warnings } = start({ certificateFolder: folder, port });
     await clock.advance(30_000);
-    expect(warnings).toEqual([["webhooksDelayed", expect.objectContaining({ reason: expect.stringContaining("tls.crt is missing") })]]);
-    const { certificatePem, privateKeyPem } = await makeCertificate({ names: [host], wallMs: Date.now(), days: 1 });
+    expect(warnings).toEqual([
+      [
+        "webhooksDelayed",
+        expect.objectContaining({ reason: expect.stringContaining("tls.crt is missing") }),
+      ],
+    ]);
+    const { certificatePem, privateKeyPem } = await makeCertificate({
+      names: [host],
+      wallMs: Date.now(),
+      days: 1,
+    });
     writeFileSync(join(folder, "tls.crt"), certificatePem);
     writeFileSync(join(folder, "tls.key"), privateKeyPem);
     await clock.advance(10_000);
-    await expect.poll(() => warnings).toEqual([expect.anything(), ["webhooksDelayed", expect.objectContaining({ reason: expect.stringContaining("another process has taken the port") })]]);
+    await expect
+      .poll(() => warnings)
+      .toEqual([
+        expect.anything(),
+        [
+          "webhooksDelayed",
+          expect.objectContaining({
+            reason: expect.stringContaining("another process has taken the port"),
+          }),
+        ],
+      ]);
     await new Promise((resolve) => void other.close(resolve));
     await clock.advance(10_000);
     await expect.poll(() => webhooks.port).toBe(port);

@@ -1,17 +1,17 @@
 /**
- * The webhooks of one replica: an HTTPS server for admission, its certificate, and its registration with the API server. Every
- * replica serves, whether it leads or not.
+ * The webhooks of one replica: an HTTPS server for admission, its certificate, and its registration
+ * with the API server. Every replica serves, whether it leads or not.
  */
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
-import type { IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
-import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
 import { type Node, nodes, serviceCidrs } from "../../lib/kube/objects.ts";
-import { readCertificate } from "../../lib/server/serving-certificate.ts";
-import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
+import type { IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
+import { readCertificate } from "../../lib/server/serving-certificate.ts";
+import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_PORT } from "../flags.ts";
 import { currentCertificate } from "./certificate-secret.ts";
+import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
 import { register } from "./registration.ts";
 import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./review.ts";
 import { type ExistingObjects, validate, validations } from "./validation.ts";
@@ -28,10 +28,16 @@ export interface WebhooksOptions {
   /** The Service that leads to the replicas. */
   readonly serviceName: string;
   readonly secretName: string;
-  /** Directory of a certificate that another program renews and registers. Without it, Herald does both, and keeps it in a Secret. */
+  /**
+   * Directory of a certificate that another program renews and registers. Without it, Herald does
+   * both, and keeps it in a Secret.
+   */
   readonly certificateFolder?: string | undefined;
   readonly tls: TlsSettings;
-  /** For tests: an address and port to listen on, further names in the certificate, and a quick way to make it. */
+  /**
+   * For tests: an address and port to listen on, further names in the certificate, and a quick way
+   * to make it.
+   */
   readonly host?: string;
   readonly port?: number;
   readonly extraNames?: readonly string[];
@@ -51,29 +57,61 @@ export class Webhooks {
     return this.#server?.port;
   }
 
-  /** Serves, and keeps certificate and registration up to date, until `signal` is aborted. Call it once; never rejects. */
+  /**
+   * Serves, and keeps certificate and registration up to date, until `signal` is aborted. Call it
+   * once; never rejects.
+   */
   async run(signal: AbortSignal = new AbortController().signal): Promise<void> {
     const { clock, log } = this.#options;
     let problem: string | undefined;
     while (!signal.aborted) {
       const failure = await this.look().then(() => undefined, String);
       // Once is enough for the log.
-      if (failure !== undefined && failure !== problem) log.warn("webhooksDelayed", { msg: `Couldn't set up the webhooks: ${failure}. Trying again in ${LOOK_MS / 1000} seconds`, reason: failure });
+      if (failure !== undefined && failure !== problem) {
+        log.warn("webhooksDelayed", {
+          msg: `Couldn't set up the webhooks: ${failure}. Trying again in ${LOOK_MS / 1000} seconds`,
+          reason: failure,
+        });
+      }
       problem = failure;
       await sleep(clock, LOOK_MS, signal);
     }
     await this.#server?.close();
   }
 
-  /** Brings certificate, registration and server up to date now. @throws Error when one of them fails */
+  /**
+   * Brings certificate, registration and server up to date now.
+   *
+   * @throws Error when one of them fails
+   */
   async look(): Promise<void> {
-    const { client, log, namespace, serviceName, certificateFolder, tls, extraNames = [] } = this.#options;
+    const {
+      client,
+      log,
+      namespace,
+      serviceName,
+      certificateFolder,
+      tls,
+      extraNames = [],
+    } = this.#options;
     if (certificateFolder !== undefined) return this.#serve(readCertificate(certificateFolder));
-    const certificate = await currentCertificate({ ...this.#options, key: tls.key, names: [`${serviceName}.${namespace}.svc`, ...extraNames] });
+    const certificate = await currentCertificate({
+      ...this.#options,
+      key: tls.key,
+      names: [`${serviceName}.${namespace}.svc`, ...extraNames],
+    });
     try {
       // The API server must trust a new certificate before it sees it.
-      const isNew = await register({ client, service: { namespace, name: serviceName }, certificatePem: certificate.certificatePem });
-      if (isNew) log.info("webhooksRegistered", { msg: "The API server now trusts Herald's webhook certificate" });
+      const isNew = await register({
+        client,
+        service: { namespace, name: serviceName },
+        certificatePem: certificate.certificatePem,
+      });
+      if (isNew) {
+        log.info("webhooksRegistered", {
+          msg: "The API server now trusts Herald's webhook certificate",
+        });
+      }
     } finally {
       await this.#serve(certificate);
     }
@@ -82,14 +120,25 @@ export class Webhooks {
   async #serve(certificate: IssuedCertificate): Promise<void> {
     if (this.#server !== undefined) return this.#server.setCertificate(certificate);
     const { log, host, port = WEBHOOK_PORT, tls } = this.#options;
-    const onError = (path: string, error: unknown): void => log.warn("webhookFailed", { msg: "A webhook request failed", path, error });
-    this.#server = await startJsonServer({ host, port, certificate, tls, routes: webhookRoutes(this.#options), onError });
+    const onError = (path: string, error: unknown): void =>
+      log.warn("webhookFailed", { msg: "A webhook request failed", path, error });
+    this.#server = await startJsonServer({
+      host,
+      port,
+      certificate,
+      tls,
+      routes: webhookRoutes(this.#options),
+      onError,
+    });
     log.info("webhooksServed", { msg: "Ready to validate resources", port: this.#server.port });
   }
 }
 
 /** What the server answers, by path. A malformed question is an HttpRefusal with code 400. */
-export function webhookRoutes({ client, namespace }: Pick<WebhooksOptions, "client" | "namespace">): ReadonlyMap<string, JsonRoute> {
+export function webhookRoutes({
+  client,
+  namespace,
+}: Pick<WebhooksOptions, "client" | "namespace">): ReadonlyMap<string, JsonRoute> {
   const existing: ExistingObjects = {
     list: async (type) => (await client.list(type, { namespace })).items,
     nodes: async () => (await client.list(nodes, { transform: withoutStatus })).items,
@@ -99,7 +148,10 @@ export function webhookRoutes({ client, namespace }: Pick<WebhooksOptions, "clie
   for (const [path, validation] of validations) {
     routes.set(path, async (body) => {
       const request = understood(body);
-      return encodeAdmissionReview(request, await validate(validation, request, { namespace, existing }));
+      return encodeAdmissionReview(
+        request,
+        await validate(validation, request, { namespace, existing }),
+      );
     });
   }
   return routes;
@@ -115,7 +167,10 @@ function understood(body: unknown): ReturnType<typeof decodeAdmissionReview> {
 }
 
 function withoutStatus({ metadata: { name, labels }, spec }: Node): Node {
-  return { metadata: { name, ...(labels === undefined ? {} : { labels }) }, ...(spec?.podCIDRs === undefined ? {} : { spec: { podCIDRs: spec.podCIDRs } }) };
+  return {
+    metadata: { name, ...(labels === undefined ? {} : { labels }) },
+    ...(spec?.podCIDRs === undefined ? {} : { spec: { podCIDRs: spec.podCIDRs } }),
+  };
 }
 
 /** Kubernetes before 1.33 has no such objects. */

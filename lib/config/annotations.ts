@@ -1,6 +1,6 @@
 /**
- * The requests in a Service's annotations. Every annotation has two spellings: `metallb.io/` is the current one, and
- * `metallb.universe.tf/` is MetalLB's former one, which many manifests still use.
+ * The requests in a Service's annotations. Every annotation has two spellings: `metallb.io/` is the
+ * current one, and `metallb.universe.tf/` is MetalLB's former one, which many manifests still use.
  */
 import type { ObjectMeta } from "../kube/objects.ts";
 
@@ -15,7 +15,10 @@ export const ADDRESS_POOL = "address-pool";
 export const LOAD_BALANCER_IPS = "loadBalancerIPs";
 /** Sharing key: Services with equal keys may share an address. */
 export const ALLOW_SHARED_IP = "allow-shared-ip";
-/** Layer 2: this node answers for the Service if it may, before all nodes that an L2Advertisement prefers. */
+/**
+ * Layer 2: this node answers for the Service if it may, before all nodes that an L2Advertisement
+ * prefers.
+ */
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
 /** The controller writes the name of the address's pool here. */
 export const IP_ALLOCATED_FROM_POOL = `${ANNOTATION_PREFIX}ip-allocated-from-pool`;
@@ -24,9 +27,14 @@ export const LEGACY_IP_ALLOCATED_FROM_POOL = `${LEGACY_ANNOTATION_PREFIX}ip-allo
 
 const REQUESTS = [ADDRESS_POOL, LOAD_BALANCER_IPS, ALLOW_SHARED_IP];
 
-/** All annotations that Herald reads. Its caches keep no others, because a Service can have tens of thousands of them. */
+/**
+ * All annotations that Herald reads. Its caches keep no others, because a Service can have tens of
+ * thousands of them.
+ */
 export const ANNOTATIONS_READ: readonly string[] = [
-  ...[ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX].flatMap((prefix) => REQUESTS.map((suffix) => prefix + suffix)),
+  ...[ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX].flatMap((prefix) =>
+    REQUESTS.map((suffix) => prefix + suffix),
+  ),
   PREFERRED_NODE,
   IP_ALLOCATED_FROM_POOL,
   LEGACY_IP_ALLOCATED_FROM_POOL,
@@ -38,12 +46,20 @@ export interface ServiceAnnotations {
   /** Not split or parsed. */
   readonly loadBalancerIps?: string;
   readonly allowSharedIp?: string;
-  /** Full keys of the requests with the former prefix. Each one leads to a deprecatedAnnotation event. */
+  /**
+   * Full keys of the requests with the former prefix. Each one leads to a deprecatedAnnotation
+   * event.
+   */
   readonly legacyKeys: readonly string[];
 }
 
-/** Reads the annotations. The current prefix wins when it is present: even its empty value hides a value under the former one. */
-export function readServiceAnnotations(metadata: Pick<ObjectMeta, "annotations">): ServiceAnnotations {
+/**
+ * Reads the annotations. The current prefix wins when it is present: even its empty value hides a
+ * value under the former one.
+ */
+export function readServiceAnnotations(
+  metadata: Pick<ObjectMeta, "annotations">,
+): ServiceAnnotations {
   const annotations = metadata.annotations ?? {};
   const addressPool = read(annotations, ADDRESS_POOL);
   const loadBalancerIps = read(annotations, LOAD_BALANCER_IPS);
@@ -52,32 +68,51 @@ export function readServiceAnnotations(metadata: Pick<ObjectMeta, "annotations">
     ...(addressPool === undefined ? {} : { addressPool }),
     ...(loadBalancerIps === undefined ? {} : { loadBalancerIps }),
     ...(allowSharedIp === undefined ? {} : { allowSharedIp }),
-    legacyKeys: REQUESTS.map((suffix) => LEGACY_ANNOTATION_PREFIX + suffix).filter((key) => Object.hasOwn(annotations, key)),
+    legacyKeys: REQUESTS.map((suffix) => LEGACY_ANNOTATION_PREFIX + suffix).filter((key) =>
+      Object.hasOwn(annotations, key),
+    ),
   };
 }
 
 /** The pool that the address of the Service was taken from. */
-export function formerPool({ annotations = {} }: Pick<ObjectMeta, "annotations">): string | undefined {
+export function formerPool({
+  annotations = {},
+}: Pick<ObjectMeta, "annotations">): string | undefined {
   return annotations[IP_ALLOCATED_FROM_POOL] ?? annotations[LEGACY_IP_ALLOCATED_FROM_POOL];
 }
 
 function read(annotations: Readonly<Record<string, string>>, suffix: string): string | undefined {
-  const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX].map((prefix) => prefix + suffix).find((candidate) => Object.hasOwn(annotations, candidate));
+  const key = [ANNOTATION_PREFIX, LEGACY_ANNOTATION_PREFIX]
+    .map((prefix) => prefix + suffix)
+    .find((candidate) => Object.hasOwn(annotations, candidate));
   return key === undefined ? undefined : annotations[key];
 }
 
 /** The first annotation that looks like Herald's, and isn't. */
 export function unknownKey(annotations: Readonly<Record<string, string>>): string | undefined {
-  return Object.keys(annotations).find((key) => /^metallb\.(io|universe\.tf)\//.test(key) && !ANNOTATIONS_READ.includes(key));
+  return Object.keys(annotations).find(
+    (key) => /^metallb\.(io|universe\.tf)\//.test(key) && !ANNOTATIONS_READ.includes(key),
+  );
 }
 
-/** Which annotation has no effect, and which one the user may mean, in two sentences. Undefined if there is none. */
-export function unknownAnnotation({ annotations = {} }: Pick<ObjectMeta, "annotations">): string | undefined {
+/**
+ * Which annotation has no effect, and which one the user may mean, in two sentences. Undefined if
+ * there is none.
+ */
+export function unknownAnnotation({
+  annotations = {},
+}: Pick<ObjectMeta, "annotations">): string | undefined {
   const key = unknownKey(annotations);
   if (key === undefined) return undefined;
-  const pairs = (text: string): string[] => [...text.slice(text.indexOf("/") + 1).toLowerCase()].map((letter, index, all) => letter + (all[index + 1] ?? ""));
+  const pairs = (text: string): string[] =>
+    [...text.slice(text.indexOf("/") + 1).toLowerCase()].map(
+      (letter, index, all) => letter + (all[index + 1] ?? ""),
+    );
   const wanted = pairs(key);
-  const score = (known: string): number => pairs(known).filter((pair) => wanted.includes(pair)).length;
-  const known = ANNOTATIONS_READ.filter((each) => each.startsWith(ANNOTATION_PREFIX) && each !== IP_ALLOCATED_FROM_POOL);
+  const score = (known: string): number =>
+    pairs(known).filter((pair) => wanted.includes(pair)).length;
+  const known = ANNOTATIONS_READ.filter(
+    (each) => each.startsWith(ANNOTATION_PREFIX) && each !== IP_ALLOCATED_FROM_POOL,
+  );
   return `The annotation ${key} has no effect. Did you mean ${known.toSorted((a, b) => score(b) - score(a))[0]}?`;
 }

@@ -1,7 +1,17 @@
 /** Reads BFDProfile resources: the timers and modes of a BFD session (RFC 5880). */
-import { fieldOf, readBoolean, readInteger, readObject, type Field, type FieldErrors } from "./field-errors.ts";
+import {
+  fieldOf,
+  readBoolean,
+  readInteger,
+  readObject,
+  type Field,
+  type FieldErrors,
+} from "./field-errors.ts";
 
-/** Validated parameters of a session, with defaults for missing fields. All intervals are in milliseconds. */
+/**
+ * Validated parameters of a session, with defaults for missing fields. All intervals are in
+ * milliseconds.
+ */
 export interface BfdProfile {
   readonly name: string;
   readonly receiveIntervalMs: number;
@@ -27,10 +37,14 @@ const MULTIPLIER: Bounds = { min: 2, max: 255, absent: 3 };
 const TTL: Bounds = { min: 1, max: 254, absent: 254 };
 
 /** Reads the spec of a profile. Adds errors to `errors`, and uses the default for invalid fields. */
-export function readBfdProfile(object: { readonly name: string; readonly spec: unknown }, errors: FieldErrors): BfdProfile {
+export function readBfdProfile(
+  object: { readonly name: string; readonly spec: unknown },
+  errors: FieldErrors,
+): BfdProfile {
   const field: Field = { value: object.spec, path: "spec", errors };
   const spec = readObject(field) ?? {};
-  const number = (name: string, bounds: Bounds): number => readBounded(fieldOf(spec, name, field), bounds);
+  const number = (name: string, bounds: Bounds): number =>
+    readBounded(fieldOf(spec, name, field), bounds);
   // Herald sends no echo packets, but reports an invalid interval as MetalLB does.
   number("echoInterval", ECHO);
   return {

@@ -1,9 +1,28 @@
-/** Reads BGPAdvertisement resources: the pools to announce over BGP, the peers that receive them, and the attributes. */
-import type { IpFamily, IpRange } from "../net/ip-address.ts";
-import { familyBits, formatIpRange } from "../net/ip-address.ts";
-import { formatCommunity, looksLikeValue, readCommunityValue, type BgpCommunity, type CommunityNames } from "./community.ts";
+/**
+ * Reads BGPAdvertisement resources: the pools to announce over BGP, the peers that receive them,
+ * and the attributes.
+ */
+import { familyBits, formatIpRange, type IpFamily, type IpRange } from "../net/ip-address.ts";
+import {
+  formatCommunity,
+  looksLikeValue,
+  readCommunityValue,
+  type BgpCommunity,
+  type CommunityNames,
+} from "./community.ts";
 import type { LabelSelector } from "./config.ts";
-import { fieldOf, readBoolean, readInteger, readObject, readString, readList, readUniqueStrings, type Field, type FieldErrors, type JsonObject } from "./field-errors.ts";
+import {
+  fieldOf,
+  readBoolean,
+  readInteger,
+  readObject,
+  readString,
+  readList,
+  readUniqueStrings,
+  type Field,
+  type FieldErrors,
+  type JsonObject,
+} from "./field-errors.ts";
 import { readPools, type SelectablePool } from "./l2-advertisement.ts";
 import { readSelectors } from "./label-selector.ts";
 
@@ -22,7 +41,10 @@ export interface BgpAdvertisement {
   readonly asPathPrepend: number;
   /** Sorted by text, without duplicates. */
   readonly communities: readonly BgpCommunity[];
-  /** With externalTrafficPolicy Local, routers should send each node traffic in proportion to its pods. */
+  /**
+   * With externalTrafficPolicy Local, routers should send each node traffic in proportion to its
+   * pods.
+   */
   readonly weightByPods: boolean;
   /** ORed; empty means every node. */
   readonly nodeSelectors: readonly LabelSelector[];
@@ -42,24 +64,45 @@ export interface AdvertisementContext {
   readonly communityNames: CommunityNames | undefined;
 }
 
-const LENGTH_FIELD: Readonly<Record<IpFamily, string>> = { IPv4: "aggregationLength", IPv6: "aggregationLengthV6" };
+const LENGTH_FIELD: Readonly<Record<IpFamily, string>> = {
+  IPv4: "aggregationLength",
+  IPv6: "aggregationLengthV6",
+};
 const MIN_LENGTH: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 0 };
 const MAX_LOCAL_PREF = 0xffff_ffff;
 const MAX_AS_PATH_PREPEND = 10;
-/** Maximum number of communities per route, as in MetalLB. More don't fit into the attribute's usual size. */
+/**
+ * Maximum number of communities per route, as in MetalLB. More don't fit into the attribute's usual
+ * size.
+ */
 const MAX_COMMUNITIES = 63;
 
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
-export function readBgpAdvertisement(object: { readonly name: string; readonly spec: unknown }, errors: FieldErrors, context: AdvertisementContext): BgpAdvertisement {
+export function readBgpAdvertisement(
+  object: { readonly name: string; readonly spec: unknown },
+  errors: FieldErrors,
+  context: AdvertisementContext,
+): BgpAdvertisement {
   const specField: Field = { value: object.spec, path: "spec", errors };
   const spec = readObject(specField) ?? {};
   const pools = readPools(spec, specField, context.pools);
-  const serviceSelectors = readSelectors(fieldOf(spec, "serviceSelectors", specField), "serviceSelectors");
-  const aggregationLength = { IPv4: readLength(spec, specField, "IPv4"), IPv6: readLength(spec, specField, "IPv6") };
+  const serviceSelectors = readSelectors(
+    fieldOf(spec, "serviceSelectors", specField),
+    "serviceSelectors",
+  );
+  const aggregationLength = {
+    IPv4: readLength(spec, specField, "IPv4"),
+    IPv6: readLength(spec, specField, "IPv6"),
+  };
   for (const family of ["IPv4", "IPv6"] as const) {
     const path = `spec.${LENGTH_FIELD[family]}`;
     const length = aggregationLength[family];
-    if (serviceSelectors.length > 0 && length !== Number(familyBits(family))) errors.add(path, `${LENGTH_FIELD[family]} ${length} and serviceSelectors are mutually exclusive: an aggregate cannot leave Services out`);
+    if (serviceSelectors.length > 0 && length !== Number(familyBits(family))) {
+      errors.add(
+        path,
+        `${LENGTH_FIELD[family]} ${length} and serviceSelectors are mutually exclusive: an aggregate cannot leave Services out`,
+      );
+    }
   }
   return {
     name: object.name,
@@ -67,7 +110,11 @@ export function readBgpAdvertisement(object: { readonly name: string; readonly s
     peers: readUniqueStrings(fieldOf(spec, "peers", specField), "peers"),
     aggregationLength,
     localPref: readUpTo(MAX_LOCAL_PREF, fieldOf(spec, "localPref", specField), "local preference"),
-    asPathPrepend: readUpTo(MAX_AS_PATH_PREPEND, fieldOf(spec, "asPathPrepend", specField), "AS path prepend"),
+    asPathPrepend: readUpTo(
+      MAX_AS_PATH_PREPEND,
+      fieldOf(spec, "asPathPrepend", specField),
+      "AS path prepend",
+    ),
     communities: readCommunities(fieldOf(spec, "communities", specField), context.communityNames),
     weightByPods: readBoolean(fieldOf(spec, "weightByPods", specField), false),
     nodeSelectors: readSelectors(fieldOf(spec, "nodeSelectors", specField), "nodeSelectors"),
@@ -75,12 +122,26 @@ export function readBgpAdvertisement(object: { readonly name: string; readonly s
   };
 }
 
-/** Adds an error if a pool has a range that is smaller than the aggregate. The addresses in it get routes of their own. */
-export function checkAggregates({ pools: names, aggregationLength }: BgpAdvertisement, errors: FieldErrors, pools: readonly AdvertisedPool[]): void {
+/**
+ * Adds an error if a pool has a range that is smaller than the aggregate. The addresses in it get
+ * routes of their own.
+ */
+export function checkAggregates(
+  { pools: names, aggregationLength }: BgpAdvertisement,
+  errors: FieldErrors,
+  pools: readonly AdvertisedPool[],
+): void {
   for (const family of ["IPv4", "IPv6"] as const) {
     const length = aggregationLength[family];
-    const narrow = pools.flatMap(({ name, ranges }) => (names.includes(name) ? ranges : [])).find((range) => range.family === family && length < shortestPrefix(range));
-    if (narrow !== undefined) errors.addConflict(`spec.${LENGTH_FIELD[family]}`, `invalid aggregation length ${length}: prefix ${shortestPrefix(narrow)} in this pool is more specific than the aggregation length for addresses ${formatIpRange(narrow)}`);
+    const narrow = pools
+      .flatMap(({ name, ranges }) => (names.includes(name) ? ranges : []))
+      .find((range) => range.family === family && length < shortestPrefix(range));
+    if (narrow !== undefined) {
+      errors.addConflict(
+        `spec.${LENGTH_FIELD[family]}`,
+        `invalid aggregation length ${length}: prefix ${shortestPrefix(narrow)} in this pool is more specific than the aggregation length for addresses ${formatIpRange(narrow)}`,
+      );
+    }
   }
 }
 
@@ -89,7 +150,10 @@ function readLength(spec: JsonObject, parent: Field, family: IpFamily): number {
   const max = Number(familyBits(family));
   const length = readInteger(field) ?? max;
   if (length >= MIN_LENGTH[family] && length <= max) return length;
-  field.errors.add(field.path, `invalid aggregation length ${length}: must be from ${MIN_LENGTH[family]} to ${max}`);
+  field.errors.add(
+    field.path,
+    `invalid aggregation length ${length}: must be from ${MIN_LENGTH[family]} to ${max}`,
+  );
   return max;
 }
 
@@ -107,24 +171,46 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
   for (const element of readList(field)) {
     const text = readString(element);
     if (text === undefined) continue;
-    if (seen.has(text)) element.errors.add(element.path, `duplicate definition of community ${JSON.stringify(text)}`);
+    if (seen.has(text)) {
+      element.errors.add(element.path, `duplicate definition of community ${JSON.stringify(text)}`);
+    }
     seen.add(text);
-    const community = names?.get(text) ?? (looksLikeValue(text) ? readCommunityValue(element) : undefined);
-    if (community !== undefined) communities.set(formatCommunity(community), community);
-    else if (names !== undefined && !looksLikeValue(text)) element.errors.addConflict(element.path, `unknown community ${JSON.stringify(text)}: no Community gives this name`);
+    const community =
+      names?.get(text) ?? (looksLikeValue(text) ? readCommunityValue(element) : undefined);
+    if (community !== undefined) {
+      communities.set(formatCommunity(community), community);
+    } else if (names !== undefined && !looksLikeValue(text)) {
+      element.errors.addConflict(
+        element.path,
+        `unknown community ${JSON.stringify(text)}: no Community gives this name`,
+      );
+    }
   }
-  if (communities.size > MAX_COMMUNITIES) field.errors.add(field.path, `${communities.size} communities: a route takes at most ${MAX_COMMUNITIES}`);
-  return [...communities.entries()].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, community]) => community);
+  if (communities.size > MAX_COMMUNITIES) {
+    field.errors.add(
+      field.path,
+      `${communities.size} communities: a route takes at most ${MAX_COMMUNITIES}`,
+    );
+  }
+  return [...communities.entries()]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, community]) => community);
 }
 
 /** Prefix length of the largest CIDR when the range is split into as few CIDRs as possible. */
 export function shortestPrefix(range: IpRange): number {
   const bits = familyBits(range.family);
   let hostBits = 0n;
-  for (let first = range.first; first <= range.last; ) {
+  for (let first = range.first; first <= range.last;) {
     let size = 0n;
     // The largest aligned block that starts here and ends within the range.
-    while (size < bits && (first & ((1n << (size + 1n)) - 1n)) === 0n && first + (1n << (size + 1n)) - 1n <= range.last) size++;
+    while (
+      size < bits &&
+      (first & ((1n << (size + 1n)) - 1n)) === 0n &&
+      first + (1n << (size + 1n)) - 1n <= range.last
+    ) {
+      size++;
+    }
     if (size > hostBits) hostBits = size;
     first += 1n << size;
   }

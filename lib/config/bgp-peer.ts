@@ -1,23 +1,44 @@
 /**
- * Reads BGPPeer resources of both versions. Their fields have the same names and meanings. Timers follow RFC 4271, sections
- * 4.2 and 10.
+ * Reads BGPPeer resources of both versions. Their fields have the same names and meanings. Timers
+ * follow RFC 4271, sections 4.2 and 10.
  */
-import { AddressError, formatIpAddress, parseIpAddress, type IpAddress } from "../net/ip-address.ts";
+import {
+  AddressError,
+  formatIpAddress,
+  parseIpAddress,
+  type IpAddress,
+} from "../net/ip-address.ts";
 import type { LabelSelector } from "./config.ts";
-import { fieldOf, readBoolean, readInteger, readObject, readOptionalString, type Field, type FieldErrors, type JsonObject } from "./field-errors.ts";
+import {
+  fieldOf,
+  readBoolean,
+  readInteger,
+  readObject,
+  readOptionalString,
+  type Field,
+  type FieldErrors,
+  type JsonObject,
+} from "./field-errors.ts";
 import { readSelectors } from "./label-selector.ts";
 
-/** The other end of the session: an address, or the only neighbor on an interface (an unnumbered session). */
-export type BgpEndpoint = { readonly kind: "address"; readonly address: IpAddress } | { readonly kind: "interface"; readonly name: string };
+/**
+ * The other end of the session: an address, or the only neighbor on an interface (an unnumbered
+ * session).
+ */
+export type BgpEndpoint =
+  | { readonly kind: "address"; readonly address: IpAddress }
+  | { readonly kind: "interface"; readonly name: string };
 
 /**
- * The peer's number. With "internal" and "external", the speaker reads it from the OPEN message. "internal" must equal our
- * number, and "external" must differ.
+ * The peer's number. With "internal" and "external", the speaker reads it from the OPEN message.
+ * "internal" must equal our number, and "external" must differ.
  */
 export type PeerAsn = number | "internal" | "external";
 
 /** Password of the session (RFC 2385), as text or in a Secret in Herald's namespace. */
-export type BgpPassword = { readonly kind: "text"; readonly text: string } | { readonly kind: "secret"; readonly name: string; readonly namespace: string | undefined };
+export type BgpPassword =
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "secret"; readonly name: string; readonly namespace: string | undefined };
 
 /** A validated peer. Numbers of autonomous systems are 1 to 4294967295. */
 export interface BgpPeer {
@@ -69,18 +90,25 @@ const MAX_INTERFACE_NAME = 15;
 export const MAX_PASSWORD_BYTES = 80;
 
 /** Reads the spec of a peer, and adds errors to `errors`. Undefined if too much is invalid. */
-export function readBgpPeer(object: { readonly name: string; readonly spec: unknown }, errors: FieldErrors): BgpPeer | undefined {
+export function readBgpPeer(
+  object: { readonly name: string; readonly spec: unknown },
+  errors: FieldErrors,
+): BgpPeer | undefined {
   const specField: Field = { value: object.spec, path: "spec", errors };
   const spec = readObject(specField) ?? {};
   const field = (name: string): Field => fieldOf(spec, name, specField);
   const before = errors.list.length;
   const myAsn = readAsn(field("myASN"));
-  if (myAsn === undefined && errors.list.length === before) errors.add("spec.myASN", "missing local ASN: must be from 1 to 4294967295");
+  if (myAsn === undefined && errors.list.length === before) {
+    errors.add("spec.myASN", "missing local ASN: must be from 1 to 4294967295");
+  }
   const peerAsn = readPeerAsn(spec, specField);
   const localAsn = readAsn(field("localASN"));
   const endpoint = readEndpoint(spec, specField);
   const ebgpMultiHop = readBoolean(field("ebgpMultiHop"), false);
-  if (ebgpMultiHop && myAsn !== undefined && peerAsn === myAsn) errors.add("spec.ebgpMultiHop", "invalid for an iBGP peer: the peer's ASN is our own");
+  if (ebgpMultiHop && myAsn !== undefined && peerAsn === myAsn) {
+    errors.add("spec.ebgpMultiHop", "invalid for an iBGP peer: the peer's ASN is our own");
+  }
   const timers = readTimers(field("holdTime"), field("keepaliveTime"));
   const rest = {
     port: readPort(field("peerPort")),
@@ -95,7 +123,16 @@ export function readBgpPeer(object: { readonly name: string; readonly spec: unkn
     dualStackAddressFamily: readBoolean(field("dualStackAddressFamily"), false),
   };
   if (myAsn === undefined || peerAsn === undefined || endpoint === undefined) return undefined;
-  return { name: object.name, myAsn, peerAsn, localAsn, endpoint, ebgpMultiHop, ...timers, ...rest };
+  return {
+    name: object.name,
+    myAsn,
+    peerAsn,
+    localAsn,
+    endpoint,
+    ebgpMultiHop,
+    ...timers,
+    ...rest,
+  };
 }
 
 /** A number of at least 1. Undefined if it's absent, 0, or invalid, which is an error. */
@@ -114,12 +151,22 @@ function readPeerAsn(spec: JsonObject, parent: Field): PeerAsn | undefined {
   const dynamic = readOptionalString(dynamicField);
   if (parent.errors.list.length > before) return undefined;
   if (dynamic !== undefined && dynamic !== "internal" && dynamic !== "external") {
-    parent.errors.add(dynamicField.path, `must be internal or external, not ${JSON.stringify(dynamic)}`);
+    parent.errors.add(
+      dynamicField.path,
+      `must be internal or external, not ${JSON.stringify(dynamic)}`,
+    );
     return undefined;
   }
-  if (number !== undefined && dynamic !== undefined) parent.errors.add(dynamicField.path, "set either peerASN or dynamicASN, not both");
-  else if (number === undefined && dynamic === undefined) parent.errors.add("spec.peerASN", "missing peer ASN: exactly one of peerASN and dynamicASN must be set");
-  else return number ?? dynamic;
+  if (number !== undefined && dynamic !== undefined) {
+    parent.errors.add(dynamicField.path, "set either peerASN or dynamicASN, not both");
+  } else if (number === undefined && dynamic === undefined) {
+    parent.errors.add(
+      "spec.peerASN",
+      "missing peer ASN: exactly one of peerASN and dynamicASN must be set",
+    );
+  } else {
+    return number ?? dynamic;
+  }
   return undefined;
 }
 
@@ -129,10 +176,15 @@ function readEndpoint(spec: JsonObject, parent: Field): BgpEndpoint | undefined 
   const address = readAddress(addressField, "invalid BGPPeer address");
   const name = readInterfaceName(fieldOf(spec, "interface", parent), "interface");
   if (parent.errors.list.length > before) return undefined;
-  if (address !== undefined && name !== undefined) parent.errors.add("spec.interface", "set either peerAddress or interface, not both");
-  else if (address !== undefined) return { kind: "address", address };
-  else if (name !== undefined) return { kind: "interface", name };
-  else parent.errors.add(addressField.path, "exactly one of peerAddress and interface must be set");
+  if (address !== undefined && name !== undefined) {
+    parent.errors.add("spec.interface", "set either peerAddress or interface, not both");
+  } else if (address !== undefined) {
+    return { kind: "address", address };
+  } else if (name !== undefined) {
+    return { kind: "interface", name };
+  } else {
+    parent.errors.add(addressField.path, "exactly one of peerAddress and interface must be set");
+  }
   return undefined;
 }
 
@@ -151,14 +203,25 @@ function readAddress(field: Field, what: string): IpAddress | undefined {
 function readRouterId(field: Field): IpAddress | undefined {
   const address = readAddress(field, "invalid router ID");
   if (address === undefined || (address.family === "IPv4" && address.value !== 0n)) return address;
-  field.errors.add(field.path, `invalid router ID ${JSON.stringify(formatIpAddress(address))}: must be an IPv4 address other than 0.0.0.0`);
+  field.errors.add(
+    field.path,
+    `invalid router ID ${JSON.stringify(formatIpAddress(address))}: must be an IPv4 address other than 0.0.0.0`,
+  );
   return undefined;
 }
 
 function readInterfaceName(field: Field, what: string): string | undefined {
   const name = readOptionalString(field);
-  if (name === undefined || (name.length <= MAX_INTERFACE_NAME && !/[\s/:]/.test(name) && name !== "." && name !== "..")) return name;
-  field.errors.add(field.path, `invalid ${what} ${JSON.stringify(name)}: not a valid name of a Linux interface`);
+  if (
+    name === undefined ||
+    (name.length <= MAX_INTERFACE_NAME && !/[\s/:]/.test(name) && name !== "." && name !== "..")
+  ) {
+    return name;
+  }
+  field.errors.add(
+    field.path,
+    `invalid ${what} ${JSON.stringify(name)}: not a valid name of a Linux interface`,
+  );
   return undefined;
 }
 
@@ -177,26 +240,52 @@ function readPassword(spec: JsonObject, parent: Field): BgpPassword | undefined 
   const secret = readObject(secretField) ?? {};
   const name = readOptionalString(fieldOf(secret, "name", secretField));
   const namespace = readOptionalString(fieldOf(secret, "namespace", secretField));
-  if (text !== undefined && name !== undefined) parent.errors.add(secretField.path, "set either password or passwordSecret, not both");
-  if (text !== undefined && new TextEncoder().encode(text).length > MAX_PASSWORD_BYTES) parent.errors.add(field.path, `longer than the ${MAX_PASSWORD_BYTES} bytes that a TCP MD5 key may have`);
+  if (text !== undefined && name !== undefined) {
+    parent.errors.add(secretField.path, "set either password or passwordSecret, not both");
+  }
+  if (text !== undefined && new TextEncoder().encode(text).length > MAX_PASSWORD_BYTES) {
+    parent.errors.add(
+      field.path,
+      `longer than the ${MAX_PASSWORD_BYTES} bytes that a TCP MD5 key may have`,
+    );
+  }
   if (name !== undefined) return { kind: "secret", name, namespace };
   return text === undefined ? undefined : { kind: "text", text };
 }
 
 /** If one timer is missing, it follows from the other. Fractions of a second are ignored. */
-function readTimers(holdField: Field, keepaliveField: Field): Pick<BgpPeer, "holdTimeSeconds" | "keepaliveTimeSeconds"> {
+function readTimers(
+  holdField: Field,
+  keepaliveField: Field,
+): Pick<BgpPeer, "holdTimeSeconds" | "keepaliveTimeSeconds"> {
   const given = readSeconds(keepaliveField);
-  const hold = Math.trunc(readSeconds(holdField) ?? KEEPALIVES_PER_HOLD * (given ?? DEFAULT_KEEPALIVE_SECONDS));
+  const hold = Math.trunc(
+    readSeconds(holdField) ?? KEEPALIVES_PER_HOLD * (given ?? DEFAULT_KEEPALIVE_SECONDS),
+  );
   // With a keepalive time of 0, the router would end the session after each hold time.
   const keepalive = Math.trunc(given ?? 0) || Math.trunc(hold / KEEPALIVES_PER_HOLD);
-  if ((hold !== 0 && hold < MIN_HOLD_SECONDS) || hold > MAX_SECONDS) holdField.errors.add(holdField.path, `invalid hold time of ${hold} s: must be 0 or from ${MIN_HOLD_SECONDS} to ${MAX_SECONDS} s`);
-  else if (keepalive > hold) keepaliveField.errors.add(keepaliveField.path, `invalid keepalive time of ${keepalive} s: must not exceed the hold time of ${hold} s`);
+  if ((hold !== 0 && hold < MIN_HOLD_SECONDS) || hold > MAX_SECONDS) {
+    holdField.errors.add(
+      holdField.path,
+      `invalid hold time of ${hold} s: must be 0 or from ${MIN_HOLD_SECONDS} to ${MAX_SECONDS} s`,
+    );
+  } else if (keepalive > hold) {
+    keepaliveField.errors.add(
+      keepaliveField.path,
+      `invalid keepalive time of ${keepalive} s: must not exceed the hold time of ${hold} s`,
+    );
+  }
   return { holdTimeSeconds: hold, keepaliveTimeSeconds: keepalive };
 }
 
 function readConnectTime(field: Field): number {
   const seconds = readSeconds(field) ?? DEFAULT_CONNECT_SECONDS;
-  if (!Number.isInteger(seconds) || seconds < 1 || seconds > MAX_SECONDS) field.errors.add(field.path, `invalid connect time: must be a whole number of seconds from 1 to ${MAX_SECONDS}`);
+  if (!Number.isInteger(seconds) || seconds < 1 || seconds > MAX_SECONDS) {
+    field.errors.add(
+      field.path,
+      `invalid connect time: must be a whole number of seconds from 1 to ${MAX_SECONDS}`,
+    );
+  }
   return seconds;
 }
 
@@ -210,13 +299,23 @@ function readSeconds(field: Field): number | undefined {
   return undefined;
 }
 
-const unitMs: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, "µs": 1e-3, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+const unitMs: Readonly<Record<string, number>> = {
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+};
 
 /** Milliseconds of a duration in Go's format ("1m30s", "-0.5s", "0"). Undefined if it's invalid. */
 export function parseGoDuration(text: string): number | undefined {
   if (/^[+-]?0$/.test(text)) return 0;
   if (!/^[+-]?((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+$/.test(text)) return undefined;
   let total = 0;
-  for (const [, number = "", unit = ""] of text.matchAll(/([\d.]+)([a-zµ]+)/g)) total += Number(number) * (unitMs[unit] ?? 0);
+  for (const [, number = "", unit = ""] of text.matchAll(/([\d.]+)([a-zµ]+)/g)) {
+    total += Number(number) * (unitMs[unit] ?? 0);
+  }
   return text.startsWith("-") ? -total : total;
 }

@@ -1,10 +1,22 @@
 /**
- * BGP communities: their text, and the names from Community resources. Standard communities have two 16-bit halves,
- * `65535:65282` (RFC 1997). Large communities have three 32-bit numbers, `large:1:2:3` (RFC 8092).
+ * BGP communities: their text, and the names from Community resources. Standard communities have
+ * two 16-bit halves, `65535:65282` (RFC 1997). Large communities have three 32-bit numbers,
+ * `large:1:2:3` (RFC 8092).
  */
-import { fieldOf, readList, readObject, readRequiredObject, readString, type Field, type FieldErrors } from "./field-errors.ts";
+import {
+  fieldOf,
+  readList,
+  readObject,
+  readRequiredObject,
+  readString,
+  type Field,
+  type FieldErrors,
+} from "./field-errors.ts";
 
-/** How the text of each kind begins, how many numbers follow, and the largest one. Later kinds come first if several match. */
+/**
+ * How the text of each kind begins, how many numbers follow, and the largest one. Later kinds come
+ * first if several match.
+ */
 const KINDS = {
   standard: { prefix: "", count: 2, max: 0xffff },
   large: { prefix: "large:", count: 3, max: 0xffff_ffff },
@@ -31,7 +43,10 @@ export function looksLikeValue(text: string): boolean {
 export type CommunityNames = ReadonlyMap<string, BgpCommunity>;
 
 /** Reads the names in a Community. Adds invalid values and duplicate names to `errors`. */
-export function readCommunity(object: { readonly spec: unknown }, errors: FieldErrors): CommunityNames {
+export function readCommunity(
+  object: { readonly spec: unknown },
+  errors: FieldErrors,
+): CommunityNames {
   const names = new Map<string, BgpCommunity>();
   const specField: Field = { value: object.spec, path: "spec", errors };
   const spec = readObject(specField) ?? {};
@@ -42,9 +57,13 @@ export function readCommunity(object: { readonly spec: unknown }, errors: FieldE
     const name = readString(nameField);
     const value = readCommunityValue(fieldOf(entry, "value", element));
     if (name === undefined || value === undefined) continue;
-    if (name === "") errors.add(nameField.path, "must not be empty");
-    else if (names.has(name)) errors.add(nameField.path, `duplicate definition of community ${JSON.stringify(name)}`);
-    else names.set(name, value);
+    if (name === "") {
+      errors.add(nameField.path, "must not be empty");
+    } else if (names.has(name)) {
+      errors.add(nameField.path, `duplicate definition of community ${JSON.stringify(name)}`);
+    } else {
+      names.set(name, value);
+    }
   }
   return names;
 }
@@ -54,13 +73,27 @@ export function readCommunityValue(field: Field): BgpCommunity | undefined {
   const text = readString(field);
   if (text === undefined) return undefined;
   // The keys of a constant object are exactly those of its type.
-  const kind = (Object.keys(KINDS) as Kind[]).findLast((each) => text.startsWith(KINDS[each].prefix)) ?? "standard";
+  const kind =
+    (Object.keys(KINDS) as Kind[]).findLast((each) => text.startsWith(KINDS[each].prefix)) ??
+    "standard";
   const { prefix, count, max } = KINDS[kind];
   const sections = text.slice(prefix.length).split(":");
-  const numbers = sections.map((section) => (/^[0-9]{1,10}$/.test(section) ? Number(section) : Number.NaN));
+  const numbers = sections.map((section) =>
+    /^[0-9]{1,10}$/.test(section) ? Number(section) : Number.NaN,
+  );
   const wrong = numbers.findIndex((number) => !(number <= max));
-  if (sections.length !== count) field.errors.add(field.path, `invalid community value: expected community to be of format <uint16>:<uint16> or large:<uint32>:<uint32>:<uint32>, not ${JSON.stringify(text)}`);
-  else if (wrong >= 0) field.errors.add(field.path, `invalid community value: invalid section ${JSON.stringify(sections[wrong])} of community ${JSON.stringify(text)}: must be a number from 0 to ${max}`);
-  else return { kind, numbers };
+  if (sections.length !== count) {
+    field.errors.add(
+      field.path,
+      `invalid community value: expected community to be of format <uint16>:<uint16> or large:<uint32>:<uint32>:<uint32>, not ${JSON.stringify(text)}`,
+    );
+  } else if (wrong >= 0) {
+    field.errors.add(
+      field.path,
+      `invalid community value: invalid section ${JSON.stringify(sections[wrong])} of community ${JSON.stringify(text)}: must be a number from 0 to ${max}`,
+    );
+  } else {
+    return { kind, numbers };
+  }
   return undefined;
 }

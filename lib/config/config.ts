@@ -1,6 +1,6 @@
 /**
- * Herald's own types for its custom resources: validated, with parsed addresses. All code outside lib/config/ and lib/kube/ uses
- * only these types.
+ * Herald's own types for its custom resources: validated, with parsed addresses. All code outside
+ * lib/config/ and lib/kube/ uses only these types.
  */
 import type { IpRange } from "../net/ip-address.ts";
 
@@ -19,8 +19,8 @@ export interface LabelRequirement {
 export type Labels = Readonly<Record<string, string>>;
 
 /**
- * The Services that can use a pool: in one of the namespaces (by name or selector), and matching one of the
- * serviceSelectors.
+ * The Services that can use a pool: in one of the namespaces (by name or selector), and matching
+ * one of the serviceSelectors.
  */
 export interface ServiceAllocation {
   /** The lowest number comes first, and 0 comes last. */
@@ -61,9 +61,15 @@ export interface L2Advertisement {
   /** Exact names; empty means every interface. */
   readonly interfaces: readonly string[];
   readonly preferredNodes: readonly PreferredNodes[];
-  /** Canonical texts. A router sends the traffic of the pools to these addresses, so nodes answer for them instead of for those of Services. */
+  /**
+   * Canonical texts. A router sends the traffic of the pools to these addresses, so nodes answer
+   * for them instead of for those of Services.
+   */
   readonly nextHops?: readonly string[];
-  /** One of the next hops, and the node that should answer for it from now on: "192.0.2.1=node1". `kubectl herald rebalance` writes it. */
+  /**
+   * One of the next hops, and the node that should answer for it from now on: "192.0.2.1=node1".
+   * `kubectl herald rebalance` writes it.
+   */
   readonly movedNextHop?: string;
 }
 
@@ -94,9 +100,15 @@ export interface Reading<T> {
   readonly errors: readonly FieldError[];
 }
 
-/** Whether two parts of a configuration are equal. The same parser made them, so that their fields have the same order. */
+/**
+ * Whether two parts of a configuration are equal. The same parser made them, so that their fields
+ * have the same order.
+ */
 export function isSameConfig(a: unknown, b: unknown): boolean {
-  const text = (part: unknown): string => JSON.stringify(part, (_key, value: unknown) => (typeof value === "bigint" ? String(value) : value instanceof Map ? [...value] : value));
+  const text = (part: unknown): string =>
+    JSON.stringify(part, (_key, value: unknown) =>
+      typeof value === "bigint" ? String(value) : value instanceof Map ? [...value] : value,
+    );
   return text(a) === text(b);
 }
 

@@ -1,13 +1,20 @@
 /**
- * Reads untyped JSON field by field. For any input, a function returns a value of the expected type, or adds an error with
- * the field's path. None throws. null counts as absent, as in the API server.
+ * Reads untyped JSON field by field. For any input, a function returns a value of the expected
+ * type, or adds an error with the field's path. None throws. null counts as absent, as in the API
+ * server.
  */
 import type { FieldError } from "./config.ts";
 
-/** Maximum length of a message. An entry of a spec can have megabytes, and messages appear in conditions. */
+/**
+ * Maximum length of a message. An entry of a spec can have megabytes, and messages appear in
+ * conditions.
+ */
 const MAX_MESSAGE = 512;
 
-/** Maximum number of entries in a list. An object has room for a hundred thousand, which would take seconds to process. */
+/**
+ * Maximum number of entries in a list. An object has room for a hundred thousand, which would take
+ * seconds to process.
+ */
 export const MAX_ENTRIES = 10_000;
 
 /** The errors of one object, in the order in which its fields are read. */
@@ -22,7 +29,12 @@ export class FieldErrors {
   /** Adds an error for the field at `path`. Long messages are cut. */
   add(path: string, message: string, isConflict = false): void {
     const short = message.length > MAX_MESSAGE ? `${message.slice(0, MAX_MESSAGE)}...` : message;
-    this.#errors.push({ ...this.#object, path, message: short, ...(isConflict ? { isConflict } : {}) });
+    this.#errors.push({
+      ...this.#object,
+      path,
+      message: short,
+      ...(isConflict ? { isConflict } : {}),
+    });
   }
 
   /** Adds an error that a change of another object can solve. */
@@ -47,8 +59,16 @@ export interface Field {
 }
 
 /** The field `name` of an object. Undefined if it's absent. Inherited properties don't count. */
-export function fieldOf(object: JsonObject, name: string, parent: { readonly path: string; readonly errors: FieldErrors }): Field {
-  return { value: Object.hasOwn(object, name) ? object[name] : undefined, path: `${parent.path}.${name}`, errors: parent.errors };
+export function fieldOf(
+  object: JsonObject,
+  name: string,
+  parent: { readonly path: string; readonly errors: FieldErrors },
+): Field {
+  return {
+    value: Object.hasOwn(object, name) ? object[name] : undefined,
+    path: `${parent.path}.${name}`,
+    errors: parent.errors,
+  };
 }
 
 function isAbsent(value: unknown): value is null | undefined {
@@ -58,7 +78,9 @@ function isAbsent(value: unknown): value is null | undefined {
 /** The field as an object. Undefined if it's absent, or if it has another type, which is an error. */
 export function readObject(field: Field): JsonObject | undefined {
   if (isAbsent(field.value)) return undefined;
-  if (typeof field.value === "object" && !Array.isArray(field.value)) return field.value as JsonObject;
+  if (typeof field.value === "object" && !Array.isArray(field.value)) {
+    return field.value as JsonObject;
+  }
   field.errors.add(field.path, `must be an object, not ${typeName(field.value)}`);
   return undefined;
 }
@@ -69,7 +91,10 @@ export function readRequiredObject(field: Field): JsonObject | undefined {
   return readObject(field);
 }
 
-/** The elements of a list as fields. Empty if it's absent. Another type, or more than `most` elements, is an error. */
+/**
+ * The elements of a list as fields. Empty if it's absent. Another type, or more than `most`
+ * elements, is an error.
+ */
 export function readList(field: Field, most = MAX_ENTRIES): Field[] {
   if (isAbsent(field.value)) return [];
   if (!Array.isArray(field.value)) {
@@ -77,10 +102,17 @@ export function readList(field: Field, most = MAX_ENTRIES): Field[] {
     return [];
   }
   if (field.value.length > most) {
-    field.errors.add(field.path, `has ${field.value.length} entries, but at most ${most} are allowed`);
+    field.errors.add(
+      field.path,
+      `has ${field.value.length} entries, but at most ${most} are allowed`,
+    );
     return [];
   }
-  return field.value.map((value: unknown, index) => ({ value, path: `${field.path}[${index}]`, errors: field.errors }));
+  return field.value.map((value: unknown, index) => ({
+    value,
+    path: `${field.path}[${index}]`,
+    errors: field.errors,
+  }));
 }
 
 /** A required string. Undefined after an error. */
@@ -90,7 +122,10 @@ export function readString(field: Field): string | undefined {
   return undefined;
 }
 
-/** An optional string. Undefined if it's absent or empty, or if it has another type, which is an error. */
+/**
+ * An optional string. Undefined if it's absent or empty, or if it has another type, which is an
+ * error.
+ */
 export function readOptionalString(field: Field): string | undefined {
   return isAbsent(field.value) || field.value === "" ? undefined : readString(field);
 }
@@ -106,7 +141,9 @@ export function readUniqueStrings(field: Field, what: string): string[] {
   for (const element of readList(field)) {
     const text = readString(element);
     if (text === undefined) continue;
-    if (strings.has(text)) element.errors.add(element.path, `duplicate definition of ${what} ${JSON.stringify(text)}`);
+    if (strings.has(text)) {
+      element.errors.add(element.path, `duplicate definition of ${what} ${JSON.stringify(text)}`);
+    }
     strings.add(text);
   }
   return [...strings];
@@ -121,13 +158,16 @@ export function readBoolean(field: Field, absent: boolean): boolean {
 }
 
 /**
- * A whole number that a double can represent exactly. Undefined if it's absent, or if it has another type, which is an
- * error.
+ * A whole number that a double can represent exactly. Undefined if it's absent, or if it has
+ * another type, which is an error.
  */
 export function readInteger(field: Field): number | undefined {
   if (isAbsent(field.value)) return undefined;
   if (typeof field.value === "number" && Number.isSafeInteger(field.value)) return field.value;
-  field.errors.add(field.path, `must be a whole number, not ${typeof field.value === "number" ? String(field.value) : typeName(field.value)}`);
+  field.errors.add(
+    field.path,
+    `must be a whole number, not ${typeof field.value === "number" ? String(field.value) : typeName(field.value)}`,
+  );
   return undefined;
 }
 

@@ -1,12 +1,25 @@
 /** Reads IPAddressPool resources. */
 import { AddressError, formatIpRange, parseIpRange, type IpRange } from "../net/ip-address.ts";
 import { isSameConfig, type Pool, type ServiceAllocation } from "./config.ts";
-import { fieldOf, readBoolean, readInteger, readList, readObject, readString, readUniqueStrings, type Field, type FieldErrors } from "./field-errors.ts";
+import {
+  fieldOf,
+  readBoolean,
+  readInteger,
+  readList,
+  readObject,
+  readString,
+  readUniqueStrings,
+  type Field,
+  type FieldErrors,
+} from "./field-errors.ts";
 import { readSelectors } from "./label-selector.ts";
 import { RangeSet } from "./range-set.ts";
 
 /** Reads the spec of a pool, and adds errors to `errors`. */
-export function readIpAddressPool(object: { readonly name: string; readonly spec: unknown }, errors: FieldErrors): Pool {
+export function readIpAddressPool(
+  object: { readonly name: string; readonly spec: unknown },
+  errors: FieldErrors,
+): Pool {
   const specField: Field = { value: object.spec, path: "spec", errors };
   const spec = readObject(specField) ?? {};
   const ranges = readAddresses(fieldOf(spec, "addresses", specField));
@@ -20,12 +33,23 @@ export function readIpAddressPool(object: { readonly name: string; readonly spec
   };
 }
 
-/** The pool without the addresses that other pools have already. `defined` contains those, and then this pool's too. */
+/**
+ * The pool without the addresses that other pools have already. `defined` contains those, and then
+ * this pool's too.
+ */
 export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeSet<string>): Pool {
   const ranges = pool.ranges.flatMap((range, index) => {
     const text = formatIpRange(range);
-    const { free, overlapped } = defined.add(range, `${JSON.stringify(text)} of pool ${JSON.stringify(pool.name)}`);
-    if (overlapped !== undefined) errors.addConflict(`spec.addresses[${index}]`, `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${overlapped}, which keeps the common addresses. Keep each address in only one pool`);
+    const { free, overlapped } = defined.add(
+      range,
+      `${JSON.stringify(text)} of pool ${JSON.stringify(pool.name)}`,
+    );
+    if (overlapped !== undefined) {
+      errors.addConflict(
+        `spec.addresses[${index}]`,
+        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${overlapped}, which keeps the common addresses. Keep each address in only one pool`,
+      );
+    }
     return free;
   });
   return isSameConfig(ranges, pool.ranges) ? pool : { ...pool, ranges, declared: pool.ranges };
@@ -33,8 +57,16 @@ export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeS
 
 function readAddresses(field: Field): IpRange[] {
   const entries = readList(field);
-  const isEmpty = field.value === null || field.value === undefined || (Array.isArray(field.value) && field.value.length === 0);
-  if (isEmpty) field.errors.add(field.path, "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250");
+  const isEmpty =
+    field.value === null ||
+    field.value === undefined ||
+    (Array.isArray(field.value) && field.value.length === 0);
+  if (isEmpty) {
+    field.errors.add(
+      field.path,
+      "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250",
+    );
+  }
   const ranges: IpRange[] = [];
   const defined = new RangeSet<string>();
   for (const entry of entries) {
@@ -42,8 +74,14 @@ function readAddresses(field: Field): IpRange[] {
     if (range === undefined) continue;
     const text = String(entry.value);
     const { overlapped } = defined.add(range, text);
-    if (overlapped === undefined) ranges.push(range);
-    else entry.errors.add(entry.path, `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${JSON.stringify(overlapped)} of the same pool. Keep each address in only one range`);
+    if (overlapped === undefined) {
+      ranges.push(range);
+    } else {
+      entry.errors.add(
+        entry.path,
+        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${JSON.stringify(overlapped)} of the same pool. Keep each address in only one range`,
+      );
+    }
   }
   return ranges;
 }
@@ -66,7 +104,10 @@ function readServiceAllocation(field: Field): ServiceAllocation | undefined {
   return {
     priority: readInteger(fieldOf(object, "priority", field)) ?? 0,
     namespaces: readUniqueStrings(fieldOf(object, "namespaces", field), "namespaces"),
-    namespaceSelectors: readSelectors(fieldOf(object, "namespaceSelectors", field), "namespaceSelectors"),
+    namespaceSelectors: readSelectors(
+      fieldOf(object, "namespaceSelectors", field),
+      "namespaceSelectors",
+    ),
     serviceSelectors: readSelectors(fieldOf(object, "serviceSelectors", field), "serviceSelectors"),
   };
 }

@@ -1,9 +1,20 @@
 /** Reads L2Advertisement resources. */
 import { PREFERRED_NODE } from "./annotations.ts";
 import type { L2Advertisement, Labels, PreferredNodes } from "./config.ts";
-import { fieldOf, readInteger, readList, readObject, readRequiredObject, readStrings, readUniqueStrings, type Field, type FieldErrors, type JsonObject } from "./field-errors.ts";
-import { readNextHops } from "./next-hops.ts";
+import {
+  fieldOf,
+  readInteger,
+  readList,
+  readObject,
+  readRequiredObject,
+  readStrings,
+  readUniqueStrings,
+  type Field,
+  type FieldErrors,
+  type JsonObject,
+} from "./field-errors.ts";
 import { readSelector, readSelectors, selectorMatches } from "./label-selector.ts";
+import { readNextHops } from "./next-hops.ts";
 
 const MIN_WEIGHT = 1;
 const MAX_WEIGHT = 100;
@@ -14,12 +25,19 @@ export interface SelectablePool {
   readonly labels?: Labels | undefined;
 }
 
-/** In `ipAddressPools`: all pools. MetalLB knows no such name, so during a migration, only Herald uses the advertisement. */
+/**
+ * In `ipAddressPools`: all pools. MetalLB knows no such name, so during a migration, only Herald
+ * uses the advertisement.
+ */
 const EVERY_POOL = "*";
 
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
 export function readL2Advertisement(
-  object: { readonly name: string; readonly spec: unknown; readonly annotations: Readonly<Record<string, string>> },
+  object: {
+    readonly name: string;
+    readonly spec: unknown;
+    readonly annotations: Readonly<Record<string, string>>;
+  },
   errors: FieldErrors,
   pools: readonly SelectablePool[],
 ): L2Advertisement {
@@ -29,9 +47,14 @@ export function readL2Advertisement(
   const nextHops = readNextHops(fieldOf(spec, "nextHops", specField));
   return {
     name: object.name,
-    pools: readPools(spec, specField, pools).map((pool) => pool.name).sort(),
+    pools: readPools(spec, specField, pools)
+      .map((pool) => pool.name)
+      .sort(),
     nodeSelectors: readSelectors(fieldOf(spec, "nodeSelectors", specField), "nodeSelectors"),
-    serviceSelectors: readSelectors(fieldOf(spec, "serviceSelectors", specField), "serviceSelectors"),
+    serviceSelectors: readSelectors(
+      fieldOf(spec, "serviceSelectors", specField),
+      "serviceSelectors",
+    ),
     // Duplicate names of interfaces are harmless.
     interfaces: [...new Set(readStrings(fieldOf(spec, "interfaces", specField)))],
     preferredNodes: readPreferredNodes(fieldOf(spec, "preferredNodeSelectors", specField)),
@@ -41,14 +64,28 @@ export function readL2Advertisement(
 }
 
 /**
- * The pools that an advertisement includes: by name and by label, or all if both lists are empty. Names of missing pools are
- * ignored, because they can be created later.
+ * The pools that an advertisement includes: by name and by label, or all if both lists are empty.
+ * Names of missing pools are ignored, because they can be created later.
  */
-export function readPools<T extends SelectablePool>(spec: JsonObject, specField: Field, pools: readonly T[]): T[] {
-  const names = new Set(readUniqueStrings(fieldOf(spec, "ipAddressPools", specField), "ipAddressPools"));
-  const selectors = readSelectors(fieldOf(spec, "ipAddressPoolSelectors", specField), "ipAddressPoolSelectors");
+export function readPools<T extends SelectablePool>(
+  spec: JsonObject,
+  specField: Field,
+  pools: readonly T[],
+): T[] {
+  const names = new Set(
+    readUniqueStrings(fieldOf(spec, "ipAddressPools", specField), "ipAddressPools"),
+  );
+  const selectors = readSelectors(
+    fieldOf(spec, "ipAddressPoolSelectors", specField),
+    "ipAddressPoolSelectors",
+  );
   const hasAll = names.has(EVERY_POOL) || (names.size === 0 && selectors.length === 0);
-  return pools.filter((pool) => hasAll || names.has(pool.name) || selectors.some((selector) => selectorMatches(selector, pool.labels)));
+  return pools.filter(
+    (pool) =>
+      hasAll ||
+      names.has(pool.name) ||
+      selectors.some((selector) => selectorMatches(selector, pool.labels)),
+  );
 }
 
 function readPreferredNodes(field: Field): PreferredNodes[] {
@@ -65,6 +102,11 @@ function readWeight(field: Field): number | undefined {
   const weight = readInteger(field);
   if (weight !== undefined && weight >= MIN_WEIGHT && weight <= MAX_WEIGHT) return weight;
   const absent = field.value === undefined || field.value === null;
-  if (weight !== undefined || absent) field.errors.add(field.path, `weight must be from ${MIN_WEIGHT} to ${MAX_WEIGHT}${absent ? "" : `, not ${weight}`}`);
+  if (weight !== undefined || absent) {
+    field.errors.add(
+      field.path,
+      `weight must be from ${MIN_WEIGHT} to ${MAX_WEIGHT}${absent ? "" : `, not ${weight}`}`,
+    );
+  }
   return undefined;
 }

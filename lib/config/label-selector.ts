@@ -1,9 +1,18 @@
 /**
- * Label selectors: reads them from JSON, validates them, and matches labels. In addition to the rules of Kubernetes, a
- * selector must not repeat a value, requirement, or selector, because that is usually a mistake.
+ * Label selectors: reads them from JSON, validates them, and matches labels. In addition to the
+ * rules of Kubernetes, a selector must not repeat a value, requirement, or selector, because that
+ * is usually a mistake.
  */
 import type { LabelRequirement, LabelSelector, Labels } from "./config.ts";
-import { fieldOf, readList, readObject, readRequiredObject, readString, type Field, type JsonObject } from "./field-errors.ts";
+import {
+  fieldOf,
+  readList,
+  readObject,
+  readRequiredObject,
+  readString,
+  type Field,
+  type JsonObject,
+} from "./field-errors.ts";
 
 /** Maximum length of a label's name and value in Kubernetes. */
 const MAX_LABEL_NAME = 63;
@@ -11,40 +20,61 @@ const MAX_LABEL_NAME = 63;
 const MAX_LABEL_PREFIX = 253;
 const LABEL_NAME = /^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$/;
 const DNS_NAME = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
-const OPERATORS: ReadonlySet<string> = new Set<LabelRequirement["operator"]>(["In", "NotIn", "Exists", "DoesNotExist"]);
+const OPERATORS: ReadonlySet<string> = new Set<LabelRequirement["operator"]>([
+  "In",
+  "NotIn",
+  "Exists",
+  "DoesNotExist",
+]);
 
 /** Whether the labels match the whole selector. An empty selector matches everything. */
 export function selectorMatches(selector: LabelSelector, labels: Labels | undefined): boolean {
-  const value = (key: string): string | undefined => (labels !== undefined && Object.hasOwn(labels, key) ? labels[key] : undefined);
+  const value = (key: string): string | undefined =>
+    labels !== undefined && Object.hasOwn(labels, key) ? labels[key] : undefined;
   return (
     Object.entries(selector.matchLabels).every(([key, wanted]) => value(key) === wanted) &&
-    selector.matchExpressions.every((requirement) => requirementHolds(requirement, value(requirement.key)))
+    selector.matchExpressions.every((requirement) =>
+      requirementHolds(requirement, value(requirement.key)),
+    )
   );
 }
 
 /** Whether at least one selector matches. Without selectors, everything matches. */
-export function matchesAny(selectors: readonly LabelSelector[], labels: Labels | undefined): boolean {
+export function matchesAny(
+  selectors: readonly LabelSelector[],
+  labels: Labels | undefined,
+): boolean {
   return selectors.length === 0 || selectors.some((selector) => selectorMatches(selector, labels));
 }
 
 function requirementHolds(requirement: LabelRequirement, value: string | undefined): boolean {
   switch (requirement.operator) {
-    case "In": return value !== undefined && requirement.values.includes(value);
-    case "NotIn": return value === undefined || !requirement.values.includes(value);
-    case "Exists": return value !== undefined;
-    case "DoesNotExist": return value === undefined;
+    case "In":
+      return value !== undefined && requirement.values.includes(value);
+    case "NotIn":
+      return value === undefined || !requirement.values.includes(value);
+    case "Exists":
+      return value !== undefined;
+    case "DoesNotExist":
+      return value === undefined;
   }
 }
 
-/** A list of selectors without duplicates. `what` names them in the message. Invalid ones are errors, and are left out. */
+/**
+ * A list of selectors without duplicates. `what` names them in the message. Invalid ones are
+ * errors, and are left out.
+ */
 export function readSelectors(field: Field, what: string): LabelSelector[] {
   const selectors = new Map<string, LabelSelector>();
   for (const element of readList(field)) {
     const selector = readSelector(element);
     if (selector === undefined) continue;
     const key = selectorText(selector);
-    if (selectors.has(key)) element.errors.add(element.path, `duplicate definition of ${what} ${JSON.stringify(key)}`);
-    else selectors.set(key, selector);
+    if (selectors.has(key)) {
+      element.errors.add(element.path, `duplicate definition of ${what} ${JSON.stringify(key)}`);
+    } else {
+      selectors.set(key, selector);
+    }
   }
   return [...selectors.values()];
 }
@@ -62,7 +92,11 @@ export function readSelector(field: Field): LabelSelector | undefined {
 function readMatchLabels(field: Field): Record<string, string> {
   const entries: [string, string][] = [];
   for (const [key, value] of Object.entries(readObject(field) ?? {})) {
-    const label: Field = { value, path: `${field.path}[${JSON.stringify(key)}]`, errors: field.errors };
+    const label: Field = {
+      value,
+      path: `${field.path}[${JSON.stringify(key)}]`,
+      errors: field.errors,
+    };
     checkLabelKey(label, key);
     const text = readString(label);
     if (text === undefined) continue;
@@ -79,7 +113,12 @@ function readRequirements(field: Field): LabelRequirement[] {
     const requirement = object === undefined ? undefined : readRequirement(element, object);
     if (requirement === undefined) continue;
     const text = requirementText(requirement);
-    if (requirements.has(text)) element.errors.add(element.path, `duplicate definition of match expression ${JSON.stringify(text)}`);
+    if (requirements.has(text)) {
+      element.errors.add(
+        element.path,
+        `duplicate definition of match expression ${JSON.stringify(text)}`,
+      );
+    }
     requirements.set(text, requirement);
   }
   return [...requirements.values()];
@@ -97,17 +136,29 @@ function readRequirement(field: Field, object: JsonObject): LabelRequirement | u
     const value = readString(element);
     if (value === undefined) continue;
     checkLabelValue(element, value);
-    if (values.has(value)) element.errors.add(element.path, `duplicate definition of match expression value ${JSON.stringify(value)}`);
+    if (values.has(value)) {
+      element.errors.add(
+        element.path,
+        `duplicate definition of match expression value ${JSON.stringify(value)}`,
+      );
+    }
     values.add(value);
   }
   if (operator === undefined) return undefined;
   if (!isOperator(operator)) {
-    operatorField.errors.add(operatorField.path, `${JSON.stringify(operator)} is not a valid label selector operator: use In, NotIn, Exists or DoesNotExist`);
+    operatorField.errors.add(
+      operatorField.path,
+      `${JSON.stringify(operator)} is not a valid label selector operator: use In, NotIn, Exists or DoesNotExist`,
+    );
     return undefined;
   }
   const takesValues = operator === "In" || operator === "NotIn";
-  if (takesValues && values.size === 0) valuesField.errors.add(valuesField.path, `must not be empty when the operator is ${operator}`);
-  if (!takesValues && values.size > 0) valuesField.errors.add(valuesField.path, `must be empty when the operator is ${operator}`);
+  if (takesValues && values.size === 0) {
+    valuesField.errors.add(valuesField.path, `must not be empty when the operator is ${operator}`);
+  }
+  if (!takesValues && values.size > 0) {
+    valuesField.errors.add(valuesField.path, `must be empty when the operator is ${operator}`);
+  }
   return key === undefined ? undefined : { key, operator, values: [...values] };
 }
 
@@ -119,8 +170,11 @@ function checkLabelKey(field: Field, key: string): void {
   const slash = key.indexOf("/");
   const prefix = slash < 0 ? undefined : key.slice(0, slash);
   const name = key.slice(slash + 1);
-  const prefixOk = prefix === undefined || (prefix.length <= MAX_LABEL_PREFIX && DNS_NAME.test(prefix));
-  if (!prefixOk || name.length > MAX_LABEL_NAME || !LABEL_NAME.test(name)) field.errors.add(field.path, `invalid label key ${JSON.stringify(key)}`);
+  const prefixOk =
+    prefix === undefined || (prefix.length <= MAX_LABEL_PREFIX && DNS_NAME.test(prefix));
+  if (!prefixOk || name.length > MAX_LABEL_NAME || !LABEL_NAME.test(name)) {
+    field.errors.add(field.path, `invalid label key ${JSON.stringify(key)}`);
+  }
 }
 
 function checkLabelValue(field: Field, value: string): void {
@@ -129,7 +183,10 @@ function checkLabelValue(field: Field, value: string): void {
   }
 }
 
-/** Canonical text. It's equal for selectors that differ only in the order of labels, requirements, or values. */
+/**
+ * Canonical text. It's equal for selectors that differ only in the order of labels, requirements,
+ * or values.
+ */
 function selectorText(selector: LabelSelector): string {
   const labels = Object.entries(selector.matchLabels).map(([key, value]) => `${key}=${value}`);
   return [...labels.sort(), ...selector.matchExpressions.map(requirementText).sort()].join(",");
@@ -138,9 +195,13 @@ function selectorText(selector: LabelSelector): string {
 function requirementText(requirement: LabelRequirement): string {
   const values = requirement.values.toSorted().join(",");
   switch (requirement.operator) {
-    case "In": return `${requirement.key} in (${values})`;
-    case "NotIn": return `${requirement.key} notin (${values})`;
-    case "Exists": return requirement.key;
-    case "DoesNotExist": return `!${requirement.key}`;
+    case "In":
+      return `${requirement.key} in (${values})`;
+    case "NotIn":
+      return `${requirement.key} notin (${values})`;
+    case "Exists":
+      return requirement.key;
+    case "DoesNotExist":
+      return `!${requirement.key}`;
   }
 }

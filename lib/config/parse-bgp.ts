@@ -1,17 +1,28 @@
-/** Turns the BGP resources into the BgpConfig that they make together, and a list of errors. Pure, and never throws. Unknown fields are ignored. */
+/**
+ * Turns the BGP resources into the BgpConfig that they make together, and a list of errors. Pure,
+ * and never throws. Unknown fields are ignored.
+ */
 import type { CustomResource } from "../kube/objects.ts";
 import { readBfdProfile, type BfdProfile } from "./bfd-profile.ts";
-import { checkAggregates, readBgpAdvertisement, type AdvertisedPool, type BgpAdvertisement } from "./bgp-advertisement.ts";
+import {
+  checkAggregates,
+  readBgpAdvertisement,
+  type AdvertisedPool,
+  type BgpAdvertisement,
+} from "./bgp-advertisement.ts";
 import { type BgpPeer, describePeer, readBgpPeer } from "./bgp-peer.ts";
+import { checkEach } from "./check-each.ts";
 import { readCommunity } from "./community.ts";
 import { isSameConfig, type Labels, type LabelSelector, type Reading } from "./config.ts";
 import { FieldErrors, fieldOf, readObject } from "./field-errors.ts";
 import { readIpAddressPool } from "./ip-address-pool.ts";
-import { checkEach } from "./check-each.ts";
 import { matchesAny, readSelectors } from "./label-selector.ts";
 import { withDeletedPools } from "./parse-config.ts";
 
-/** Resources in Herald's namespace, in any order. References to a kind without a list aren't checked. */
+/**
+ * Resources in Herald's namespace, in any order. References to a kind without a list aren't
+ * checked.
+ */
 export interface BgpResources {
   readonly peers?: readonly CustomResource[];
   readonly advertisements?: readonly CustomResource[];
@@ -22,8 +33,9 @@ export interface BgpResources {
 }
 
 /**
- * Labels of the nodes that the configuration applies to: all nodes of the cluster, or one. "any" assumes that every two selectors
- * share a node, so that a configuration without errors is valid for all sets of nodes.
+ * Labels of the nodes that the configuration applies to: all nodes of the cluster, or one. "any"
+ * assumes that every two selectors share a node, so that a configuration without errors is valid
+ * for all sets of nodes.
  */
 export type ConfiguredNodes = readonly (Labels | undefined)[] | "any";
 
@@ -35,43 +47,104 @@ export interface BgpConfig {
   readonly bfdProfiles: ReadonlyMap<string, BfdProfile>;
 }
 
-/** Leaves out the peers and advertisements that select other nodes, so that their errors don't concern this one. */
+/**
+ * Leaves out the peers and advertisements that select other nodes, so that their errors don't
+ * concern this one.
+ */
 export function ofNode(resources: BgpResources, labels: Labels): BgpResources {
   const concerns = ({ metadata: { name }, spec }: CustomResource): boolean => {
     const errors = new FieldErrors({ kind: "", name });
-    const selectors = readSelectors(fieldOf(readObject({ value: spec, path: "spec", errors }) ?? {}, "nodeSelectors", { path: "spec", errors }), "nodeSelectors");
+    const selectors = readSelectors(
+      fieldOf(readObject({ value: spec, path: "spec", errors }) ?? {}, "nodeSelectors", {
+        path: "spec",
+        errors,
+      }),
+      "nodeSelectors",
+    );
     return errors.list.length > 0 || matchesAny(selectors, labels);
   };
-  return { ...resources, peers: (resources.peers ?? []).filter(concerns), advertisements: (resources.advertisements ?? []).filter(concerns) };
+  return {
+    ...resources,
+    peers: (resources.peers ?? []).filter(concerns),
+    advertisements: (resources.advertisements ?? []).filter(concerns),
+  };
 }
 
-/** Reads the BGP part of the configuration. @param previous the one in use, which decides in conflicts. */
-export function parseBgp(resources: BgpResources, nodes: ConfiguredNodes, previous?: BgpConfig): Reading<BgpConfig> {
+/**
+ * Reads the BGP part of the configuration.
+ *
+ * @param previous the one in use, which decides in conflicts.
+ */
+export function parseBgp(
+  resources: BgpResources,
+  nodes: ConfiguredNodes,
+  previous?: BgpConfig,
+): Reading<BgpConfig> {
   const communities = checkEach({
     kind: "Community",
     objects: resources.communities ?? [],
     read: readCommunity,
     fit: (names, errors, others) => {
       const isTaken = (name: string): boolean => others.some((other) => other.has(name));
-      for (const name of names.keys()) if (isTaken(name)) errors.addConflict("spec.communities", `duplicate definition of community ${JSON.stringify(name)}`);
+      for (const name of names.keys()) {
+        if (isTaken(name)) {
+          errors.addConflict(
+            "spec.communities",
+            `duplicate definition of community ${JSON.stringify(name)}`,
+          );
+        }
+      }
       return new Map([...names].filter(([name]) => !isTaken(name)));
     },
   });
-  const communityNames = resources.communities === undefined ? undefined : new Map([...communities.valid.values()].flatMap((names) => [...names]));
-  const profiles = checkEach({ kind: "BFDProfile", objects: resources.bfdProfiles ?? [], previous: previous?.bfdProfiles, read: readBfdProfile });
-  const pools = (resources.pools ?? []).map(({ metadata: { name, labels }, spec }): AdvertisedPool => ({ name, labels, ranges: readIpAddressPool({ name, spec }, new FieldErrors({ kind: "IPAddressPool", name })).ranges }));
+  const communityNames =
+    resources.communities === undefined
+      ? undefined
+      : new Map([...communities.valid.values()].flatMap((names) => [...names]));
+  const profiles = checkEach({
+    kind: "BFDProfile",
+    objects: resources.bfdProfiles ?? [],
+    previous: previous?.bfdProfiles,
+    read: readBfdProfile,
+  });
+  const pools = (resources.pools ?? []).map(
+    ({ metadata: { name, labels }, spec }): AdvertisedPool => ({
+      name,
+      labels,
+      ranges: readIpAddressPool({ name, spec }, new FieldErrors({ kind: "IPAddressPool", name }))
+        .ranges,
+    }),
+  );
   const advertisements = checkEach({
     kind: "BGPAdvertisement",
     objects: resources.advertisements ?? [],
-    previous: new Map(previous?.advertisements.map((advertisement) => [advertisement.name, advertisement])),
+    previous: new Map(
+      previous?.advertisements.map((advertisement) => [advertisement.name, advertisement]),
+    ),
     read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
     claims: (own) => ({ ...own, communities: [], weightByPods: false }),
     fit: (advertisement, errors, others) => {
       checkAggregates(advertisement, errors, pools);
-      return unlessContrary(withDeletedPools(advertisement, previous?.advertisements, resources.pools), errors, { others, nodes, pools });
+      return unlessContrary(
+        withDeletedPools(advertisement, previous?.advertisements, resources.pools),
+        errors,
+        { others, nodes, pools },
+      );
     },
-    // After a restart, the other advertisement can be the wrong one. So this one keeps the pools that only it has.
-    spare: (name, own, others) => own && { ...own, pools: own.pools.filter((pool) => unlessContrary({ ...own, pools: [pool] }, new FieldErrors({ kind: "BGPAdvertisement", name }), { others, nodes, pools }) !== undefined) },
+    // After a restart, the other advertisement can be the wrong one. So this one keeps the pools
+    // that only it has.
+    spare: (name, own, others) =>
+      own && {
+        ...own,
+        pools: own.pools.filter(
+          (pool) =>
+            unlessContrary(
+              { ...own, pools: [pool] },
+              new FieldErrors({ kind: "BGPAdvertisement", name }),
+              { others, nodes, pools },
+            ) !== undefined,
+        ),
+      },
   });
   const peers = checkEach({
     kind: "BGPPeer",
@@ -80,18 +153,35 @@ export function parseBgp(resources: BgpResources, nodes: ConfiguredNodes, previo
     read: readBgpPeer,
     claims: (peer) => [sessionOf(peer), peer.nodeSelectors],
     fit: (peer, errors, others) => {
-      const isUnknown = peer.bfdProfile !== undefined && resources.bfdProfiles !== undefined && !profiles.valid.has(peer.bfdProfile);
-      if (isUnknown) errors.addConflict("spec.bfdProfile", `unknown BFDProfile ${JSON.stringify(peer.bfdProfile)}`);
+      const isUnknown =
+        peer.bfdProfile !== undefined &&
+        resources.bfdProfiles !== undefined &&
+        !profiles.valid.has(peer.bfdProfile);
+      if (isUnknown) {
+        errors.addConflict(
+          "spec.bfdProfile",
+          `unknown BFDProfile ${JSON.stringify(peer.bfdProfile)}`,
+        );
+      }
       const found = unlessDuplicate(peer, errors, others, nodes);
       return isUnknown ? undefined : found;
     },
     // A session without BFD is better than none.
-    spare: (name, peer, others) => peer && unlessDuplicate(peer, new FieldErrors({ kind: "BGPPeer", name }), others, nodes),
+    spare: (name, peer, others) =>
+      peer && unlessDuplicate(peer, new FieldErrors({ kind: "BGPPeer", name }), others, nodes),
   });
   // A peer whose profile was deleted continues to use it.
-  const deleted = [...(previous?.bfdProfiles ?? [])].filter(([name]) => !profiles.valid.has(name) && [...peers.valid.values()].some(({ bfdProfile }) => bfdProfile === name));
+  const deleted = [...(previous?.bfdProfiles ?? [])].filter(
+    ([name]) =>
+      !profiles.valid.has(name) &&
+      [...peers.valid.values()].some(({ bfdProfile }) => bfdProfile === name),
+  );
   return {
-    config: { peers: peers.valid, advertisements: [...advertisements.valid.values()], bfdProfiles: new Map([...profiles.valid, ...deleted]) },
+    config: {
+      peers: peers.valid,
+      advertisements: [...advertisements.valid.values()],
+      bfdProfiles: new Map([...profiles.valid, ...deleted]),
+    },
     errors: [communities, profiles, advertisements, peers].flatMap(({ errors }) => errors),
   };
 }
@@ -101,14 +191,26 @@ function sessionOf({ endpoint, port, vrf, sourceAddress }: BgpPeer): unknown {
 }
 
 /**
- * A peer accepts one session per address (RFC 4271, section 6.8). Two resources for the same session on one node would
- * conflict. Returns the peer if there is no other.
+ * A peer accepts one session per address (RFC 4271, section 6.8). Two resources for the same
+ * session on one node would conflict. Returns the peer if there is no other.
  */
-function unlessDuplicate(peer: BgpPeer, errors: FieldErrors, others: readonly BgpPeer[], nodes: ConfiguredNodes): BgpPeer | undefined {
-  const twin = others.find((other) => isSameConfig(sessionOf(other), sessionOf(peer)) && shareANode(other.nodeSelectors, peer.nodeSelectors, nodes));
+function unlessDuplicate(
+  peer: BgpPeer,
+  errors: FieldErrors,
+  others: readonly BgpPeer[],
+  nodes: ConfiguredNodes,
+): BgpPeer | undefined {
+  const twin = others.find(
+    (other) =>
+      isSameConfig(sessionOf(other), sessionOf(peer)) &&
+      shareANode(other.nodeSelectors, peer.nodeSelectors, nodes),
+  );
   if (twin === undefined) return peer;
   const { kind } = peer.endpoint;
-  errors.addConflict(kind === "address" ? "spec.peerAddress" : "spec.interface", `BGPPeer ${JSON.stringify(twin.name)} already exists for ${kind} ${describePeer(peer)}, and both select the same node`);
+  errors.addConflict(
+    kind === "address" ? "spec.peerAddress" : "spec.interface",
+    `BGPPeer ${JSON.stringify(twin.name)} already exists for ${kind} ${describePeer(peer)}, and both select the same node`,
+  );
   return undefined;
 }
 
@@ -121,17 +223,40 @@ interface Surroundings {
   readonly pools: readonly AdvertisedPool[];
 }
 
-/** A prefix has one LOCAL_PREF and one AS_PATH, so advertisements of the same prefix to the same peer must agree. */
-function unlessContrary(own: BgpAdvertisement, errors: FieldErrors, { others, nodes, pools }: Surroundings): BgpAdvertisement | undefined {
+/**
+ * A prefix has one LOCAL_PREF and one AS_PATH, so advertisements of the same prefix to the same
+ * peer must agree.
+ */
+function unlessContrary(
+  own: BgpAdvertisement,
+  errors: FieldErrors,
+  { others, nodes, pools }: Surroundings,
+): BgpAdvertisement | undefined {
   // Advertisements for certain Services are compared later, when the Services are known.
   if (own.serviceSelectors.length > 0) return own;
   const shared = ({ pools: names, aggregationLength }: BgpAdvertisement): boolean =>
-    pools.some(({ name, ranges }) => own.pools.includes(name) && names.includes(name) && ranges.some(({ family }) => own.aggregationLength[family] === aggregationLength[family]));
+    pools.some(
+      ({ name, ranges }) =>
+        own.pools.includes(name) &&
+        names.includes(name) &&
+        ranges.some(({ family }) => own.aggregationLength[family] === aggregationLength[family]),
+    );
   const before = errors.list.length;
-  const rivals = others.filter((other) => other.serviceSelectors.length === 0 && overlap(own.peers, other.peers) && shareANode(own.nodeSelectors, other.nodeSelectors, nodes) && shared(other));
+  const rivals = others.filter(
+    (other) =>
+      other.serviceSelectors.length === 0 &&
+      overlap(own.peers, other.peers) &&
+      shareANode(own.nodeSelectors, other.nodeSelectors, nodes) &&
+      shared(other),
+  );
   for (const field of ["localPref", "asPathPrepend"] as const) {
     const rival = rivals.find((other) => other[field] !== own[field]);
-    if (rival !== undefined) errors.addConflict(`spec.${field}`, `invalid ${ONE_PER_PREFIX[field]} ${own[field]}: BGPAdvertisement ${JSON.stringify(rival.name)} gives ${rival[field]} to the same prefixes, peers and nodes`);
+    if (rival !== undefined) {
+      errors.addConflict(
+        `spec.${field}`,
+        `invalid ${ONE_PER_PREFIX[field]} ${own[field]}: BGPAdvertisement ${JSON.stringify(rival.name)} gives ${rival[field]} to the same prefixes, peers and nodes`,
+      );
+    }
   }
   return errors.list.length === before ? own : undefined;
 }
@@ -142,6 +267,14 @@ function overlap(a: readonly string[], b: readonly string[]): boolean {
 }
 
 /** Whether both select a common node. Two empty lists select every node, including future ones. */
-function shareANode(a: readonly LabelSelector[], b: readonly LabelSelector[], nodes: ConfiguredNodes): boolean {
-  return (a.length === 0 && b.length === 0) || nodes === "any" || nodes.some((labels) => matchesAny(a, labels) && matchesAny(b, labels));
+function shareANode(
+  a: readonly LabelSelector[],
+  b: readonly LabelSelector[],
+  nodes: ConfiguredNodes,
+): boolean {
+  return (
+    (a.length === 0 && b.length === 0) ||
+    nodes === "any" ||
+    nodes.some((labels) => matchesAny(a, labels) && matchesAny(b, labels))
+  );
 }

@@ -1,7 +1,13 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { CustomResource } from "../kube/objects.ts";
-import { formatIpAddress, formatIpRange, parseIpAddress, parseIpRange, rangeContains } from "../net/ip-address.ts";
+import {
+  formatIpAddress,
+  formatIpRange,
+  parseIpAddress,
+  parseIpRange,
+  rangeContains,
+} from "../net/ip-address.ts";
 import type { Config, FieldError, Reading } from "./config.ts";
 import { MAX_ENTRIES } from "./field-errors.ts";
 import { parseConfig } from "./parse-config.ts";
@@ -20,39 +26,88 @@ function valid(pools: CustomResource[], l2Advertisements: CustomResource[] = [])
   return config;
 }
 
-function errorsOf(pools: CustomResource[], l2Advertisements: CustomResource[] = []): readonly FieldError[] {
-  return parseConfig({ pools, l2Advertisements }).errors.map(({ kind, name, path, message }) => ({ kind, name, path, message }));
+function errorsOf(
+  pools: CustomResource[],
+  l2Advertisements: CustomResource[] = [],
+): readonly FieldError[] {
+  return parseConfig({ pools, l2Advertisements }).errors.map(({ kind, name, path, message }) => ({
+    kind,
+    name,
+    path,
+    message,
+  }));
 }
 
 function rangesOf(entry: string): string[] | undefined {
-  return valid([pool("p", { addresses: [entry] })]).pools.get("p")?.ranges.map(({ family, first, last }) =>
-    `${formatIpAddress({ family, value: first })}-${formatIpAddress({ family, value: last })}`);
+  return valid([pool("p", { addresses: [entry] })])
+    .pools.get("p")
+    ?.ranges.map(
+      ({ family, first, last }) =>
+        `${formatIpAddress({ family, value: first })}-${formatIpAddress({ family, value: last })}`,
+    );
 }
 
 describe("a pool", () => {
   it("has defaults, and ranges in the order of the spec", () => {
-    const config = valid([pool("p", { addresses: ["192.168.9.1-192.168.9.5", "10.0.0.0/30"], laterField: {} })]);
+    const config = valid([
+      pool("p", { addresses: ["192.168.9.1-192.168.9.5", "10.0.0.0/30"], laterField: {} }),
+    ]);
     expect(config.pools.get("p")).toEqual({
-      name: "p", autoAssign: true, avoidBuggyIps: false,
+      name: "p",
+      autoAssign: true,
+      avoidBuggyIps: false,
       ranges: [parseIpRange("192.168.9.1-192.168.9.5"), parseIpRange("10.0.0.0/30")],
     });
   });
 
   it("has a bounded list of addresses, so that no object keeps a program from its work for seconds", () => {
-    const addresses = (count: number): string[] => Array.from({ length: count }, (_, index) => `10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/32`);
-    expect(valid([pool("p", { addresses: addresses(MAX_ENTRIES) })]).pools.get("p")?.ranges.length).toBe(MAX_ENTRIES);
+    const addresses = (count: number): string[] =>
+      Array.from(
+        { length: count },
+        (_, index) => `10.${index >> 16}.${(index >> 8) & 255}.${index & 255}/32`,
+      );
+    expect(
+      valid([pool("p", { addresses: addresses(MAX_ENTRIES) })]).pools.get("p")?.ranges.length,
+    ).toBe(MAX_ENTRIES);
     expect(errorsOf([pool("p", { addresses: addresses(MAX_ENTRIES + 1) })])).toEqual([
-      { kind: "IPAddressPool", name: "p", path: "spec.addresses", message: "has 10001 entries, but at most 10000 are allowed" },
+      {
+        kind: "IPAddressPool",
+        name: "p",
+        path: "spec.addresses",
+        message: "has 10001 entries, but at most 10000 are allowed",
+      },
     ]);
   });
 
   it("keeps what its author says", () => {
-    const serviceAllocation = { priority: 5, namespaces: ["a"], namespaceSelectors: [{ matchLabels: { team: "x" } }] };
-    expect(valid([pool("p", { addresses: ["10.0.0.0/30"], autoAssign: false, avoidBuggyIPs: true, serviceAllocation })]).pools.get("p")).toMatchObject({
-      autoAssign: false, avoidBuggyIps: true,
-      serviceAllocation: { priority: 5, namespaces: ["a"], namespaceSelectors: [{ matchLabels: { team: "x" }, matchExpressions: [] }], serviceSelectors: [] },
+    const serviceAllocation = {
+      priority: 5,
+      namespaces: ["a"],
+      namespaceSelectors: [{ matchLabels: { team: "x" } }],
+    };
+    expect(
+      valid([
+        pool("p", {
+          addresses: ["10.0.0.0/30"],
+          autoAssign: false,
+          avoidBuggyIPs: true,
+          serviceAllocation,
+        }),
+      ]).pools.get("p"),
+    ).toMatchObject({
+      autoAssign: false,
+      avoidBuggyIps: true,
+      serviceAllocation: {
+        priority: 5,
+        namespaces: ["a"],
+        namespaceSelectors: [{ matchLabels: { team: "x" }, matchExpressions: [] }],
+        serviceSelectors: [],
+      },
     });
-    expect(valid([pool("p", { addresses: ["10.0.0.0/30"], serviceAllocation: {} })]).pools.get("p")?.serviceAllocation).toEqual({ priority: 0, namespaces: [], namespaceSelectors: [], serviceSelectors: [] });
+    expect(
+      valid([pool("p", { addresses: ["10.0.0.0/30"], serviceAllocation: {} })]).pools.get("p")
+        ?.serviceAllocation,
+    ).toEqual({ priority: 0, namespaces: [], namespaceSelectors: [], serviceSelectors: [] });
   });
 
   it.each([
@@ -71,77 +126,179 @@ describe("a pool", () => {
   });
 
   it.each([
-    ["10.0.0.0/33", "invalid CIDR"], ["::/129", "invalid CIDR"], ["::ffff:10.0.0.0/90", "invalid CIDR"], ["10.0.0/24", "invalid CIDR"], ["", "invalid CIDR"],
-    ["10.0.0.5-10.0.0.1", "invalid IP range"], ["10.0.0.5-", "invalid IP range"], ["10.0.0.1-10.0.0.2-10.0.0.3", "invalid IP range"], ["10.0.0.1-::1", "invalid IP range"],
+    ["10.0.0.0/33", "invalid CIDR"],
+    ["::/129", "invalid CIDR"],
+    ["::ffff:10.0.0.0/90", "invalid CIDR"],
+    ["10.0.0/24", "invalid CIDR"],
+    ["", "invalid CIDR"],
+    ["10.0.0.5-10.0.0.1", "invalid IP range"],
+    ["10.0.0.5-", "invalid IP range"],
+    ["10.0.0.1-10.0.0.2-10.0.0.3", "invalid IP range"],
+    ["10.0.0.1-::1", "invalid IP range"],
   ])("refuses the entry %j: %s", (entry, message) => {
     expect(errorsOf([pool("p", { addresses: ["10.9.0.0/24", entry] })])).toEqual([
-      { kind: "IPAddressPool", name: "p", path: "spec.addresses[1]", message: expect.stringContaining(message) },
+      {
+        kind: "IPAddressPool",
+        name: "p",
+        path: "spec.addresses[1]",
+        message: expect.stringContaining(message),
+      },
     ]);
   });
 
   it.each([
-    [{}, "spec.addresses", "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250"],
-    [undefined, "spec.addresses", "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250"],
-    [{ addresses: [] }, "spec.addresses", "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250"],
+    [
+      {},
+      "spec.addresses",
+      "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250",
+    ],
+    [
+      undefined,
+      "spec.addresses",
+      "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250",
+    ],
+    [
+      { addresses: [] },
+      "spec.addresses",
+      "pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250",
+    ],
     [{ addresses: "10.0.0.0/24" }, "spec.addresses", "must be a list, not a string"],
     [{ addresses: ["10.0.0.0/24", 7] }, "spec.addresses[1]", "must be a string, not a number"],
-    [{ addresses: ["10.0.0.0/24"], autoAssign: "yes" }, "spec.autoAssign", "must be true or false, not a string"],
-    [{ addresses: ["10.0.0.0/24"], serviceAllocation: [] }, "spec.serviceAllocation", "must be an object, not a list"],
-    [{ addresses: ["10.0.0.0/24"], serviceAllocation: { priority: 1.5 } }, "spec.serviceAllocation.priority", "must be a whole number, not 1.5"],
-    [{ addresses: ["10.0.0.0/24"], serviceAllocation: { namespaces: ["a", "b", "a"] } }, "spec.serviceAllocation.namespaces[2]", 'duplicate definition of namespaces "a"'],
-    [{ addresses: ["10.0.0.0/24"], serviceAllocation: { serviceSelectors: [{ matchLabels: { a: "1" } }, { matchLabels: { a: "1" } }] } }, "spec.serviceAllocation.serviceSelectors[1]", 'duplicate definition of serviceSelectors "a=1"'],
+    [
+      { addresses: ["10.0.0.0/24"], autoAssign: "yes" },
+      "spec.autoAssign",
+      "must be true or false, not a string",
+    ],
+    [
+      { addresses: ["10.0.0.0/24"], serviceAllocation: [] },
+      "spec.serviceAllocation",
+      "must be an object, not a list",
+    ],
+    [
+      { addresses: ["10.0.0.0/24"], serviceAllocation: { priority: 1.5 } },
+      "spec.serviceAllocation.priority",
+      "must be a whole number, not 1.5",
+    ],
+    [
+      { addresses: ["10.0.0.0/24"], serviceAllocation: { namespaces: ["a", "b", "a"] } },
+      "spec.serviceAllocation.namespaces[2]",
+      'duplicate definition of namespaces "a"',
+    ],
+    [
+      {
+        addresses: ["10.0.0.0/24"],
+        serviceAllocation: {
+          serviceSelectors: [{ matchLabels: { a: "1" } }, { matchLabels: { a: "1" } }],
+        },
+      },
+      "spec.serviceAllocation.serviceSelectors[1]",
+      'duplicate definition of serviceSelectors "a=1"',
+    ],
   ])("with spec %j has an error at %s", (spec, path, message) => {
-    expect(errorsOf([pool("p", spec)])).toEqual([{ kind: "IPAddressPool", name: "p", path, message }]);
+    expect(errorsOf([pool("p", spec)])).toEqual([
+      { kind: "IPAddressPool", name: "p", path, message },
+    ]);
   });
 
   it("of a name that exists already is refused", () => {
-    expect(errorsOf([pool("p", { addresses: ["10.0.0.0/24"] }), pool("p", { addresses: ["10.0.1.0/24"] })])).toEqual([expect.objectContaining({ path: "metadata.name" })]);
+    expect(
+      errorsOf([
+        pool("p", { addresses: ["10.0.0.0/24"] }),
+        pool("p", { addresses: ["10.0.1.0/24"] }),
+      ]),
+    ).toEqual([expect.objectContaining({ path: "metadata.name" })]);
   });
 });
 
 describe("overlap", () => {
   it("is refused inside a pool, by the entries as written", () => {
     expect(errorsOf([pool("a", { addresses: ["10.0.0.7/24", "10.0.0.1 - 10.0.0.2"] })])).toEqual([
-      { kind: "IPAddressPool", name: "a", path: "spec.addresses[1]", message: 'CIDR "10.0.0.1 - 10.0.0.2" overlaps with already defined CIDR "10.0.0.7/24" of the same pool. Keep each address in only one range' },
+      {
+        kind: "IPAddressPool",
+        name: "a",
+        path: "spec.addresses[1]",
+        message:
+          'CIDR "10.0.0.1 - 10.0.0.2" overlaps with already defined CIDR "10.0.0.7/24" of the same pool. Keep each address in only one range',
+      },
     ]);
   });
 
   it("costs the pool that changed the common addresses, and the younger one after a restart", () => {
-    const made = (name: string, addresses: string[], day: number): CustomResource => ({ metadata: { name, creationTimestamp: `2026-01-0${day}T00:00:00Z` }, spec: { addresses } });
+    const made = (name: string, addresses: string[], day: number): CustomResource => ({
+      metadata: { name, creationTimestamp: `2026-01-0${day}T00:00:00Z` },
+      spec: { addresses },
+    });
     const before = valid([made("a", ["10.0.0.0/25"], 2), made("b", ["10.0.1.0/25"], 1)]);
-    const next = { pools: [made("a", ["10.0.0.0/25"], 2), made("b", ["10.0.0.64/26", "10.0.1.0/25"], 1)], l2Advertisements: [] };
-    const ranges = ({ config }: Reading<Config>): string[] => [...config.pools.values()].map(({ name, ranges: all }) => `${name} ${all.map(formatIpRange).join(" ")}`);
+    const next = {
+      pools: [made("a", ["10.0.0.0/25"], 2), made("b", ["10.0.0.64/26", "10.0.1.0/25"], 1)],
+      l2Advertisements: [],
+    };
+    const ranges = ({ config }: Reading<Config>): string[] =>
+      [...config.pools.values()].map(
+        ({ name, ranges: all }) => `${name} ${all.map(formatIpRange).join(" ")}`,
+      );
     const running = parseConfig(next, before);
-    expect(running.errors).toEqual([{
-      kind: "IPAddressPool", name: "b", path: "spec.addresses[0]", isConflict: true,
-      message: 'CIDR "10.0.0.64/26" overlaps with already defined CIDR "10.0.0.0/25" of pool "a", which keeps the common addresses. Keep each address in only one pool',
-    }]);
+    expect(running.errors).toEqual([
+      {
+        kind: "IPAddressPool",
+        name: "b",
+        path: "spec.addresses[0]",
+        isConflict: true,
+        message:
+          'CIDR "10.0.0.64/26" overlaps with already defined CIDR "10.0.0.0/25" of pool "a", which keeps the common addresses. Keep each address in only one pool',
+      },
+    ]);
     expect(ranges(running)).toEqual(["a 10.0.0.0/25", "b 10.0.1.0/25"]);
     expect(parseConfig(next, running.config)).toEqual(running);
     expect(ranges(parseConfig(next))).toEqual(["a 10.0.0.0/26", "b 10.0.0.64/26 10.0.1.0/25"]);
   });
 
   it("is seen through the mapped form, and not between families", () => {
-    expect(errorsOf([pool("p", { addresses: ["10.0.0.0/24", "::ffff:10.0.0.9/128"] })])).toHaveLength(1);
+    expect(
+      errorsOf([pool("p", { addresses: ["10.0.0.0/24", "::ffff:10.0.0.9/128"] })]),
+    ).toHaveLength(1);
     expect(errorsOf([pool("p", { addresses: ["0.0.0.0/0", "::/0"] })])).toEqual([]);
   });
 
   it("leaves each address to the first pool that has it", () => {
-    const entry = fc.tuple(fc.nat(40), fc.nat(12)).map(([start, length]) => [start, start + length] as const);
-    fc.assert(fc.property(fc.array(entry, { minLength: 1, maxLength: 9 }), (entries) => {
-      const { config, errors } = parseConfig({ pools: entries.map(([first, last], index) => pool(`p${index}`, { addresses: [`10.0.0.${first}-10.0.0.${last}`] })), l2Advertisements: [] });
-      for (let last = 0; last <= 52; last++) {
-        const owners = [...config.pools.values()].filter(({ ranges }) => ranges.some((range) => rangeContains(range, parseIpAddress(`10.0.0.${last}`))));
-        expect(owners.map(({ name }) => name)).toEqual(entries.flatMap(([from, to], index) => (from <= last && last <= to ? [`p${index}`] : [])).slice(0, 1));
-      }
-      expect(errors.map(({ name }) => name)).toEqual(entries.flatMap(([from, to], index) => (entries.slice(0, index).some(([first, last]) => first <= to && from <= last) ? [`p${index}`] : [])));
-    }));
+    const entry = fc
+      .tuple(fc.nat(40), fc.nat(12))
+      .map(([start, length]) => [start, start + length] as const);
+    fc.assert(
+      fc.property(fc.array(entry, { minLength: 1, maxLength: 9 }), (entries) => {
+        const { config, errors } = parseConfig({
+          pools: entries.map(([first, last], index) =>
+            pool(`p${index}`, { addresses: [`10.0.0.${first}-10.0.0.${last}`] }),
+          ),
+          l2Advertisements: [],
+        });
+        for (let last = 0; last <= 52; last++) {
+          const owners = [...config.pools.values()].filter(({ ranges }) =>
+            ranges.some((range) => rangeContains(range, parseIpAddress(`10.0.0.${last}`))),
+          );
+          expect(owners.map(({ name }) => name)).toEqual(
+            entries
+              .flatMap(([from, to], index) => (from <= last && last <= to ? [`p${index}`] : []))
+              .slice(0, 1),
+          );
+        }
+        expect(errors.map(({ name }) => name)).toEqual(
+          entries.flatMap(([from, to], index) =>
+            entries.slice(0, index).some(([first, last]) => first <= to && from <= last)
+              ? [`p${index}`]
+              : [],
+          ),
+        );
+      }),
+    );
   });
 });
 
 describe("an advertisement", () => {
   const pools = [
-    pool("red", { addresses: ["10.0.0.0/24"] }, { color: "red" }), pool("blue", { addresses: ["10.0.1.0/24"] }, { color: "blue" }), pool("plain", { addresses: ["10.0.2.0/24"] }),
+    pool("red", { addresses: ["10.0.0.0/24"] }, { color: "red" }),
+    pool("blue", { addresses: ["10.0.1.0/24"] }, { color: "blue" }),
+    pool("plain", { addresses: ["10.0.2.0/24"] }),
   ];
   it.each([
     [undefined, ["blue", "plain", "red"]],
@@ -151,51 +308,129 @@ describe("an advertisement", () => {
     [{ ipAddressPools: ["unknown"] }, []],
     [{ ipAddressPools: ["*"] }, ["blue", "plain", "red"]],
     [{ ipAddressPoolSelectors: [{ matchLabels: { color: "green" } }] }, []],
-    [{ ipAddressPools: ["plain"], ipAddressPoolSelectors: [{ matchLabels: { color: "red" } }] }, ["plain", "red"]],
-    [{ ipAddressPools: ["red"], ipAddressPoolSelectors: [{ matchExpressions: [{ key: "color", operator: "Exists" }] }] }, ["blue", "red"]],
+    [
+      { ipAddressPools: ["plain"], ipAddressPoolSelectors: [{ matchLabels: { color: "red" } }] },
+      ["plain", "red"],
+    ],
+    [
+      {
+        ipAddressPools: ["red"],
+        ipAddressPoolSelectors: [{ matchExpressions: [{ key: "color", operator: "Exists" }] }],
+      },
+      ["blue", "red"],
+    ],
   ])("with spec %j reaches the pools %j", (spec, names) => {
     expect(valid(pools, [advertisement(spec)]).l2Advertisements[0]?.pools).toEqual(names);
   });
 
   it("keeps selectors, interfaces and preferences", () => {
-    const selector = { matchLabels: { a: "b" }, matchExpressions: [{ key: "c", operator: "In", values: ["d"] }] };
-    expect(valid(pools, [advertisement({
-      nodeSelectors: [selector], serviceSelectors: [{}], interfaces: ["eth1", "eth0", "eth1"], preferredNodeSelectors: [{ weight: 100, preference: selector }],
-    })]).l2Advertisements[0]).toMatchObject({
-      name: "ad", nodeSelectors: [selector], serviceSelectors: [{ matchLabels: {}, matchExpressions: [] }], interfaces: ["eth1", "eth0"], preferredNodes: [{ weight: 100, preference: selector }],
+    const selector = {
+      matchLabels: { a: "b" },
+      matchExpressions: [{ key: "c", operator: "In", values: ["d"] }],
+    };
+    expect(
+      valid(pools, [
+        advertisement({
+          nodeSelectors: [selector],
+          serviceSelectors: [{}],
+          interfaces: ["eth1", "eth0", "eth1"],
+          preferredNodeSelectors: [{ weight: 100, preference: selector }],
+        }),
+      ]).l2Advertisements[0],
+    ).toMatchObject({
+      name: "ad",
+      nodeSelectors: [selector],
+      serviceSelectors: [{ matchLabels: {}, matchExpressions: [] }],
+      interfaces: ["eth1", "eth0"],
+      preferredNodes: [{ weight: 100, preference: selector }],
     });
   });
 
   it.each([
-    [{ ipAddressPools: ["red", "red"] }, "spec.ipAddressPools[1]", 'duplicate definition of ipAddressPools "red"'],
-    [{ nodeSelectors: [{ matchLabels: { a: "b" } }, {}, { matchLabels: { a: "b" } }] }, "spec.nodeSelectors[2]", 'duplicate definition of nodeSelectors "a=b"'],
-    [{ ipAddressPoolSelectors: [{}, {}] }, "spec.ipAddressPoolSelectors[1]", "duplicate definition of ipAddressPoolSelectors"],
-    [{ preferredNodeSelectors: [{ weight: 0, preference: {} }] }, "spec.preferredNodeSelectors[0].weight", "weight must be from 1 to 100, not 0"],
-    [{ preferredNodeSelectors: [{ weight: 101, preference: {} }] }, "spec.preferredNodeSelectors[0].weight", "weight must be from 1 to 100, not 101"],
-    [{ preferredNodeSelectors: [{ preference: {} }] }, "spec.preferredNodeSelectors[0].weight", "weight must be from 1 to 100"],
-    [{ preferredNodeSelectors: [{ weight: 3 }] }, "spec.preferredNodeSelectors[0].preference", "must be an object, not null"],
+    [
+      { ipAddressPools: ["red", "red"] },
+      "spec.ipAddressPools[1]",
+      'duplicate definition of ipAddressPools "red"',
+    ],
+    [
+      { nodeSelectors: [{ matchLabels: { a: "b" } }, {}, { matchLabels: { a: "b" } }] },
+      "spec.nodeSelectors[2]",
+      'duplicate definition of nodeSelectors "a=b"',
+    ],
+    [
+      { ipAddressPoolSelectors: [{}, {}] },
+      "spec.ipAddressPoolSelectors[1]",
+      "duplicate definition of ipAddressPoolSelectors",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 0, preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100, not 0",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 101, preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100, not 101",
+    ],
+    [
+      { preferredNodeSelectors: [{ preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 3 }] },
+      "spec.preferredNodeSelectors[0].preference",
+      "must be an object, not null",
+    ],
     [{ interfaces: [3] }, "spec.interfaces[0]", "must be a string, not a number"],
     ["x", "spec", "must be an object, not a string"],
   ])("with spec %j has an error at %s", (spec, path, message) => {
-    expect(errorsOf(pools, [advertisement(spec)])).toEqual([{ kind: "L2Advertisement", name: "ad", path, message: expect.stringContaining(message) }]);
+    expect(errorsOf(pools, [advertisement(spec)])).toEqual([
+      { kind: "L2Advertisement", name: "ad", path, message: expect.stringContaining(message) },
+    ]);
   });
 });
 
 describe("next hops", () => {
-  const nextHopsOf = (nextHops: string[]): readonly string[] | undefined => valid([pool("p", { addresses: ["10.0.0.0/24"] })], [advertisement({ nextHops })]).l2Advertisements[0]?.nextHops;
+  const nextHopsOf = (nextHops: string[]): readonly string[] | undefined =>
+    valid([pool("p", { addresses: ["10.0.0.0/24"] })], [advertisement({ nextHops })])
+      .l2Advertisements[0]?.nextHops;
 
   it("are single addresses and ranges of both families", () => {
-    expect(nextHopsOf(["192.0.2.1-192.0.2.2", "192.0.2.2", "2001:db8::/127"])).toEqual(["192.0.2.1", "192.0.2.2", "2001:db8::", "2001:db8::1"]);
+    expect(nextHopsOf(["192.0.2.1-192.0.2.2", "192.0.2.2", "2001:db8::/127"])).toEqual([
+      "192.0.2.1",
+      "192.0.2.2",
+      "2001:db8::",
+      "2001:db8::1",
+    ]);
     expect(nextHopsOf([])).toBeUndefined();
   });
 
   it("are bounded, and no pool should have them", () => {
-    expect(errorsOf([], [advertisement({ nextHops: ["2001:db8::/64"] })])).toEqual([expect.objectContaining({ path: "spec.nextHops[0]", message: expect.stringContaining("more than 64 next hops") })]);
-    expect(errorsOf([pool("p", { addresses: ["192.0.2.0/24"] })], [advertisement({ nextHops: ["192.0.2.9"] })])).toEqual([expect.objectContaining({ path: "spec.nextHops", message: expect.stringContaining('192.0.2.9 is in the pool "p"') })]);
+    expect(errorsOf([], [advertisement({ nextHops: ["2001:db8::/64"] })])).toEqual([
+      expect.objectContaining({
+        path: "spec.nextHops[0]",
+        message: expect.stringContaining("more than 64 next hops"),
+      }),
+    ]);
+    expect(
+      errorsOf(
+        [pool("p", { addresses: ["192.0.2.0/24"] })],
+        [advertisement({ nextHops: ["192.0.2.9"] })],
+      ),
+    ).toEqual([
+      expect.objectContaining({
+        path: "spec.nextHops",
+        message: expect.stringContaining('192.0.2.9 is in the pool "p"'),
+      }),
+    ]);
   });
 
   it("stay in use if a pool contains one of them", () => {
-    const { config } = parseConfig({ pools: [pool("p", { addresses: ["192.0.2.0/24"] })], l2Advertisements: [advertisement({ nextHops: ["192.0.2.9", "198.51.100.1"] })] });
+    const { config } = parseConfig({
+      pools: [pool("p", { addresses: ["192.0.2.0/24"] })],
+      l2Advertisements: [advertisement({ nextHops: ["192.0.2.9", "198.51.100.1"] })],
+    });
     expect(config.l2Advertisements[0]?.nextHops).toEqual(["192.0.2.9", "198.51.100.1"]);
   });
 });
@@ -205,10 +440,18 @@ describe("an object with an error", () => {
     const good = pool("good", { addresses: ["10.0.0.0/24"] });
     const ad = advertisement({}, "ad");
     const before = valid([good, pool("bad", { addresses: ["10.0.1.0/24"] })], [ad]);
-    const next = { pools: [good, pool("bad", { addresses: ["10.0.1.0/24", "x"] })], l2Advertisements: [ad, advertisement({ interfaces: 1 }, "wrong")] };
+    const next = {
+      pools: [good, pool("bad", { addresses: ["10.0.1.0/24", "x"] })],
+      l2Advertisements: [ad, advertisement({ interfaces: 1 }, "wrong")],
+    };
     expect(parseConfig(next, before).config).toEqual(before);
     const fresh = parseConfig(next);
-    expect([...fresh.config.pools.values()].map(({ name, ranges }) => [name, ranges.length])).toEqual([["bad", 0], ["good", 1]]);
+    expect(
+      [...fresh.config.pools.values()].map(({ name, ranges }) => [name, ranges.length]),
+    ).toEqual([
+      ["bad", 0],
+      ["good", 1],
+    ]);
     expect(fresh.config.l2Advertisements).toEqual(before.l2Advertisements);
     expect(fresh.errors.map(({ name }) => name)).toEqual(["bad", "wrong"]);
   });
@@ -216,38 +459,97 @@ describe("an object with an error", () => {
 
 describe("the whole", () => {
   it("collects the errors of all objects, whatever their order", () => {
-    const pools = [pool("z", { addresses: ["x", "y"] }), pool("a", { addresses: [] }), pool("m", { addresses: ["10.0.0.0/8"] })];
+    const pools = [
+      pool("z", { addresses: ["x", "y"] }),
+      pool("a", { addresses: [] }),
+      pool("m", { addresses: ["10.0.0.0/8"] }),
+    ];
     const ads = [advertisement({ interfaces: {} }, "b"), advertisement({ nodeSelectors: 1 }, "a")];
     const errors = errorsOf(pools, ads);
-    expect(errors.map(({ name, path }) => `${name} ${path}`)).toEqual(["a spec.addresses", "z spec.addresses[0]", "z spec.addresses[1]", "a spec.nodeSelectors", "b spec.interfaces"]);
+    expect(errors.map(({ name, path }) => `${name} ${path}`)).toEqual([
+      "a spec.addresses",
+      "z spec.addresses[0]",
+      "z spec.addresses[1]",
+      "a spec.nodeSelectors",
+      "b spec.interfaces",
+    ]);
     expect(errorsOf(pools.toReversed(), ads.toReversed())).toEqual(errors);
   });
 
   it("gives pools in the order of their names", () => {
-    expect([...valid([pool("b", { addresses: ["10.0.0.0/30"] }), pool("a", { addresses: ["10.0.1.0/30"] })]).pools.keys()]).toEqual(["a", "b"]);
+    expect([
+      ...valid([
+        pool("b", { addresses: ["10.0.0.0/30"] }),
+        pool("a", { addresses: ["10.0.1.0/30"] }),
+      ]).pools.keys(),
+    ]).toEqual(["a", "b"]);
   });
 
   it("cuts a message that quotes megabytes", () => {
-    expect(errorsOf([pool("p", { addresses: ["x".repeat(1_000_000)] })])[0]?.message.length).toBeLessThan(600);
+    expect(
+      errorsOf([pool("p", { addresses: ["x".repeat(1_000_000)] })])[0]?.message.length,
+    ).toBeLessThan(600);
   });
 
   it("answers any JSON with a config or with errors, never with an exception", () => {
-    const fields = ["addresses", "autoAssign", "serviceAllocation", "namespaces", "serviceSelectors", "ipAddressPools", "ipAddressPoolSelectors", "nodeSelectors", "preferredNodeSelectors",
-      "weight", "preference", "interfaces", "matchLabels", "matchExpressions", "key", "operator", "values", "__proto__", "constructor"];
+    const fields = [
+      "addresses",
+      "autoAssign",
+      "serviceAllocation",
+      "namespaces",
+      "serviceSelectors",
+      "ipAddressPools",
+      "ipAddressPoolSelectors",
+      "nodeSelectors",
+      "preferredNodeSelectors",
+      "weight",
+      "preference",
+      "interfaces",
+      "matchLabels",
+      "matchExpressions",
+      "key",
+      "operator",
+      "values",
+      "__proto__",
+      "constructor",
+    ];
     const { json } = fc.letrec<{ json: unknown }>((tie) => ({
-      json: fc.oneof({ maxDepth: 5 },
-        fc.constantFrom<unknown>(null, true, 1, -0.5, "", "10.0.0.0/24", "10.0.0.0-10.0.0.9", "In", "Exists", "a", "é", "x".repeat(70)),
+      json: fc.oneof(
+        { maxDepth: 5 },
+        fc.constantFrom<unknown>(
+          null,
+          true,
+          1,
+          -0.5,
+          "",
+          "10.0.0.0/24",
+          "10.0.0.0-10.0.0.9",
+          "In",
+          "Exists",
+          "a",
+          "é",
+          "x".repeat(70),
+        ),
         fc.array(tie("json"), { maxLength: 4 }),
-        fc.array(fc.tuple(fc.constantFrom(...fields), tie("json")), { maxLength: 6 }).map((entries) => Object.fromEntries(entries))),
+        fc
+          .array(fc.tuple(fc.constantFrom(...fields), tie("json")), { maxLength: 6 })
+          .map((entries) => Object.fromEntries(entries)),
+      ),
     }));
     let invalid = 0;
     let total = 0;
-    fc.assert(fc.property(json, json, (poolSpec, adSpec) => {
-      const result = parseConfig({ pools: [pool("p", poolSpec)], l2Advertisements: [advertisement(adSpec)] });
-      total++;
-      if (result.errors.length > 0) invalid++;
-      for (const error of result.errors) expect(error.path).toMatch(/^spec/);
-    }), { numRuns: 2_000 });
+    fc.assert(
+      fc.property(json, json, (poolSpec, adSpec) => {
+        const result = parseConfig({
+          pools: [pool("p", poolSpec)],
+          l2Advertisements: [advertisement(adSpec)],
+        });
+        total++;
+        if (result.errors.length > 0) invalid++;
+        for (const error of result.errors) expect(error.path).toMatch(/^spec/);
+      }),
+      { numRuns: 2_000 },
+    );
     expect(invalid).toBeGreaterThan(total / 2);
   });
 });

@@ -1,13 +1,13 @@
 /**
- * Turns custom resources into the Config that they make together, and a list of errors. Unknown fields are ignored. Pure, and
- * never throws.
+ * Turns custom resources into the Config that they make together, and a list of errors. Unknown
+ * fields are ignored. Pure, and never throws.
  */
 import type { CustomResource } from "../kube/objects.ts";
+import { checkEach } from "./check-each.ts";
 import type { Config, Pool, Reading } from "./config.ts";
 import { readIpAddressPool, withoutOverlaps } from "./ip-address-pool.ts";
-import { checkEach } from "./check-each.ts";
-import { checkNextHops } from "./next-hops.ts";
 import { readL2Advertisement } from "./l2-advertisement.ts";
+import { checkNextHops } from "./next-hops.ts";
 import { RangeSet } from "./range-set.ts";
 
 /** All resources in Herald's namespace that configure it, in any order. */
@@ -16,7 +16,11 @@ export interface ConfigResources {
   readonly l2Advertisements: readonly CustomResource[];
 }
 
-/** Reads the configuration. @param previous the one in use, which decides in conflicts. */
+/**
+ * Reads the configuration.
+ *
+ * @param previous the one in use, which decides in conflicts.
+ */
 export function parseConfig(resources: ConfigResources, previous?: Config): Reading<Config> {
   const defined = new RangeSet<string>();
   const pools = checkEach({
@@ -24,7 +28,13 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Read
     objects: resources.pools,
     previous: previous?.pools,
     read: readIpAddressPool,
-    spare: (name): Pool => ({ name, ranges: [], autoAssign: false, avoidBuggyIps: false, hasError: true }),
+    spare: (name): Pool => ({
+      name,
+      ranges: [],
+      autoAssign: false,
+      avoidBuggyIps: false,
+      hasError: true,
+    }),
     claims: ({ ranges }) => ranges,
     fit: (pool, errors) => withoutOverlaps(pool, errors, defined),
   });
@@ -32,19 +42,34 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Read
   const l2Advertisements = checkEach({
     kind: "L2Advertisement",
     objects: resources.l2Advertisements,
-    previous: new Map(previous?.l2Advertisements.map((advertisement) => [advertisement.name, advertisement])),
+    previous: new Map(
+      previous?.l2Advertisements.map((advertisement) => [advertisement.name, advertisement]),
+    ),
     read: (object, errors) => readL2Advertisement(object, errors, selectable),
     fit: (advertisement, errors) => {
       checkNextHops(advertisement, errors, pools.valid.values());
       return withDeletedPools(advertisement, previous?.l2Advertisements, resources.pools);
     },
   });
-  return { config: { pools: pools.valid, l2Advertisements: [...l2Advertisements.valid.values()] }, errors: [...pools.errors, ...l2Advertisements.errors] };
+  return {
+    config: { pools: pools.valid, l2Advertisements: [...l2Advertisements.valid.values()] },
+    errors: [...pools.errors, ...l2Advertisements.errors],
+  };
 }
 
-/** The advertisement with the deleted pools that it included before. Services can have their addresses for some time. */
-export function withDeletedPools<T extends { readonly name: string; readonly pools: readonly string[] }>(advertisement: T, previous: readonly T[] = [], pools: readonly CustomResource[] = []): T {
+/**
+ * The advertisement with the deleted pools that it included before. Services can have their
+ * addresses for some time.
+ */
+export function withDeletedPools<
+  T extends { readonly name: string; readonly pools: readonly string[] },
+>(advertisement: T, previous: readonly T[] = [], pools: readonly CustomResource[] = []): T {
   const former = previous.find(({ name }) => name === advertisement.name)?.pools ?? [];
-  const deleted = former.filter((name) => pools.every(({ metadata }) => metadata.name !== name) && !advertisement.pools.includes(name));
-  return deleted.length === 0 ? advertisement : { ...advertisement, pools: [...advertisement.pools, ...deleted].sort() };
+  const deleted = former.filter(
+    (name) =>
+      pools.every(({ metadata }) => metadata.name !== name) && !advertisement.pools.includes(name),
+  );
+  return deleted.length === 0
+    ? advertisement
+    : { ...advertisement, pools: [...advertisement.pools, ...deleted].sort() };
 }

@@ -11,7 +11,14 @@ describe("RangeSet", () => {
     expect(add(10n, 20n, "a")).toEqual([[[10n, 20n]], undefined]);
     expect(add(20n, 30n, "b")).toEqual([[[21n, 30n]], "a"]);
     expect(add(40n, 50n, "c")).toEqual([[[40n, 50n]], undefined]);
-    expect(add(0n, 100n, "d")).toEqual([[[0n, 9n], [31n, 39n], [51n, 100n]], "a"]);
+    expect(add(0n, 100n, "d")).toEqual([
+      [
+        [0n, 9n],
+        [31n, 39n],
+        [51n, 100n],
+      ],
+      "a",
+    ]);
     expect(add(12n, 45n, "e")).toEqual([[], "a"]);
     expect(set.add({ family: "IPv6", first: 12n, last: 13n }, "f").overlapped).toBeUndefined();
   });

@@ -10,8 +10,14 @@ export class RangeSet<Note> {
   /** By family, sorted. */
   readonly #sorted: Record<IpRange["family"], Member<Note>[]> = { IPv4: [], IPv6: [] };
 
-  /** Adds the parts of the range that are free, and returns them. `overlapped`: the note of the first range that has the rest. */
-  add(range: IpRange, note: Note): { readonly free: readonly IpRange[]; readonly overlapped: Note | undefined } {
+  /**
+   * Adds the parts of the range that are free, and returns them. `overlapped`: the note of the
+   * first range that has the rest.
+   */
+  add(
+    range: IpRange,
+    note: Note,
+  ): { readonly free: readonly IpRange[]; readonly overlapped: Note | undefined } {
     const list = this.#sorted[range.family];
     let low = 0;
     let high = list.length;
@@ -31,7 +37,11 @@ export class RangeSet<Note> {
       members.push({ range: { ...range, first, last }, note });
     };
     let end = low;
-    for (let member = list[end]; member !== undefined && member.range.first <= range.last; member = list[++end]) {
+    for (
+      let member = list[end];
+      member !== undefined && member.range.first <= range.last;
+      member = list[++end]
+    ) {
       take(member.range.first - 1n);
       members.push(member);
       first = member.range.last + 1n;

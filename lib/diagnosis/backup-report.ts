@@ -1,4 +1,7 @@
-/** The nodes that can take over the address of a Service. Computed for single Services, because it takes long for thousands. */
+/**
+ * The nodes that can take over the address of a Service. Computed for single Services, because it
+ * takes long for thousands.
+ */
 import type { ClusterView } from "./cluster-view.ts";
 import { Succession } from "./succession.ts";
 
@@ -17,5 +20,8 @@ export function backupOf(service: string, view: ClusterView): BackupReport | und
   if (row === undefined) return { others: [] };
   const succession = new Succession(view);
   const next = succession.next(row, leader);
-  return { ...(next === undefined ? {} : { next }), others: succession.namesOf(row).filter((node) => node !== leader) };
+  return {
+    ...(next === undefined ? {} : { next }),
+    others: succession.namesOf(row).filter((node) => node !== leader),
+  };
 }

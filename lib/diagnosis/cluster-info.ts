@@ -1,10 +1,10 @@
-/** What the answer for every Service depends on, apart from the Service itself. */
-import { Coverage, type NodeFacts } from "../placement/eligibility.ts";
 import type { Config } from "../config/config.ts";
 import type { BgpConfig } from "../config/parse-bgp.ts";
+/** What the answer for every Service depends on, apart from the Service itself. */
+import { Coverage, type NodeFacts } from "../placement/eligibility.ts";
 import type { NextHop } from "./next-hops.ts";
-import type { SessionStatus } from "./speaker-statuses.ts";
 import type { Speakers } from "./speaker-settings.ts";
+import type { SessionStatus } from "./speaker-statuses.ts";
 
 export interface ClusterParts {
   /** Herald's own namespace. */
@@ -29,6 +29,9 @@ export class ClusterInfo {
   constructor(parts: ClusterParts) {
     this.parts = parts;
     // Only the interfaces depend on the own node, and the model doesn't use them.
-    this.coverage = new Coverage(parts.config, parts.nodes, { ...parts.speakers.settings, node: "" });
+    this.coverage = new Coverage(parts.config, parts.nodes, {
+      ...parts.speakers.settings,
+      node: "",
+    });
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Explains a cluster: every Service, pool, node, and BGP session, and everything that is wrong. The result is plain data with the
- * words already in it. `kubectl herald` and the other interfaces show it as it is, so that they all say the same.
+ * Explains a cluster: every Service, pool, node, and BGP session, and everything that is wrong. The
+ * result is plain data with the words already in it. `kubectl herald` and the other interfaces show
+ * it as it is, so that they all say the same.
  */
 import { annotationProblems } from "./checks/annotation-problems.ts";
 import { classProblems } from "./checks/class-problems.ts";
@@ -59,7 +60,13 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...annotationProblems(view),
   ];
   // Speakers and tests can find the same fault.
-  const unique = [...new Map(problems.toReversed().map((problem) => [JSON.stringify([problem.reason, problem.subject]), problem])).values()].toReversed();
+  const unique = [
+    ...new Map(
+      problems
+        .toReversed()
+        .map((problem) => [JSON.stringify([problem.reason, problem.subject]), problem]),
+    ).values(),
+  ].toReversed();
   const isError = ({ severity }: Problem): boolean => severity === "error";
   return {
     at: snapshot.at,

@@ -20,22 +20,40 @@ export interface NodeReport {
 const ANYWHERE: Serving = { any: true, nodes: new Map(), ending: new Map() };
 
 export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterView): NodeReport[] {
-  const { speakers: { ready, all, settings }, config, bgp } = parts;
+  const {
+    speakers: { ready, all, settings },
+    config,
+    bgp,
+  } = parts;
   const advertisements = [...config.l2Advertisements, ...bgp.advertisements];
   const entries = [...services.values()];
   const led = Map.groupBy(entries, ({ leader }) => leader?.node);
-  const routes = Map.groupBy(entries.flatMap((entry) => entry.routes), ({ node }) => node);
+  const routes = Map.groupBy(
+    entries.flatMap((entry) => entry.routes),
+    ({ node }) => node,
+  );
   return snapshot.nodes.map((node) => {
     const facts = nodeFacts(node);
     const { name } = facts;
     const speaker = ready.has(name) ? "ready" : all.has(name) ? "notReady" : "missing";
-    const blocked = advertisements.length === 0 ? "" : describeObstacles([facts], { service: { localTraffic: false }, serving: ANYWHERE, advertisements, settings });
+    const blocked =
+      advertisements.length === 0
+        ? ""
+        : describeObstacles([facts], {
+            service: { localTraffic: false },
+            serving: ANYWHERE,
+            advertisements,
+            settings,
+          });
     const obstacle = speaker === "ready" ? blocked : "no speaker is ready there";
     return {
       name,
       ready: !isNotReady(node),
       speaker,
-      leads: [...(led.get(name) ?? []).map(({ facts: { key } }) => key), ...parts.nextHops.filter((hop) => hop.node === name).map(({ address }) => address)],
+      leads: [
+        ...(led.get(name) ?? []).map(({ facts: { key } }) => key),
+        ...parts.nextHops.filter((hop) => hop.node === name).map(({ address }) => address),
+      ],
       bgpServices: routes.get(name)?.length ?? 0,
       ...(obstacle === "" ? {} : { obstacle }),
     };

@@ -20,10 +20,22 @@ export interface PoolUse {
   readonly free: number;
 }
 
-export function poolReport({ metadata: { name }, spec, status }: CustomResource, { cluster: { parts: { config, bgp } } }: ClusterView): PoolReport {
+export function poolReport(
+  { metadata: { name }, spec, status }: CustomResource,
+  {
+    cluster: {
+      parts: { config, bgp },
+    },
+  }: ClusterView,
+): PoolReport {
   const { addresses } = fieldsOf(spec);
   const counters = fieldsOf(status);
-  const including = (advertisements: readonly { readonly name: string; readonly pools: readonly string[] }[]): string[] => advertisements.filter(({ pools }) => pools.includes(name)).map((advertisement) => advertisement.name);
+  const including = (
+    advertisements: readonly { readonly name: string; readonly pools: readonly string[] }[],
+  ): string[] =>
+    advertisements
+      .filter(({ pools }) => pools.includes(name))
+      .map((advertisement) => advertisement.name);
   return {
     name,
     addresses: Array.isArray(addresses) ? addresses.map(textOf) : [],

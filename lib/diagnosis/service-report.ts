@@ -1,7 +1,7 @@
 /** The whole story of one Service. */
 import { IP_ALLOCATED_FROM_POOL } from "../config/annotations.ts";
-import { LEADER_REASONS } from "../placement/leader-reasons.ts";
 import type { Condition, Service } from "../kube/objects.ts";
+import { LEADER_REASONS } from "../placement/leader-reasons.ts";
 import { explainInterfaces } from "./blocked-interfaces.ts";
 import { addressConflict } from "./checks/network-problems.ts";
 import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "./cluster-view.ts";
@@ -16,9 +16,10 @@ export interface ServiceReport {
   readonly addresses: readonly string[];
   readonly pool?: string;
   /**
-   * `reachable`: a connection from another node worked. `announced`: a node announces the address, and nothing proves more.
-   * `unreachable`: no node announces the address, or clients fail. `starting`: the same, but the Service is new and waits for its pods.
-   * `pending`: it has no address.
+   * `reachable`: a connection from another node worked. `announced`: a node announces the address,
+   * and nothing proves more. `unreachable`: no node announces the address, or clients fail.
+   * `starting`: the same, but the Service is new and waits for its pods. `pending`: it has no
+   * address.
    */
   readonly state: "reachable" | "announced" | "unreachable" | "starting" | "pending";
   /** Whether a test shows that clients reach it. Absent if they don't. */
@@ -32,7 +33,11 @@ export interface ServiceReport {
   /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
   readonly bgp: readonly { readonly node: string; readonly peers: readonly string[] }[];
   /** Recent events of the Service, the oldest first. */
-  readonly history: readonly { readonly at: string; readonly reason: string; readonly message: string }[];
+  readonly history: readonly {
+    readonly at: string;
+    readonly reason: string;
+    readonly message: string;
+  }[];
 }
 
 export interface Layer2Report {
@@ -53,7 +58,9 @@ const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
 
 export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
   const { object, facts, leader, routes } = entry;
-  const pool = object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ?? poolOfService(facts, view.cluster)?.name;
+  const pool =
+    object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
+    poolOfService(facts, view.cluster)?.name;
   const events = view.events.get(subjectKey({ ...object.metadata, kind: "Service" })) ?? [];
   return {
     service: facts.key,
@@ -62,20 +69,50 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     ...stateOf(entry, view),
     ...(leader === undefined ? {} : { layer2: layer2Report(leader) }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
-    history: events.map((event) => ({ at: timeOf(event), reason: event.reason, message: event.message })),
+    history: events.map((event) => ({
+      at: timeOf(event),
+      reason: event.reason,
+      message: event.message,
+    })),
   };
 }
 
-function stateOf(entry: ServiceEntry, view: ClusterView): Pick<ServiceReport, "state" | "proof" | "summary" | "problem"> {
+function stateOf(
+  entry: ServiceEntry,
+  view: ClusterView,
+): Pick<ServiceReport, "state" | "proof" | "summary" | "problem"> {
   const reachability = reachabilityOf(entry, view.cluster);
-  if (reachability !== undefined && reachability.kind !== "unreachable") return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };
-  const explanation = reachability?.reason === "NotAnnouncedYet" ? explainInterfaces(entry, view) ?? addressConflict(entry, view) : undefined;
-  const { reason, message, nextStep, command } = explanation ?? reachability ?? explainPending(entry.object, view);
+  if (reachability !== undefined && reachability.kind !== "unreachable") {
+    return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };
+  }
+  const explanation =
+    reachability?.reason === "NotAnnouncedYet"
+      ? (explainInterfaces(entry, view) ?? addressConflict(entry, view))
+      : undefined;
+  const { reason, message, nextStep, command } =
+    explanation ?? reachability ?? explainPending(entry.object, view);
   const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
-  return { state: reachability === undefined ? "pending" : isStarting(reason, entry, view) ? "starting" : "unreachable", summary: message, problem };
+  return {
+    state:
+      reachability === undefined
+        ? "pending"
+        : isStarting(reason, entry, view)
+          ? "starting"
+          : "unreachable",
+    summary: message,
+    problem,
+  };
 }
 
-function isStarting(reason: string, { object: { metadata: { creationTimestamp = "" } } }: ServiceEntry, { snapshot: { at } }: ClusterView): boolean {
+function isStarting(
+  reason: string,
+  {
+    object: {
+      metadata: { creationTimestamp = "" },
+    },
+  }: ServiceEntry,
+  { snapshot: { at } }: ClusterView,
+): boolean {
   const age = Date.parse(at) - Date.parse(creationTimestamp);
   return (reason === "NoPods" || reason === "NoReadyEndpoint") && age >= 0 && age < PODS_START_MS;
 }
@@ -85,9 +122,19 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
   if (condition !== undefined) {
     const { message, nextStep: advice } = splitAdvice(condition.message);
     const { nextStep, command } = pendingFix(condition.reason, service, cluster);
-    return { reason: condition.reason, message, nextStep: [advice, nextStep].filter((part) => part !== "").join(" "), command };
+    return {
+      reason: condition.reason,
+      message,
+      nextStep: [advice, nextStep].filter((part) => part !== "").join(" "),
+      command,
+    };
   }
-  return { reason: "NotAssignedYet", message: "Herald hasn't processed this Service yet.", nextStep: "Wait a few seconds. If nothing changes, check the pods of the controller.", command: `kubectl get pods --namespace ${cluster.parts.namespace} --selector app.kubernetes.io/component=controller` };
+  return {
+    reason: "NotAssignedYet",
+    message: "Herald hasn't processed this Service yet.",
+    nextStep: "Wait a few seconds. If nothing changes, check the pods of the controller.",
+    command: `kubectl get pods --namespace ${cluster.parts.namespace} --selector app.kubernetes.io/component=controller`,
+  };
 }
 
 /** The controller's condition about the address. */
@@ -97,7 +144,8 @@ export function assignmentOf(status: Service["status"]): Condition | undefined {
 
 /** Herald's messages end with a sentence about what to do. */
 export function splitAdvice(message: string): Pick<Explanation, "message" | "nextStep"> {
-  const [, what = message, advice = ""] = /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];
+  const [, what = message, advice = ""] =
+    /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];
   return { message: what, nextStep: advice };
 }
 

@@ -1,9 +1,29 @@
 /** The Kubernetes objects that the model reads, and where to find them. */
 import {
-  bfdProfiles, bgpAdvertisements, bgpPeers, bgpSessionStates, communities, configurationStates, endpointSlices, events, ipAddressPools, l2Advertisements, nodes, pods, serviceBgpStatuses,
-  serviceL2Statuses, services,
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  bgpSessionStates,
+  communities,
+  configurationStates,
+  type CoreEvent,
+  type CustomResource,
+  type EndpointSlice,
+  endpointSlices,
+  events,
+  ipAddressPools,
+  type KubeObject,
+  l2Advertisements,
+  type Node,
+  nodes,
+  type Pod,
+  pods,
+  type ResourceType,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
 } from "../kube/objects.ts";
-import type { CoreEvent, CustomResource, EndpointSlice, KubeObject, Node, Pod, ResourceType, Service } from "../kube/objects.ts";
 
 /** Objects as the API server returns them, in any order. The model changes none of them. */
 export interface SnapshotLists {
@@ -38,14 +58,27 @@ export interface Snapshot extends SnapshotLists {
 
 export interface SnapshotSource {
   readonly type: ResourceType<KubeObject>;
-  /** `own`: only the objects in Herald's namespace. `default`: only those in the namespace with this name. */
+  /**
+   * `own`: only the objects in Herald's namespace. `default`: only those in the namespace with this
+   * name.
+   */
   readonly scope: "cluster" | "own" | "default";
   readonly fieldSelector?: string;
 }
 
-/** Which objects to list. @param own Herald's namespace */
-export function selectionOf({ scope, fieldSelector }: SnapshotSource, own: string): { readonly namespace?: string; readonly fieldSelector?: string } {
-  return { ...(scope === "cluster" ? {} : { namespace: scope === "own" ? own : scope }), ...(fieldSelector === undefined ? {} : { fieldSelector }) };
+/**
+ * Which objects to list.
+ *
+ * @param own Herald's namespace
+ */
+export function selectionOf(
+  { scope, fieldSelector }: SnapshotSource,
+  own: string,
+): { readonly namespace?: string; readonly fieldSelector?: string } {
+  return {
+    ...(scope === "cluster" ? {} : { namespace: scope === "own" ? own : scope }),
+    ...(fieldSelector === undefined ? {} : { fieldSelector }),
+  };
 }
 
 /** What to list for a snapshot. */
@@ -67,5 +100,9 @@ export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSour
   events: { type: events, scope: "cluster", fieldSelector: "involvedObject.kind=Service" },
   // Nodes have no namespace, so their events are in this one.
   nodeEvents: { type: events, scope: "default", fieldSelector: "involvedObject.kind=Node" },
-  ownEvents: { type: events, scope: "own", fieldSelector: ["Pod", "Service", "Node"].map((kind) => `involvedObject.kind!=${kind}`).join() },
+  ownEvents: {
+    type: events,
+    scope: "own",
+    fieldSelector: ["Pod", "Service", "Node"].map((kind) => `involvedObject.kind!=${kind}`).join(),
+  },
 };

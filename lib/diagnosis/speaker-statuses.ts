@@ -1,4 +1,7 @@
-/** Reads the status objects that the speakers write. Another program could have written any content, so nothing is assumed. */
+/**
+ * Reads the status objects that the speakers write. Another program could have written any content,
+ * so nothing is assumed.
+ */
 import type { CustomResource } from "../kube/objects.ts";
 
 /** A ServiceL2Status: the node that answers for a Service on the local network. */
@@ -54,18 +57,36 @@ export interface SessionStatus {
 
 export function leaderStatus(resource: CustomResource): LeaderStatus {
   const status = fieldsOf(resource.status);
-  const interfaces = Array.isArray(status["interfaces"]) ? status["interfaces"].map((each) => textOf(fieldsOf(each)["name"])) : [];
-  return { service: serviceOf(status), node: textOf(status["node"]), since: textOf(status["since"]), reason: textOf(status["reason"]), mac: textOf(status["mac"]), interfaces, test: connectionTestStatus(fieldsOf(status["test"])) };
+  const interfaces = Array.isArray(status["interfaces"])
+    ? status["interfaces"].map((each) => textOf(fieldsOf(each)["name"]))
+    : [];
+  return {
+    service: serviceOf(status),
+    node: textOf(status["node"]),
+    since: textOf(status["since"]),
+    reason: textOf(status["reason"]),
+    mac: textOf(status["mac"]),
+    interfaces,
+    test: connectionTestStatus(fieldsOf(status["test"])),
+  };
 }
 
-function connectionTestStatus(test: Readonly<Record<string, unknown>>): ConnectionTestStatus | undefined {
+function connectionTestStatus(
+  test: Readonly<Record<string, unknown>>,
+): ConnectionTestStatus | undefined {
   const { from, result, mac } = test;
-  return result === undefined ? undefined : { from: textOf(from), result: textOf(result), mac: textOf(mac) };
+  return result === undefined
+    ? undefined
+    : { from: textOf(from), result: textOf(result), mac: textOf(mac) };
 }
 
 export function routeStatus(resource: CustomResource): RouteStatus {
   const status = fieldsOf(resource.status);
-  return { service: serviceOf(status), node: textOf(status["node"]), peers: Array.isArray(status["peers"]) ? status["peers"].map(textOf) : [] };
+  return {
+    service: serviceOf(status),
+    node: textOf(status["node"]),
+    peers: Array.isArray(status["peers"]) ? status["peers"].map(textOf) : [],
+  };
 }
 
 export function sessionStatus(resource: CustomResource): SessionStatus {

@@ -1,4 +1,7 @@
-/** Predicts which node leads an address next. The rules are those of the speakers, in `lib/placement/placement.ts`. */
+/**
+ * Predicts which node leads an address next. The rules are those of the speakers, in
+ * `lib/placement/placement.ts`.
+ */
 import type { AddressRow } from "../placement/address-table.ts";
 import type { Candidate } from "../placement/eligibility.ts";
 import { capOf, successorOf } from "../placement/placement.ts";
@@ -26,11 +29,17 @@ export class Succession {
   }
 
   /** The node that gets the group if `leader` can't lead it any more. Undefined if there is none. */
-  next({ group, candidates, order: own }: Pick<AddressRow, "group" | "candidates" | "order">, leader: string): string | undefined {
+  next(
+    { group, candidates, order: own }: Pick<AddressRow, "group" | "candidates" | "order">,
+    leader: string,
+  ): string | undefined {
     const { able, scores } = this.#able(candidates);
     const order = own?.filter((node) => scores.has(node)) ?? rank(group, able);
     const cap = capOf(this.#groups, able.length - Number(scores.has(leader)));
-    return successorOf({ nodes: order.filter((node) => node !== leader), scores }, (node) => (this.#loads.get(node) ?? 0) >= cap);
+    return successorOf(
+      { nodes: order.filter((node) => node !== leader), scores },
+      (node) => (this.#loads.get(node) ?? 0) >= cap,
+    );
   }
 
   /** The first of the candidates that can take the group, whatever else they lead. */

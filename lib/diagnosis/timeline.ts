@@ -22,7 +22,10 @@ export function timelineOf(services: readonly ServiceReport[]): TimelineEntry[] 
     });
     return told.map(({ at, node, cause }, index) => {
       const before = told[index - 1]?.node;
-      const move = before === undefined || before === node ? `${node} answers.` : `Moved from ${before} to ${node}.`;
+      const move =
+        before === undefined || before === node
+          ? `${node} answers.`
+          : `Moved from ${before} to ${node}.`;
       return { at, service, message: `${move} ${cause}`.trim() };
     });
   });

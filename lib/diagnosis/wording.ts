@@ -5,7 +5,8 @@ const MAX_NAMES = 3;
 
 /** "a", "a and b", "a, b, and c", or "a, b, c, and 5 more". */
 export function listOf(names: readonly string[], limit = MAX_NAMES): string {
-  const shown = names.length <= limit + 1 ? names : [...names.slice(0, limit), `${names.length - limit} more`];
+  const shown =
+    names.length <= limit + 1 ? names : [...names.slice(0, limit), `${names.length - limit} more`];
   if (shown.length <= 2) return shown.join(" and ");
   return `${shown.slice(0, -1).join(", ")}, and ${shown.at(-1)}`;
 }

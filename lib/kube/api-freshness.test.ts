@@ -3,8 +3,8 @@ import { FakeClock } from "../runtime/clock-fake.ts";
 import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { ApiFreshness } from "./api-freshness.ts";
-import { KubeError } from "./client.ts";
 import { FakeKubeClient } from "./client-fake.ts";
+import { KubeError } from "./client.ts";
 import { Informer } from "./informer.ts";
 import { nodes, services } from "./objects.ts";
 
@@ -25,10 +25,22 @@ function setUp(): Setup {
   const changes: string[] = [];
   const shared = { client, clock, random: seededRandom(1), log: silentLogger };
   const informers = [
-    new Informer({ ...shared, type: services, onChange: ({ object }) => void names.push(object.metadata.name) }),
-    new Informer({ ...shared, type: nodes, onChange: ({ object }) => void names.push(object.metadata.name) }),
+    new Informer({
+      ...shared,
+      type: services,
+      onChange: ({ object }) => void names.push(object.metadata.name),
+    }),
+    new Informer({
+      ...shared,
+      type: nodes,
+      onChange: ({ object }) => void names.push(object.metadata.name),
+    }),
   ];
-  const freshness = new ApiFreshness({ ...shared, followed: informers, onChange: (fresh) => void changes.push(`${clock.now()} ${fresh}`) });
+  const freshness = new ApiFreshness({
+    ...shared,
+    followed: informers,
+    onChange: (fresh) => void changes.push(`${clock.now()} ${fresh}`),
+  });
   for (const informer of informers) informer.start();
   freshness.start();
   const stop = async (): Promise<void> => {
@@ -78,7 +90,12 @@ describe("ApiFreshness", () => {
   test("one watch that is refused is enough not to be fresh", async () => {
     const { client, clock, freshness, stop } = setUp();
     await clock.advance(1_000);
-    client.failNext({ verb: "watch", plural: "nodes", times: 2, error: new KubeError({ code: 500, reason: "InternalError", message: "no" }) });
+    client.failNext({
+      verb: "watch",
+      plural: "nodes",
+      times: 2,
+      error: new KubeError({ code: 500, reason: "InternalError", message: "no" }),
+    });
     client.endWatches();
     await clock.advance(400);
     expect(freshness.fresh).toBe(false);

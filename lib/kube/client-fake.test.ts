@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { settle } from "../runtime/clock-fake.ts";
 import { clientCompliance } from "../../test/apiserver/client-compliance.ts";
-import { KubeError } from "./client.ts";
+import { settle } from "../runtime/clock-fake.ts";
 import { FakeKubeClient } from "./client-fake.ts";
+import { KubeError } from "./client.ts";
 import { configurationStates, nodes, services } from "./objects.ts";
 
 clientCompliance("fake", async () => ({ client: new FakeKubeClient(), tearDown: async () => {} }));
@@ -22,23 +22,38 @@ describe("FakeKubeClient", () => {
 
   test("what is stored can't be changed through what was given or taken", async () => {
     const fake = new FakeKubeClient();
-    const given = { metadata: { namespace: "a", name: "s" }, spec: { type: "LoadBalancer" as const } };
+    const given = {
+      metadata: { namespace: "a", name: "s" },
+      spec: { type: "LoadBalancer" as const },
+    };
     fake.put(services, given);
     given.metadata.name = "changed";
     const taken = fake.peek(services, { namespace: "a", name: "s" });
     if (taken !== undefined) taken.spec.type = "ClusterIP";
-    expect(fake.peekAll(services)[0]).toMatchObject({ metadata: { name: "s" }, spec: { type: "LoadBalancer" } });
+    expect(fake.peekAll(services)[0]).toMatchObject({
+      metadata: { name: "s" },
+      spec: { type: "LoadBalancer" },
+    });
   });
 
   test("a custom resource's status endpoint changes nothing but the status, and only spec changes count generations", async () => {
     const fake = new FakeKubeClient();
     const name = { namespace: "a", name: "c" };
     await fake.create(configurationStates, { metadata: name, spec: { a: 1 } });
-    const patched = await fake.patch(configurationStates, name, { metadata: { labels: { x: "y" } }, status: { ok: true } }, { subresource: "status" });
+    const patched = await fake.patch(
+      configurationStates,
+      name,
+      { metadata: { labels: { x: "y" } }, status: { ok: true } },
+      { subresource: "status" },
+    );
     expect(patched).toMatchObject({ status: { ok: true }, metadata: { generation: 1 } });
     expect(patched.metadata.labels).toBeUndefined();
-    expect((await fake.patch(configurationStates, name, { spec: { a: 2 } })).metadata.generation).toBe(2);
-    await expect(fake.patch(configurationStates, name, {}, { type: "strategic" })).rejects.toMatchObject({ code: 415 });
+    expect(
+      (await fake.patch(configurationStates, name, { spec: { a: 2 } })).metadata.generation,
+    ).toBe(2);
+    await expect(
+      fake.patch(configurationStates, name, {}, { type: "strategic" }),
+    ).rejects.toMatchObject({ code: 415 });
   });
 
   test("objects arrive as JSON: raw numbers are numbers, and undefined fields are missing", async () => {
@@ -46,8 +61,15 @@ describe("FakeKubeClient", () => {
     const name = { namespace: "a", name: "c" };
     await fake.create(configurationStates, { metadata: name, spec: { gone: undefined } });
     // The compiler's library doesn't know `JSON.rawJSON` yet.
-    const raw = (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON("9223372036854775807");
-    const patched = await fake.patch(configurationStates, name, { status: { count: raw } }, { subresource: "status" });
+    const raw = (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(
+      "9223372036854775807",
+    );
+    const patched = await fake.patch(
+      configurationStates,
+      name,
+      { status: { count: raw } },
+      { subresource: "status" },
+    );
     expect(patched.status).toEqual({ count: 2 ** 63 });
     expect(Object.keys(patched.spec ?? {})).toEqual([]);
   });
@@ -57,7 +79,9 @@ describe("FakeKubeClient", () => {
     fake.put(nodes, { metadata: { name: "n" } });
     const { signal } = new AbortController();
     fake.compact();
-    await expect(fake.watch(nodes, { resourceVersion: "1", signal }).next()).rejects.toMatchObject({ code: 410 });
+    await expect(fake.watch(nodes, { resourceVersion: "1", signal }).next()).rejects.toMatchObject({
+      code: 410,
+    });
     const { resourceVersion } = await fake.list(nodes);
     const next = fake.watch(nodes, { resourceVersion, signal }).next();
     await settle();

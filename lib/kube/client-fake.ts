@@ -1,14 +1,22 @@
 /**
- * An API server in memory, for tests: resource versions, conflicts, the status subresource, patches, and watches with history. It
- * has no admission, defaults, validation, garbage collection, or field ownership. It passes the tests in `client-compliance.ts`.
+ * An API server in memory, for tests: resource versions, conflicts, the status subresource,
+ * patches, and watches with history. It has no admission, defaults, validation, garbage collection,
+ * or field ownership. It passes the tests in `client-compliance.ts`.
  */
 import { isDeepStrictEqual } from "node:util";
-import { KubeError } from "./client.ts";
-import type { KubeClient, ListOptions, ObjectName, PatchOptions, WatchEvent, WatchOptions } from "./client.ts";
-import { FakeWatches } from "./watches-fake.ts";
+import {
+  type KubeClient,
+  KubeError,
+  type ListOptions,
+  type ObjectName,
+  type PatchOptions,
+  type WatchEvent,
+  type WatchOptions,
+} from "./client.ts";
+import type { KubeObject, ResourceType } from "./objects.ts";
 import { mergePatch, strategicMergePatch } from "./patch-fake.ts";
 import { matchesList } from "./selectors-fake.ts";
-import type { KubeObject, ResourceType } from "./objects.ts";
+import { FakeWatches } from "./watches-fake.ts";
 
 export type Verb = "get" | "list" | "watch" | "create" | "patch" | "delete";
 
@@ -31,7 +39,18 @@ export interface Call {
 }
 
 /** Kinds with a status subresource: their main endpoint ignores `status`. */
-const withStatus = new Set(["services", "nodes", "pods", "namespaces", "deployments", "ipaddresspools", "servicel2statuses", "configurationstates", "servicebgpstatuses", "bgpsessionstates"]);
+const withStatus = new Set([
+  "services",
+  "nodes",
+  "pods",
+  "namespaces",
+  "deployments",
+  "ipaddresspools",
+  "servicel2statuses",
+  "configurationstates",
+  "servicebgpstatuses",
+  "bgpsessionstates",
+]);
 
 /** See the head of the file. All objects are copied on their way in and out. */
 export class FakeKubeClient implements KubeClient {
@@ -46,12 +65,16 @@ export class FakeKubeClient implements KubeClient {
   #down = false;
   #hanging = false;
 
-  /** Creates or replaces an object with its status, without the rules of the API. Watches report it. Returns the stored object. */
+  /**
+   * Creates or replaces an object with its status, without the rules of the API. Watches report it.
+   * Returns the stored object.
+   */
   put<T extends KubeObject>(type: ResourceType<T>, object: T): T {
     const existing = this.#table(type).get(keyOf(object.metadata));
     const stored = structuredClone(object);
     stored.metadata.uid ??= existing?.metadata.uid ?? this.#newUid();
-    stored.metadata.creationTimestamp ??= existing?.metadata.creationTimestamp ?? "2026-01-01T00:00:00Z";
+    stored.metadata.creationTimestamp ??=
+      existing?.metadata.creationTimestamp ?? "2026-01-01T00:00:00Z";
     return this.#store(type, stored);
   }
 
@@ -74,7 +97,13 @@ export class FakeKubeClient implements KubeClient {
     this.#version += 1;
     const object = structuredClone(existing);
     object.metadata.resourceVersion = String(this.#version);
-    this.#watches.record({ version: this.#version, typeKey: typeKey(type), object, previous: existing, deleted: true });
+    this.#watches.record({
+      version: this.#version,
+      typeKey: typeKey(type),
+      object,
+      previous: existing,
+      deleted: true,
+    });
   }
 
   /** The next matching calls reject. */
@@ -94,7 +123,10 @@ export class FakeKubeClient implements KubeClient {
     if (down) this.#watches.end(unreachable());
   }
 
-  /** While true, no answer comes, as after a cable is cut: calls reject with code 0. Watches that were open stay silent, also afterwards. */
+  /**
+   * While true, no answer comes, as after a cable is cut: calls reject with code 0. Watches that
+   * were open stay silent, also afterwards.
+   */
   hang(hanging: boolean): void {
     this.#hanging = hanging;
     if (hanging) this.#watches.mute();
@@ -125,20 +157,32 @@ export class FakeKubeClient implements KubeClient {
     return structuredClone(this.#find(type, name));
   }
 
-  async list<T extends KubeObject>(type: ResourceType<T>, options: ListOptions = {}): Promise<{ items: T[]; resourceVersion: string }> {
+  async list<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: ListOptions = {},
+  ): Promise<{ items: T[]; resourceVersion: string }> {
     await this.#enter({ verb: "list", plural: type.plural });
-    const items = [...this.#table(type).values()].filter((object) => matchesList(object, options)).map((object) => structuredClone(object));
+    const items = [...this.#table(type).values()]
+      .filter((object) => matchesList(object, options))
+      .map((object) => structuredClone(object));
     const { transform } = options;
     // `transform` keeps the type, as ListOptions promises.
-    return { items: transform === undefined ? items : items.map((object) => transform(object) as T), resourceVersion: String(this.#version) };
+    return {
+      items: transform === undefined ? items : items.map((object) => transform(object) as T),
+      resourceVersion: String(this.#version),
+    };
   }
 
-  async *watch<T extends KubeObject>(type: ResourceType<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
+  async *watch<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: WatchOptions,
+  ): AsyncGenerator<WatchEvent<T>> {
     await this.#enter({ verb: "watch", plural: type.plural });
     const { transform } = options;
     for await (const event of this.#watches.follow(typeKey(type), options)) {
-      if (event.type === "BOOKMARK") yield event;
-      else {
+      if (event.type === "BOOKMARK") {
+        yield event;
+      } else {
         const copy = structuredClone(event.object);
         // The table of this type holds only objects of its shape, and `transform` keeps it.
         yield { type: event.type, object: (transform === undefined ? copy : transform(copy)) as T };
@@ -147,27 +191,55 @@ export class FakeKubeClient implements KubeClient {
   }
 
   async create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T> {
-    await this.#enter({ verb: "create", plural: type.plural, name: nameOf(object), body: asJson(object) });
+    await this.#enter({
+      verb: "create",
+      plural: type.plural,
+      name: nameOf(object),
+      body: asJson(object),
+    });
     const answer = this.#answers.get(typeKey(type));
     // An answer to a question of this type is an object of it.
     if (answer !== undefined) return structuredClone(answer(asJson(object))) as T;
     return structuredClone(this.#create(type, asJson(object)));
   }
 
-  async patch<T extends KubeObject>(type: ResourceType<T>, name: ObjectName, patch: object, options: PatchOptions = {}): Promise<T> {
+  async patch<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    patch: object,
+    options: PatchOptions = {},
+  ): Promise<T> {
     await this.#enter({ verb: "patch", plural: type.plural, name, body: asJson(patch), options });
     const copy = asJson(patch);
     const existing = this.#table(type).get(keyOf(name));
     if (existing === undefined && options.type === "apply" && options.subresource === undefined) {
       const fresh = copy as T;
-      return structuredClone(this.#create(type, { ...fresh, metadata: { ...fresh.metadata, ...name } }));
+      return structuredClone(
+        this.#create(type, { ...fresh, metadata: { ...fresh.metadata, ...name } }),
+      );
     }
     const found = this.#find(type, name);
-    if (options.type === "strategic" && type.group.includes(".") && !type.group.endsWith("k8s.io")) {
-      throw new KubeError({ code: 415, reason: "UnsupportedMediaType", message: "custom resources take no strategic merge patch" });
+    if (
+      options.type === "strategic" &&
+      type.group.includes(".") &&
+      !type.group.endsWith("k8s.io")
+    ) {
+      throw new KubeError({
+        code: 415,
+        reason: "UnsupportedMediaType",
+        message: "custom resources take no strategic merge patch",
+      });
     }
-    const patched = (options.type === "strategic" ? strategicMergePatch(found, copy) : mergePatch(found, copy)) as T;
-    return structuredClone(this.#update(type, { existing: found, next: patched, status: options.subresource === "status" }));
+    const patched = (
+      options.type === "strategic" ? strategicMergePatch(found, copy) : mergePatch(found, copy)
+    ) as T;
+    return structuredClone(
+      this.#update(type, {
+        existing: found,
+        next: patched,
+        status: options.subresource === "status",
+      }),
+    );
   }
 
   async delete<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<void> {
@@ -190,7 +262,9 @@ export class FakeKubeClient implements KubeClient {
     this.calls.push(call);
     await this.#reach();
     const index = this.#failures.findIndex(
-      ({ failure }) => (failure.verb ?? call.verb) === call.verb && (failure.plural ?? call.plural) === call.plural,
+      ({ failure }) =>
+        (failure.verb ?? call.verb) === call.verb &&
+        (failure.plural ?? call.plural) === call.plural,
     );
     const hit = this.#failures[index];
     if (hit === undefined) return;
@@ -209,7 +283,13 @@ export class FakeKubeClient implements KubeClient {
 
   #find<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): T {
     const existing = this.#table(type).get(keyOf(name));
-    if (existing === undefined) throw new KubeError({ code: 404, reason: "NotFound", message: `${type.plural} "${name.name}" not found` });
+    if (existing === undefined) {
+      throw new KubeError({
+        code: 404,
+        reason: "NotFound",
+        message: `${type.plural} "${name.name}" not found`,
+      });
+    }
     return existing;
   }
 
@@ -221,36 +301,71 @@ export class FakeKubeClient implements KubeClient {
   #create<T extends KubeObject>(type: ResourceType<T>, object: T): T {
     const stored = structuredClone(object);
     const { metadata } = stored;
-    if (metadata.resourceVersion !== undefined) throw new KubeError({ code: 500, reason: "InternalError", message: "resourceVersion should not be set on objects to be created" });
+    if (metadata.resourceVersion !== undefined) {
+      throw new KubeError({
+        code: 500,
+        reason: "InternalError",
+        message: "resourceVersion should not be set on objects to be created",
+      });
+    }
     const uid = this.#newUid();
     if (metadata.name === undefined || metadata.name === "") {
-      if (metadata.generateName === undefined) throw new KubeError({ code: 422, reason: "Invalid", message: "name or generateName is required" });
+      if (metadata.generateName === undefined) {
+        throw new KubeError({
+          code: 422,
+          reason: "Invalid",
+          message: "name or generateName is required",
+        });
+      }
       metadata.name = `${metadata.generateName}${uid.slice(-5)}`;
     }
-    if (this.#table(type).has(keyOf(metadata))) throw new KubeError({ code: 409, reason: "AlreadyExists", message: `${type.plural} "${metadata.name}" already exists` });
+    if (this.#table(type).has(keyOf(metadata))) {
+      throw new KubeError({
+        code: 409,
+        reason: "AlreadyExists",
+        message: `${type.plural} "${metadata.name}" already exists`,
+      });
+    }
     Object.assign(metadata, { uid, creationTimestamp: "2026-01-01T00:00:00Z" });
     if (countsGenerations(type)) metadata.generation = 1;
     if (withStatus.has(type.plural)) delete (stored as { status?: unknown }).status;
     return this.#store(type, stored);
   }
 
-  #update<T extends KubeObject>(type: ResourceType<T>, options: { existing: T; next: T; status: boolean }): T {
+  #update<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: { existing: T; next: T; status: boolean },
+  ): T {
     const { existing, next, status } = options;
     const asked = next.metadata.resourceVersion;
     if (asked !== undefined && asked !== existing.metadata.resourceVersion) {
-      throw conflict(type, "the object has been modified; please apply your changes to the latest version and try again");
+      throw conflict(
+        type,
+        "the object has been modified; please apply your changes to the latest version and try again",
+      );
     }
     const before = existing as T & { spec?: unknown; status?: unknown };
     let merged = next as T & { spec?: unknown; status?: unknown };
     if (status) {
-      // A custom resource's status endpoint changes nothing but the status; a built-in kind's takes metadata as well.
-      const kept = type.group === "metallb.io" ? { ...before } : { ...before, metadata: merged.metadata };
+      // A custom resource's status endpoint changes nothing but the status; a built-in kind's takes
+      // metadata as well.
+      const kept =
+        type.group === "metallb.io" ? { ...before } : { ...before, metadata: merged.metadata };
       merged = withField(kept, "status", merged.status);
-    } else if (withStatus.has(type.plural)) merged = withField(merged, "status", before.status);
+    } else if (withStatus.has(type.plural)) {
+      merged = withField(merged, "status", before.status);
+    }
     const { uid, creationTimestamp, generation, resourceVersion } = existing.metadata;
-    merged.metadata = { ...merged.metadata, ...(uid === undefined ? {} : { uid }), ...(creationTimestamp === undefined ? {} : { creationTimestamp }) };
+    merged.metadata = {
+      ...merged.metadata,
+      ...(uid === undefined ? {} : { uid }),
+      ...(creationTimestamp === undefined ? {} : { creationTimestamp }),
+    };
     if (resourceVersion !== undefined) merged.metadata.resourceVersion = resourceVersion;
-    if (countsGenerations(type)) merged.metadata.generation = (generation ?? 1) + (isDeepStrictEqual(before.spec, merged.spec) ? 0 : 1);
+    if (countsGenerations(type)) {
+      merged.metadata.generation =
+        (generation ?? 1) + (isDeepStrictEqual(before.spec, merged.spec) ? 0 : 1);
+    }
     // An update without a difference gets no new version, and no event.
     if (isDeepStrictEqual(existing, merged)) return existing;
     return this.#store(type, merged);
@@ -262,17 +377,30 @@ export class FakeKubeClient implements KubeClient {
     this.#version += 1;
     object.metadata.resourceVersion = String(this.#version);
     table.set(keyOf(object.metadata), object);
-    this.#watches.record({ version: this.#version, typeKey: typeKey(type), object, previous, deleted: false });
+    this.#watches.record({
+      version: this.#version,
+      typeKey: typeKey(type),
+      object,
+      previous,
+      deleted: false,
+    });
     return object;
   }
 }
 
-/** The object as the API server reads it: without undefined fields, and with `JSON.rawJSON` as numbers. */
+/**
+ * The object as the API server reads it: without undefined fields, and with `JSON.rawJSON` as
+ * numbers.
+ */
 function asJson<T extends object>(object: T): T {
   return JSON.parse(JSON.stringify(object)) as T;
 }
 
-function withField<T extends object>(object: T & { status?: unknown }, field: "status", value: unknown): T & { status?: unknown } {
+function withField<T extends object>(
+  object: T & { status?: unknown },
+  field: "status",
+  value: unknown,
+): T & { status?: unknown } {
   const copy = { ...object };
   if (value === undefined) delete copy[field];
   else copy[field] = value;
@@ -297,7 +425,11 @@ function nameOf(object: KubeObject): ObjectName {
 }
 
 function conflict(type: { plural: string }, message: string): KubeError {
-  return new KubeError({ code: 409, reason: "Conflict", message: `Operation cannot be fulfilled on ${type.plural}: ${message}` });
+  return new KubeError({
+    code: 409,
+    reason: "Conflict",
+    message: `Operation cannot be fulfilled on ${type.plural}: ${message}`,
+  });
 }
 
 function unreachable(): KubeError {

@@ -1,4 +1,7 @@
-/** The interface to the API server. `http-client.ts` is the real client, `fake-client.ts` the fake for tests. One suite tests both. */
+/**
+ * The interface to the API server. `http-client.ts` is the real client, `fake-client.ts` the fake
+ * for tests. One suite tests both.
+ */
 import type { KubeObject, ResourceType } from "./objects.ts";
 
 /** Names one object. `namespace` is absent for cluster-scoped kinds. */
@@ -13,14 +16,19 @@ export class KubeError extends Error {
   /** HTTP status; 0 when no answer came. */
   readonly code: number;
   /**
-   * `reason` of the Status object, such as "Conflict". With code 0: "Unreachable" without an answer, "Silent" for a watch that
-   * brought nothing for too long.
+   * `reason` of the Status object, such as "Conflict". With code 0: "Unreachable" without an
+   * answer, "Silent" for a watch that brought nothing for too long.
    */
   readonly reason: string;
   /** Seconds the server asks to wait (Retry-After), when it did. */
   readonly retryAfterSeconds: number | undefined;
 
-  constructor(options: { code: number; reason: string; message: string; retryAfterSeconds?: number | undefined }) {
+  constructor(options: {
+    code: number;
+    reason: string;
+    message: string;
+    retryAfterSeconds?: number | undefined;
+  }) {
     super(options.message);
     this.code = options.code;
     this.reason = options.reason;
@@ -61,13 +69,33 @@ export interface PatchOptions {
 /** Every call rejects with a KubeError. */
 export interface KubeClient {
   get<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<T>;
-  list<T extends KubeObject>(type: ResourceType<T>, options?: ListOptions): Promise<{ items: T[]; resourceVersion: string }>;
-  /** Returns when the server closes the watch. Throws a KubeError with code 410 when the version is too old. */
-  watch<T extends KubeObject>(type: ResourceType<T>, options: WatchOptions): AsyncIterable<WatchEvent<T>>;
+  list<T extends KubeObject>(
+    type: ResourceType<T>,
+    options?: ListOptions,
+  ): Promise<{ items: T[]; resourceVersion: string }>;
+  /**
+   * Returns when the server closes the watch. Throws a KubeError with code 410 when the version is
+   * too old.
+   */
+  watch<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: WatchOptions,
+  ): AsyncIterable<WatchEvent<T>>;
   create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T>;
-  /** With a `metadata.resourceVersion` in the patch, it rejects with code 409 when the object has another version. */
-  patch<T extends KubeObject>(type: ResourceType<T>, name: ObjectName, patch: object, options?: PatchOptions): Promise<T>;
+  /**
+   * With a `metadata.resourceVersion` in the patch, it rejects with code 409 when the object has
+   * another version.
+   */
+  patch<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    patch: object,
+    options?: PatchOptions,
+  ): Promise<T>;
   delete<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<void>;
-  /** Resolves when the API server answers a cheap question within this time (milliseconds). Needs no rights, and waits for no other call. */
+  /**
+   * Resolves when the API server answers a cheap question within this time (milliseconds). Needs no
+   * rights, and waits for no other call.
+   */
   probe(timeoutMs: number): Promise<void>;
 }

@@ -14,8 +14,25 @@ beforeEach(() => {
   client = new FakeKubeClient();
 });
 
-function pod(name: string, { labels = CHART, args = ["--port=7472"], phase = "Running", ...metadata }: { labels?: Record<string, string>; args?: string[]; phase?: string; deletionTimestamp?: string } = {}): void {
-  client.put(pods, { metadata: { name, namespace, labels, ...metadata }, spec: { containers: [{ name: "controller", args }] }, status: { phase } });
+function pod(
+  name: string,
+  {
+    labels = CHART,
+    args = ["--port=7472"],
+    phase = "Running",
+    ...metadata
+  }: {
+    labels?: Record<string, string>;
+    args?: string[];
+    phase?: string;
+    deletionTimestamp?: string;
+  } = {},
+): void {
+  client.put(pods, {
+    metadata: { name, namespace, labels, ...metadata },
+    spec: { containers: [{ name: "controller", args }] },
+    status: { phase },
+  });
 }
 
 test.each([CHART, MANIFESTS])("finds MetalLB's controller by %j", async (labels) => {
@@ -34,11 +51,20 @@ test("ignores MetalLB's speakers, pods that have ended or are about to, and Hera
 test("waits until MetalLB's controller has stopped, says so on its own pod, and asks an API server that is away until it answers", async () => {
   const clock = new FakeClock();
   const told: string[] = [];
-  const recorder: Pick<EventRecorder, "event"> = { event: ({ name }, { reason }) => void told.push(`${name ?? ""} ${reason}`) };
+  const recorder: Pick<EventRecorder, "event"> = {
+    event: ({ name }, { reason }) => void told.push(`${name ?? ""} ${reason}`),
+  };
   let isAlone = false;
   pod("controller-x");
   pod("herald-1", { labels: {} });
-  const waiting = whenAlone({ client, clock, log: { debug() {}, info() {}, warn() {}, error() {} }, recorder, namespace, podName: "herald-1" }).then(() => (isAlone = true));
+  const waiting = whenAlone({
+    client,
+    clock,
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+    recorder,
+    namespace,
+    podName: "herald-1",
+  }).then(() => (isAlone = true));
   await clock.advance(10_000);
   client.outage(true);
   client.remove(pods, { namespace, name: "controller-x" });

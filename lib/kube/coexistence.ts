@@ -1,7 +1,7 @@
 /**
- * Waits while MetalLB's controller runs in Herald's namespace, because two controllers would take each other's addresses back.
- * Speakers of both can run at the same time. Herald checks this only before it starts to work, so the check never interrupts a
- * running installation.
+ * Waits while MetalLB's controller runs in Herald's namespace, because two controllers would take
+ * each other's addresses back. Speakers of both can run at the same time. Herald checks this only
+ * before it starts to work, so the check never interrupts a running installation.
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -10,23 +10,41 @@ import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { type Pod, pods } from "./objects.ts";
 
 /** Labels of MetalLB's controller: as its chart has them, and as its manifests have them. */
-const CONTROLLER_LABELS = ["app.kubernetes.io/name=metallb,app.kubernetes.io/component=controller", "app=metallb,component=controller"] as const;
+const CONTROLLER_LABELS = [
+  "app.kubernetes.io/name=metallb,app.kubernetes.io/component=controller",
+  "app=metallb,component=controller",
+] as const;
 /** Time between two checks (milliseconds). */
 const LOOK_MS = 1_000;
 
-/** The pod of MetalLB's controller, if there is one. @throws KubeError when the API server doesn't answer */
-export async function findMetalLb(client: Pick<KubeClient, "list">, namespace: string): Promise<Pod | undefined> {
-  const lists = await Promise.all(CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { namespace, labelSelector })));
+/**
+ * The pod of MetalLB's controller, if there is one.
+ *
+ * @throws KubeError when the API server doesn't answer
+ */
+export async function findMetalLb(
+  client: Pick<KubeClient, "list">,
+  namespace: string,
+): Promise<Pod | undefined> {
+  const lists = await Promise.all(
+    CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { namespace, labelSelector })),
+  );
   return lists.flatMap(({ items }) => items).find((pod) => !isOver(pod) && !isHerald(pod));
 }
 
 function isOver({ metadata, status }: Pod): boolean {
-  return metadata.deletionTimestamp !== undefined || status?.phase === "Succeeded" || status?.phase === "Failed";
+  return (
+    metadata.deletionTimestamp !== undefined ||
+    status?.phase === "Succeeded" ||
+    status?.phase === "Failed"
+  );
 }
 
 /** With the chart's value `nameOverride`, Herald's own pods can have MetalLB's labels. */
 function isHerald({ spec }: Pod): boolean {
-  return (spec?.containers ?? []).some(({ args = [] }) => args.some((word) => word.endsWith("controller.mjs")));
+  return (spec?.containers ?? []).some(({ args = [] }) =>
+    args.some((word) => word.endsWith("controller.mjs")),
+  );
 }
 
 export interface AloneOptions {
@@ -52,11 +70,23 @@ export async function whenAlone(options: AloneOptions): Promise<void> {
       await warnOnPod(options, message);
       isReported = true;
     } catch (error) {
-      log.warn("metalLbUnknown", { msg: "Couldn't check whether MetalLB's controller is running; trying again", error });
+      log.warn("metalLbUnknown", {
+        msg: "Couldn't check whether MetalLB's controller is running; trying again",
+        error,
+      });
     }
   }
 }
 
-async function warnOnPod({ client, recorder, namespace, podName: name }: AloneOptions, message: string): Promise<void> {
-  if (name !== "") recorder.event(referenceTo(pods, await client.get(pods, { namespace, name })), { type: "Warning", reason: "MetalLBRuns", message });
+async function warnOnPod(
+  { client, recorder, namespace, podName: name }: AloneOptions,
+  message: string,
+): Promise<void> {
+  if (name !== "") {
+    recorder.event(referenceTo(pods, await client.get(pods, { namespace, name })), {
+      type: "Warning",
+      reason: "MetalLBRuns",
+      message,
+    });
+  }
 }

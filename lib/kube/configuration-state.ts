@@ -1,6 +1,6 @@
 /**
- * The ConfigurationState of one program, as MetalLB's tools read it: whether the program accepts the newest configuration, and if
- * not, why.
+ * The ConfigurationState of one program, as MetalLB's tools read it: whether the program accepts
+ * the newest configuration, and if not, why.
  */
 import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -12,7 +12,10 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** Longest summary, in characters. The API server takes 32,768, which is too long to read. */
 const MAX_SUMMARY = 4_096;
-/** Time before an edited or deleted object is written again (milliseconds): another program may insist on its edit. */
+/**
+ * Time before an edited or deleted object is written again (milliseconds): another program may
+ * insist on its edit.
+ */
 const REWRITE_MS = 1_000;
 const KEY = "state";
 
@@ -51,7 +54,11 @@ export class ConfigurationStateWriter {
     const { client, clock, random, log, namespace, name } = options;
     this.#queue = new WorkQueue({ name: "configurationState", clock, random, log });
     this.#informer = new Informer({
-      client, clock, random, log, namespace,
+      client,
+      clock,
+      random,
+      log,
+      namespace,
       type: configurationStates,
       fieldSelector: `metadata.name=${name}`,
       onChange: () => {
@@ -76,21 +83,35 @@ export class ConfigurationStateWriter {
     await Promise.all([this.#informer.stop(), this.#queue.stop()]);
   }
 
-  /** Takes the errors of the newest configuration, one sentence each. Parts of it can be reported alone. Returns the result for all of it. */
+  /**
+   * Takes the errors of the newest configuration, one sentence each. Parts of it can be reported
+   * alone. Returns the result for all of it.
+   */
   report(ofPart: readonly string[], part = ""): Summary["result"] {
     this.#errors.set(part, ofPart);
     const errors = [...this.#errors.values()].flat();
     const result = errors.length === 0 ? "Valid" : "Invalid";
     if (this.#summary?.result !== result) this.#sinceWallMs = this.#options.clock.wallMs();
-    this.#summary = { result, errorSummary: errors.map((error) => `configuration error: ${error}`).join("\n").slice(0, MAX_SUMMARY) };
+    this.#summary = {
+      result,
+      errorSummary: errors
+        .map((error) => `configuration error: ${error}`)
+        .join("\n")
+        .slice(0, MAX_SUMMARY),
+    };
     this.#queue.add(KEY);
     return result;
   }
 
   #isWritten(): boolean {
     const { namespace, name } = this.#options;
-    const shown = this.#informer.get(`${namespace}/${name}`)?.status as Partial<Summary> | undefined;
-    return this.#summary === undefined || (shown?.result === this.#summary.result && shown.errorSummary === this.#summary.errorSummary);
+    const shown = this.#informer.get(`${namespace}/${name}`)?.status as
+      | Partial<Summary>
+      | undefined;
+    return (
+      this.#summary === undefined ||
+      (shown?.result === this.#summary.result && shown.errorSummary === this.#summary.errorSummary)
+    );
   }
 
   /** @throws KubeError */
@@ -109,8 +130,22 @@ export class ConfigurationStateWriter {
     const owner = await this.#options.owner();
     const kind = { apiVersion: "metallb.io/v1beta1", kind: "ConfigurationState" };
     const apply = { type: "apply", fieldManager, force: true } as const;
-    const metadata = { namespace, name, labels, ...(owner === undefined ? {} : { ownerReferences: [owner] }) };
+    const metadata = {
+      namespace,
+      name,
+      labels,
+      ...(owner === undefined ? {} : { ownerReferences: [owner] }),
+    };
     await client.patch(configurationStates, { namespace, name }, { ...kind, metadata }, apply);
-    await client.patch(configurationStates, { namespace, name }, { ...kind, metadata: { namespace, name }, status: { result, errorSummary, conditions: [condition] } }, { ...apply, subresource: "status" });
+    await client.patch(
+      configurationStates,
+      { namespace, name },
+      {
+        ...kind,
+        metadata: { namespace, name },
+        status: { result, errorSummary, conditions: [condition] },
+      },
+      { ...apply, subresource: "status" },
+    );
   }
 }

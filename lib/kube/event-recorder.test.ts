@@ -2,18 +2,38 @@ import { describe, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
-import { KubeError } from "./client.ts";
-import { EventRecorder, maxQueuedEvents, referenceTo, repeatWindowMs, type EventBody } from "./event-recorder.ts";
 import { FakeKubeClient } from "./client-fake.ts";
+import { KubeError } from "./client.ts";
+import {
+  EventRecorder,
+  maxQueuedEvents,
+  referenceTo,
+  repeatWindowMs,
+  type EventBody,
+} from "./event-recorder.ts";
 import { events, nodes, services } from "./objects.ts";
 
-const assigned: EventBody = { type: "Normal", reason: "IPAllocated", message: "Assigned 192.0.2.1" };
-const reference = referenceTo(services, { metadata: { namespace: "default", name: "svc", uid: "u" }, spec: {} });
+const assigned: EventBody = {
+  type: "Normal",
+  reason: "IPAllocated",
+  message: "Assigned 192.0.2.1",
+};
+const reference = referenceTo(services, {
+  metadata: { namespace: "default", name: "svc", uid: "u" },
+  spec: {},
+});
 
 function setUp(): { client: FakeKubeClient; clock: FakeClock; recorder: EventRecorder } {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
-  const recorder = new EventRecorder({ client, clock, random: seededRandom(1), log: silentLogger, component: "metallb-controller", host: "pod-1" });
+  const recorder = new EventRecorder({
+    client,
+    clock,
+    random: seededRandom(1),
+    log: silentLogger,
+    component: "metallb-controller",
+    host: "pod-1",
+  });
   return { client, clock, recorder };
 }
 
@@ -25,7 +45,13 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events)).toMatchObject([
       {
         metadata: { namespace: "default", name: expect.stringMatching(/^svc\.[0-9a-f]{12}$/) },
-        involvedObject: { apiVersion: "v1", kind: "Service", namespace: "default", name: "svc", uid: "u" },
+        involvedObject: {
+          apiVersion: "v1",
+          kind: "Service",
+          namespace: "default",
+          name: "svc",
+          uid: "u",
+        },
         ...assigned,
         source: { component: "metallb-controller", host: "pod-1" },
         firstTimestamp: "2026-01-01T00:00:00Z",
@@ -42,7 +68,9 @@ describe("EventRecorder", () => {
     recorder.event(reference, assigned);
     recorder.event(reference, assigned);
     await recorder.flush();
-    expect(client.peekAll(events)).toMatchObject([{ count: 3, lastTimestamp: "2026-01-01T00:01:00Z" }]);
+    expect(client.peekAll(events)).toMatchObject([
+      { count: 3, lastTimestamp: "2026-01-01T00:01:00Z" },
+    ]);
     recorder.event(reference, { ...assigned, message: "another" });
     await clock.advance(repeatWindowMs + 1);
     recorder.event(reference, assigned);
@@ -54,7 +82,9 @@ describe("EventRecorder", () => {
     const { client, recorder } = setUp();
     recorder.event(reference, assigned);
     await recorder.flush();
-    for (const { metadata } of client.peekAll(events)) client.remove(events, { namespace: "default", name: metadata.name });
+    for (const { metadata } of client.peekAll(events)) {
+      client.remove(events, { namespace: "default", name: metadata.name });
+    }
     recorder.event(reference, assigned);
     await recorder.flush();
     expect(client.peekAll(events)).toMatchObject([{ count: 2 }]);
@@ -62,11 +92,17 @@ describe("EventRecorder", () => {
 
   test("an event waits for an API server that is busy, and is dropped when it is refused", async () => {
     const { client, clock, recorder } = setUp();
-    client.failNext({ verb: "create", error: new KubeError({ code: 503, reason: "ServiceUnavailable", message: "" }) });
+    client.failNext({
+      verb: "create",
+      error: new KubeError({ code: 503, reason: "ServiceUnavailable", message: "" }),
+    });
     recorder.event(reference, assigned);
     await clock.advance(2_000);
     expect(client.peekAll(events)).toHaveLength(1);
-    client.failNext({ verb: "create", error: new KubeError({ code: 403, reason: "Forbidden", message: "" }) });
+    client.failNext({
+      verb: "create",
+      error: new KubeError({ code: 403, reason: "Forbidden", message: "" }),
+    });
     recorder.event(reference, { ...assigned, reason: "Refused" });
     recorder.event(reference, { ...assigned, reason: "Next" });
     await recorder.flush();
@@ -76,7 +112,9 @@ describe("EventRecorder", () => {
   test("during an outage the queue is bounded, one request at a time is tried, and the events follow afterwards", async () => {
     const { client, clock, recorder } = setUp();
     client.outage(true);
-    for (let index = 0; index < maxQueuedEvents + 500; index += 1) recorder.event(reference, { ...assigned, message: String(index) });
+    for (let index = 0; index < maxQueuedEvents + 500; index += 1) {
+      recorder.event(reference, { ...assigned, message: String(index) });
+    }
     await clock.advance(10_000);
     expect(client.calls.length).toBeLessThanOrEqual(11);
     client.outage(false);
@@ -87,7 +125,10 @@ describe("EventRecorder", () => {
 
   test("an event of a cluster-scoped object goes to namespace default, a long message is cut", async () => {
     const { client, recorder } = setUp();
-    recorder.event(referenceTo(nodes, { metadata: { name: "n" } }), { ...assigned, message: "x".repeat(5_000) });
+    recorder.event(referenceTo(nodes, { metadata: { name: "n" } }), {
+      ...assigned,
+      message: "x".repeat(5_000),
+    });
     await recorder.flush();
     expect(client.peekAll(events)[0]?.metadata.namespace).toBe("default");
     expect(client.peekAll(events)[0]?.message).toHaveLength(1_024);

@@ -1,6 +1,6 @@
 /**
- * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait for them: the queue is
- * bounded, and a single request at a time writes it.
+ * Writes Kubernetes events in the background. `kubectl describe` shows them, but nothing may wait
+ * for them: the queue is bounded, and a single request at a time writes it.
  */
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -63,9 +63,17 @@ export class EventRecorder {
   event(reference: ObjectReference, { type, reason, message }: EventBody): void {
     const { clock } = this.#options;
     const body = { type, reason, message: message.slice(0, maxMessageLength) };
-    const key = JSON.stringify([reference.kind, reference.namespace, reference.name, reference.uid, ...Object.values(body)]);
+    const key = JSON.stringify([
+      reference.kind,
+      reference.namespace,
+      reference.name,
+      reference.uid,
+      ...Object.values(body),
+    ]);
     let entry = this.#entries.get(key);
-    if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) entry = { event: this.#newEvent(reference, body), repeatedMs: 0, isCreated: false };
+    if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) {
+      entry = { event: this.#newEvent(reference, body), repeatedMs: 0, isCreated: false };
+    }
     entry.event.count += 1;
     entry.event.lastTimestamp = rfc3339Seconds(clock.wallMs());
     entry.repeatedMs = clock.now();
@@ -84,12 +92,17 @@ export class EventRecorder {
 
   #newEvent(reference: ObjectReference, body: EventBody): CoreEvent {
     const { clock, random, component, host } = this.#options;
-    const suffix = Math.floor(random.next() * 2 ** 48).toString(16).padStart(12, "0");
+    const suffix = Math.floor(random.next() * 2 ** 48)
+      .toString(16)
+      .padStart(12, "0");
     const now = rfc3339Seconds(clock.wallMs());
     return {
       apiVersion: "v1",
       kind: "Event",
-      metadata: { namespace: reference.namespace ?? "default", name: `${reference.name.slice(0, 200)}.${suffix}` },
+      metadata: {
+        namespace: reference.namespace ?? "default",
+        name: `${reference.name.slice(0, 200)}.${suffix}`,
+      },
       involvedObject: reference,
       ...body,
       source: { component, ...(host === undefined ? {} : { host }) },
@@ -131,14 +144,22 @@ export class EventRecorder {
         entry.isCreated = false;
         return this.#write(entry);
       }
-      log.debug("eventDropped", { msg: "Couldn't record a Kubernetes event", reason: event.reason, object: event.involvedObject.name, error });
+      log.debug("eventDropped", {
+        msg: "Couldn't record a Kubernetes event",
+        reason: event.reason,
+        object: event.involvedObject.name,
+        error,
+      });
       return true;
     }
   }
 }
 
 /** The reference to an object, for `EventRecorder.event`. */
-export function referenceTo<T extends KubeObject>(type: ResourceType<T>, object: T): ObjectReference {
+export function referenceTo<T extends KubeObject>(
+  type: ResourceType<T>,
+  object: T,
+): ObjectReference {
   const { namespace, name, uid, resourceVersion } = object.metadata;
   return {
     apiVersion: type.group === "" ? type.version : `${type.group}/${type.version}`,

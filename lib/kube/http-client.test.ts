@@ -1,11 +1,11 @@
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterEach, describe, expect, test } from "vitest";
-import { systemClock, type Clock } from "../runtime/clock.ts";
 import { FakeClock } from "../runtime/clock-fake.ts";
+import { systemClock, type Clock } from "../runtime/clock.ts";
 import type { KubeClient } from "./client.ts";
 import { createKubeClient } from "./http-client.ts";
 import { nodes } from "./objects.ts";
@@ -18,7 +18,10 @@ afterEach(() => {
 });
 
 /** A client of a server that answers with `handler`. */
-async function connect(handler: Handler, options: { clock?: Clock; authProvider?: object; watchIdleMs?: number } = {}): Promise<KubeClient> {
+async function connect(
+  handler: Handler,
+  options: { clock?: Clock; authProvider?: object; watchIdleMs?: number } = {},
+): Promise<KubeClient> {
   const server = createServer(handler);
   await new Promise<void>((resolve) => {
     server.listen(0, "127.0.0.1", resolve);
@@ -28,7 +31,9 @@ async function connect(handler: Handler, options: { clock?: Clock; authProvider?
   const kubeConfig = new KubeConfig();
   kubeConfig.loadFromClusterAndUser(
     { name: "c", server: `http://127.0.0.1:${address.port}/root`, skipTLSVerify: true },
-    options.authProvider === undefined ? { name: "u", token: "secret" } : { name: "u", authProvider: options.authProvider },
+    options.authProvider === undefined
+      ? { name: "u", token: "secret" }
+      : { name: "u", authProvider: options.authProvider },
   );
   const { clock = systemClock, watchIdleMs = 150_000 } = options;
   const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock, watchIdleMs });
@@ -40,7 +45,12 @@ async function connect(handler: Handler, options: { clock?: Clock; authProvider?
   return client;
 }
 
-function answer(response: ServerResponse, code: number, body: unknown, headers: Record<string, string> = {}): void {
+function answer(
+  response: ServerResponse,
+  code: number,
+  body: unknown,
+  headers: Record<string, string> = {},
+): void {
   response.writeHead(code, headers).end(typeof body === "string" ? body : JSON.stringify(body));
 }
 
@@ -58,13 +68,30 @@ describe("HTTP client", () => {
   });
 
   test("a refusal keeps its code, reason and the wait it asks for", async () => {
-    const client = await connect((_request, response) => answer(response, 429, { kind: "Status", reason: "TooManyRequests", message: "slow down" }, { "retry-after": "7" }));
-    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({ code: 429, reason: "TooManyRequests", message: "slow down", retryAfterSeconds: 7 });
+    const client = await connect((_request, response) =>
+      answer(
+        response,
+        429,
+        { kind: "Status", reason: "TooManyRequests", message: "slow down" },
+        { "retry-after": "7" },
+      ),
+    );
+    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
+      code: 429,
+      reason: "TooManyRequests",
+      message: "slow down",
+      retryAfterSeconds: 7,
+    });
   });
 
   test("a refusal with a proxy's page", async () => {
-    const client = await connect((_request, response) => answer(response, 502, "<h1>Bad Gateway</h1>"));
-    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({ code: 502, reason: "BadGateway" });
+    const client = await connect((_request, response) =>
+      answer(response, 502, "<h1>Bad Gateway</h1>"),
+    );
+    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
+      code: 502,
+      reason: "BadGateway",
+    });
   });
 
   test("an answer that is malformed or cut short counts as a failure to connect", async () => {
@@ -72,10 +99,18 @@ describe("HTTP client", () => {
       if (request.url?.endsWith("cut") === true) {
         response.writeHead(200, { "content-length": "100" }).write("{");
         response.destroy();
-      } else answer(response, 200, "nonsense");
+      } else {
+        answer(response, 200, "nonsense");
+      }
     });
-    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({ code: 0, reason: "Unreachable" });
-    await expect(client.get(nodes, { name: "cut" })).rejects.toMatchObject({ code: 0, reason: "Unreachable" });
+    await expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
+      code: 0,
+      reason: "Unreachable",
+    });
+    await expect(client.get(nodes, { name: "cut" })).rejects.toMatchObject({
+      code: 0,
+      reason: "Unreachable",
+    });
   });
 
   test("401 is tried once more with fresh credentials", async () => {
@@ -86,8 +121,13 @@ describe("HTTP client", () => {
     });
     expect(await client.get(nodes, { name: "n" })).toEqual(node);
     calls = 0;
-    const refused = await connect((_request, response) => answer(response, 401, { reason: "Unauthorized", message: "no" }));
-    await expect(refused.get(nodes, { name: "n" })).rejects.toMatchObject({ code: 401, reason: "Unauthorized" });
+    const refused = await connect((_request, response) =>
+      answer(response, 401, { reason: "Unauthorized", message: "no" }),
+    );
+    await expect(refused.get(nodes, { name: "n" })).rejects.toMatchObject({
+      code: 401,
+      reason: "Unauthorized",
+    });
   });
 
   test("a renewed token file is read again when the old token is refused", async () => {
@@ -96,8 +136,15 @@ describe("HTTP client", () => {
     const tokenFile = join(folder, "token");
     writeFileSync(tokenFile, "old\n");
     let valid = "Bearer old";
-    const handler: Handler = (request, response) => answer(response, request.headers.authorization === valid ? 200 : 401, request.headers.authorization === valid ? node : { reason: "Unauthorized" });
-    const client = await connect(handler, { authProvider: { name: "tokenFile", config: { tokenFile } } });
+    const handler: Handler = (request, response) =>
+      answer(
+        response,
+        request.headers.authorization === valid ? 200 : 401,
+        request.headers.authorization === valid ? node : { reason: "Unauthorized" },
+      );
+    const client = await connect(handler, {
+      authProvider: { name: "tokenFile", config: { tokenFile } },
+    });
     expect(await client.get(nodes, { name: "n" })).toEqual(node);
     writeFileSync(tokenFile, "new\n");
     valid = "Bearer new";
@@ -111,7 +158,10 @@ describe("HTTP client", () => {
       asked = resolve;
     });
     const client = await connect(() => asked(), { clock });
-    const failed = expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({ code: 0, message: expect.stringContaining("no answer within 10 s") });
+    const failed = expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
+      code: 0,
+      message: expect.stringContaining("no answer within 10 s"),
+    });
     await received;
     await clock.advance(10_000);
     await failed;
@@ -138,7 +188,13 @@ describe("HTTP client", () => {
     const client = await connect((request, response) => {
       const query = new URL(request.url ?? "", "http://x").searchParams;
       queries.push(`${query.get("limit")} ${query.get("continue")}`);
-      answer(response, 200, { metadata: { resourceVersion: "5", continue: query.get("continue") === "next" ? "" : "next" }, items: [node] });
+      answer(response, 200, {
+        metadata: {
+          resourceVersion: "5",
+          continue: query.get("continue") === "next" ? "" : "next",
+        },
+        items: [node],
+      });
     });
     expect(await client.list(nodes)).toEqual({ items: [node, node], resourceVersion: "5" });
     expect(queries).toEqual(["500 null", "500 next"]);
@@ -149,13 +205,21 @@ describe("HTTP client", () => {
       const lines = [
         { type: "ADDED", object: node },
         { type: "BOOKMARK", object: { metadata: { resourceVersion: "9" } } },
-        { type: "ERROR", object: { kind: "Status", code: 410, reason: "Expired", message: "too old" } },
+        {
+          type: "ERROR",
+          object: { kind: "Status", code: 410, reason: "Expired", message: "too old" },
+        },
       ];
       answer(response, 200, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
     });
     const seen: unknown[] = [];
     const watching = (async (): Promise<void> => {
-      for await (const event of client.watch(nodes, { resourceVersion: "1", signal: new AbortController().signal })) seen.push(event);
+      for await (const event of client.watch(nodes, {
+        resourceVersion: "1",
+        signal: new AbortController().signal,
+      })) {
+        seen.push(event);
+      }
     })();
     await expect(watching).rejects.toMatchObject({ code: 410, reason: "Expired" });
     expect(seen).toEqual([
@@ -165,16 +229,28 @@ describe("HTTP client", () => {
   });
 
   test("a silent watch is closed", async () => {
-    const client = await connect((_request, response) => void response.writeHead(200).write(`${JSON.stringify({ type: "ADDED", object: node })}\n`), { watchIdleMs: 50 });
-    const events = client.watch(nodes, { resourceVersion: "1", signal: new AbortController().signal })[Symbol.asyncIterator]();
+    const client = await connect(
+      (_request, response) =>
+        void response.writeHead(200).write(`${JSON.stringify({ type: "ADDED", object: node })}\n`),
+      { watchIdleMs: 50 },
+    );
+    const events = client
+      .watch(nodes, { resourceVersion: "1", signal: new AbortController().signal })
+      [Symbol.asyncIterator]();
     await events.next();
-    await expect(events.next()).rejects.toMatchObject({ code: 0, reason: "Silent", message: expect.stringContaining("silent for 0.05 s") });
+    await expect(events.next()).rejects.toMatchObject({
+      code: 0,
+      reason: "Silent",
+      message: expect.stringContaining("silent for 0.05 s"),
+    });
   });
 
   test("a probe: any answer will do but a server's failure, and none in time is a failure", async () => {
     let code = 200;
     const client = await connect((request, response) => {
-      if (request.url === "/root/version" && code !== 0) answer(response, code, { message: "whatever" });
+      if (request.url === "/root/version" && code !== 0) {
+        answer(response, code, { message: "whatever" });
+      }
     });
     await client.probe(5_000);
     code = 403;

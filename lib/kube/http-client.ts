@@ -2,9 +2,22 @@
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import type { Clock } from "../runtime/clock.ts";
 import { systemRandom, type Random } from "../runtime/random.ts";
-import { KubeError } from "./client.ts";
-import type { KubeClient, ListOptions, ObjectName, PatchOptions, WatchEvent, WatchOptions } from "./client.ts";
-import { HttpConnection, maxAnswerLength, statusError, toKubeError, type HttpRequest } from "./http-connection.ts";
+import {
+  type KubeClient,
+  KubeError,
+  type ListOptions,
+  type ObjectName,
+  type PatchOptions,
+  type WatchEvent,
+  type WatchOptions,
+} from "./client.ts";
+import {
+  HttpConnection,
+  maxAnswerLength,
+  statusError,
+  toKubeError,
+  type HttpRequest,
+} from "./http-connection.ts";
 import type { KubeObject, ResourceType } from "./objects.ts";
 import { RequestLimiter } from "./request-limiter.ts";
 
@@ -19,7 +32,10 @@ export interface KubeClientOptions {
   readonly requestTimeoutMs?: number;
   /** Requests in flight at once, watches not counted; 16 by default. */
   readonly maxInFlight?: number;
-  /** A watch that brings nothing for this time is closed; 150,000 by default. Most API servers send a bookmark every minute. */
+  /**
+   * A watch that brings nothing for this time is closed; 150,000 by default. Most API servers send
+   * a bookmark every minute.
+   */
   readonly watchIdleMs?: number;
 }
 
@@ -29,19 +45,29 @@ const pageSize = 500;
 const watchSeconds = 300;
 
 /**
- * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this order.
+ * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
+ * order.
+ *
  * @throws Error when a file is unreadable, or doesn't contain the context
  */
-export function loadKubeConfig({ file, context }: { readonly file?: string | undefined; readonly context?: string | undefined } = {}): KubeConfig {
+export function loadKubeConfig({
+  file,
+  context,
+}: { readonly file?: string | undefined; readonly context?: string | undefined } = {}): KubeConfig {
   const kubeConfig = new KubeConfig();
   if (file === undefined) kubeConfig.loadFromDefault();
   else kubeConfig.loadFromFile(file);
-  if (context !== undefined && kubeConfig.getContextObject(context) === null) throw new Error(`The kubeconfig has no context ${JSON.stringify(context)}`);
+  if (context !== undefined && kubeConfig.getContextObject(context) === null) {
+    throw new Error(`The kubeconfig has no context ${JSON.stringify(context)}`);
+  }
   if (context !== undefined) kubeConfig.setCurrentContext(context);
   return kubeConfig;
 }
 
-/** Makes a client, which connects with its first call. `close` closes all connections; data that they have yet to deliver is lost. */
+/**
+ * Makes a client, which connects with its first call. `close` closes all connections; data that
+ * they have yet to deliver is lost.
+ */
 export function createKubeClient(options: KubeClientOptions): KubeClient & { close(): void } {
   return new HttpKubeClient(options);
 }
@@ -83,15 +109,21 @@ class HttpKubeClient implements KubeClient {
     return this.#ask<T>({ method: "GET", path: objectPath(type, name) });
   }
 
-  async list<T extends KubeObject>(type: ResourceType<T>, options: ListOptions = {}): Promise<{ items: T[]; resourceVersion: string }> {
+  async list<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: ListOptions = {},
+  ): Promise<{ items: T[]; resourceVersion: string }> {
     const items: T[] = [];
     const { transform = (object: KubeObject): KubeObject => object } = options;
     let limit = pageSize;
-    for (let next: string | undefined; ; ) {
+    for (let next: string | undefined; ;) {
       const query = { ...selection(options), limit: String(limit), continue: next };
       let text: string;
       try {
-        text = await this.#text({ method: "GET", path: collectionPath(type, options.namespace) + queryOf(query) });
+        text = await this.#text({
+          method: "GET",
+          path: collectionPath(type, options.namespace) + queryOf(query),
+        });
       } catch (error) {
         // The page was too long, or took too long. A single object always fits.
         if (limit === 1 || !(error instanceof KubeError) || error.code !== 0) throw error;
@@ -102,57 +134,119 @@ class HttpKubeClient implements KubeClient {
       // A list of `type` holds objects of its shape; `transform` keeps it.
       for (const object of answer.items ?? []) items.push(transform(object) as T);
       next = answer.metadata?.continue || undefined;
-      if (next === undefined) return { items, resourceVersion: answer.metadata?.resourceVersion ?? "" };
+      if (next === undefined) {
+        return { items, resourceVersion: answer.metadata?.resourceVersion ?? "" };
+      }
       if (text.length < maxAnswerLength / 4) limit = Math.min(2 * limit, pageSize);
     }
   }
 
-  async *watch<T extends KubeObject>(type: ResourceType<T>, options: WatchOptions): AsyncGenerator<WatchEvent<T>> {
-    const { signal, resourceVersion, transform = (object: KubeObject): KubeObject => object } = options;
+  async *watch<T extends KubeObject>(
+    type: ResourceType<T>,
+    options: WatchOptions,
+  ): AsyncGenerator<WatchEvent<T>> {
+    const {
+      signal,
+      resourceVersion,
+      transform = (object: KubeObject): KubeObject => object,
+    } = options;
     const timeoutSeconds = String(Math.round(watchSeconds * (1 + this.#random.next())));
-    const query = { ...selection(options), watch: "1", allowWatchBookmarks: "true", resourceVersion, timeoutSeconds };
+    const query = {
+      ...selection(options),
+      watch: "1",
+      allowWatchBookmarks: "true",
+      resourceVersion,
+      timeoutSeconds,
+    };
     const path = collectionPath(type, options.namespace) + queryOf(query);
     try {
-      const response = await this.#connection.stream({ method: "GET", path, timeoutMs: this.#requestTimeoutMs, signal });
+      const response = await this.#connection.stream({
+        method: "GET",
+        path,
+        timeoutMs: this.#requestTimeoutMs,
+        signal,
+      });
       options.onOpen?.();
-      const silent = new KubeError({ code: 0, reason: "Silent", message: `API server ${this.#connection.server}: a watch was silent for ${this.#watchIdleMs / 1000} s` });
+      const silent = new KubeError({
+        code: 0,
+        reason: "Silent",
+        message: `API server ${this.#connection.server}: a watch was silent for ${this.#watchIdleMs / 1000} s`,
+      });
       response.setTimeout(this.#watchIdleMs, () => void response.destroy(silent));
       let rest = "";
       for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) {
         const lines = chunk.split("\n");
         lines[0] = rest + lines[0];
         rest = lines.pop() ?? "";
-        if (rest.length > maxAnswerLength) throw new RangeError(`an event is longer than ${maxAnswerLength} characters`);
+        if (rest.length > maxAnswerLength) {
+          throw new RangeError(`an event is longer than ${maxAnswerLength} characters`);
+        }
         for (const line of lines) if (line !== "") yield watchEvent<T>(line, transform);
       }
     } catch (error) {
       // The caller ended the watch: that isn't a failure.
       if (signal.aborted) return;
-      // An event that can't be read now can't be read later either: 500 makes an informer list again, as an ERROR event does.
-      if (error instanceof RangeError || error instanceof SyntaxError) throw new KubeError({ code: 500, reason: "Unreadable", message: `a watch brought something unreadable: ${error.message}` });
+      // An event that can't be read now can't be read later either: 500 makes an informer list
+      // again, as an ERROR event does.
+      if (error instanceof RangeError || error instanceof SyntaxError) {
+        throw new KubeError({
+          code: 500,
+          reason: "Unreadable",
+          message: `a watch brought something unreadable: ${error.message}`,
+        });
+      }
       throw toKubeError(error, this.#connection.server);
     }
   }
 
   create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T> {
     const body = JSON.stringify({ ...object, apiVersion: apiVersion(type), kind: type.kind });
-    return this.#write<T>({ method: "POST", path: collectionPath(type, object.metadata.namespace), body });
+    return this.#write<T>({
+      method: "POST",
+      path: collectionPath(type, object.metadata.namespace),
+      body,
+    });
   }
 
-  patch<T extends KubeObject>(type: ResourceType<T>, name: ObjectName, patch: object, options: PatchOptions = {}): Promise<T> {
+  patch<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    patch: object,
+    options: PatchOptions = {},
+  ): Promise<T> {
     const apply = options.type === "apply";
     const query = {
       fieldManager: options.fieldManager ?? (apply ? "herald" : undefined),
       force: apply && options.force === true ? "true" : undefined,
     };
-    const path = objectPath(type, name) + (options.subresource === undefined ? "" : `/${options.subresource}`);
+    const path =
+      objectPath(type, name) + (options.subresource === undefined ? "" : `/${options.subresource}`);
     // Server-side apply needs the kind and the name in the body.
-    const body = JSON.stringify(apply ? { apiVersion: apiVersion(type), kind: type.kind, ...patch, metadata: { ...Reflect.get(patch, "metadata"), ...name } } : patch);
-    return this.#write<T>({ method: "PATCH", path, query, contentType: patchTypes[options.type ?? "merge"], body });
+    const body = JSON.stringify(
+      apply
+        ? {
+            apiVersion: apiVersion(type),
+            kind: type.kind,
+            ...patch,
+            metadata: { ...Reflect.get(patch, "metadata"), ...name },
+          }
+        : patch,
+    );
+    return this.#write<T>({
+      method: "PATCH",
+      path,
+      query,
+      contentType: patchTypes[options.type ?? "merge"],
+      body,
+    });
   }
 
   async delete<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<void> {
-    await this.#write({ method: "DELETE", path: objectPath(type, name), body: JSON.stringify({ apiVersion: "v1", kind: "DeleteOptions" }) });
+    await this.#write({
+      method: "DELETE",
+      path: objectPath(type, name),
+      body: JSON.stringify({ apiVersion: "v1", kind: "DeleteOptions" }),
+    });
   }
 
   async probe(timeoutMs: number): Promise<void> {
@@ -164,8 +258,19 @@ class HttpKubeClient implements KubeClient {
     }
   }
 
-  #write<R>({ method, path, query = {}, contentType = "application/json", body }: WriteRequest): Promise<R> {
-    return this.#ask<R>({ method, path: path + queryOf(query), headers: { "content-type": contentType }, body });
+  #write<R>({
+    method,
+    path,
+    query = {},
+    contentType = "application/json",
+    body,
+  }: WriteRequest): Promise<R> {
+    return this.#ask<R>({
+      method,
+      path: path + queryOf(query),
+      headers: { "content-type": contentType },
+      body,
+    });
   }
 
   async #ask<R>(request: Omit<HttpRequest, "timeoutMs">): Promise<R> {
@@ -173,7 +278,9 @@ class HttpKubeClient implements KubeClient {
   }
 
   #text(request: Omit<HttpRequest, "timeoutMs">): Promise<string> {
-    return this.#limiter.run(() => this.#connection.text({ ...request, timeoutMs: this.#requestTimeoutMs }));
+    return this.#limiter.run(() =>
+      this.#connection.text({ ...request, timeoutMs: this.#requestTimeoutMs }),
+    );
   }
 
   #parse<R>(text: string): R {
@@ -192,7 +299,10 @@ const patchTypes = {
   apply: "application/apply-patch+yaml",
 } as const;
 
-function watchEvent<T extends KubeObject>(line: string, transform: (object: KubeObject) => KubeObject): WatchEvent<T> {
+function watchEvent<T extends KubeObject>(
+  line: string,
+  transform: (object: KubeObject) => KubeObject,
+): WatchEvent<T> {
   const event = JSON.parse(line) as { type: string; object: KubeObject & { code?: number } };
   switch (event.type) {
     case "ADDED":
@@ -211,12 +321,20 @@ function apiVersion(type: { group: string; version: string }): string {
   return type.group === "" ? type.version : `${type.group}/${type.version}`;
 }
 
-function collectionPath(type: { group: string; version: string; plural: string; namespaced: boolean }, namespace: string | undefined): string {
+function collectionPath(
+  type: { group: string; version: string; plural: string; namespaced: boolean },
+  namespace: string | undefined,
+): string {
   const root = type.group === "" ? `/api/${type.version}` : `/apis/${type.group}/${type.version}`;
-  return type.namespaced && namespace !== undefined ? `${root}/namespaces/${encodeURIComponent(namespace)}/${type.plural}` : `${root}/${type.plural}`;
+  return type.namespaced && namespace !== undefined
+    ? `${root}/namespaces/${encodeURIComponent(namespace)}/${type.plural}`
+    : `${root}/${type.plural}`;
 }
 
-function objectPath(type: { group: string; version: string; plural: string; namespaced: boolean }, name: ObjectName): string {
+function objectPath(
+  type: { group: string; version: string; plural: string; namespaced: boolean },
+  name: ObjectName,
+): string {
   return `${collectionPath(type, name.namespace)}/${encodeURIComponent(name.name)}`;
 }
 
@@ -226,6 +344,8 @@ function selection(options: ListOptions): Record<string, string | undefined> {
 
 function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
   const query = new URLSearchParams();
-  for (const [name, value] of Object.entries(parameters)) if (value !== undefined) query.set(name, value);
+  for (const [name, value] of Object.entries(parameters)) {
+    if (value !== undefined) query.set(name, value);
+  }
   return query.size === 0 ? "" : `?${query.toString()}`;
 }

@@ -1,11 +1,14 @@
-/** How a write leaves: with its timeout, when it may, and never later than its sender. Over TLS and without. */
+/**
+ * How a write leaves: with its timeout, when it may, and never later than its sender. Over TLS and
+ * without.
+ */
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterEach, expect, test } from "vitest";
-import { systemClock, type Clock } from "../runtime/clock.ts";
 import { FakeClock } from "../runtime/clock-fake.ts";
+import { systemClock, type Clock } from "../runtime/clock.ts";
 import { issueCertificate } from "../server/certificates.ts";
 import type { KubeClient } from "./client.ts";
 import { createKubeClient } from "./http-client.ts";
@@ -19,19 +22,35 @@ afterEach(() => {
 
 async function makeServer(scheme: "http" | "https", handler: RequestListener): Promise<Server> {
   if (scheme === "http") return createServer(handler);
-  const { certificatePem: cert, privateKeyPem: key } = await issueCertificate({ names: ["127.0.0.1"], wallMs: systemClock.wallMs(), days: 2 });
+  const { certificatePem: cert, privateKeyPem: key } = await issueCertificate({
+    names: ["127.0.0.1"],
+    wallMs: systemClock.wallMs(),
+    days: 2,
+  });
   return createTlsServer({ cert, key }, handler);
 }
 
-async function connect(scheme: "http" | "https", handler: RequestListener, options: { clock?: Clock } = {}): Promise<{ client: KubeClient & { close(): void }; server: Server }> {
+async function connect(
+  scheme: "http" | "https",
+  handler: RequestListener,
+  options: { clock?: Clock } = {},
+): Promise<{ client: KubeClient & { close(): void }; server: Server }> {
   const server = await makeServer(scheme, handler);
   await new Promise<void>((resolve) => {
     server.listen(0, "127.0.0.1", resolve);
   });
   const kubeConfig = new KubeConfig();
   const url = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  kubeConfig.loadFromClusterAndUser({ name: "c", server: url, skipTLSVerify: true }, { name: "u", token: "secret" });
-  const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock: systemClock, ...options });
+  kubeConfig.loadFromClusterAndUser(
+    { name: "c", server: url, skipTLSVerify: true },
+    { name: "u", token: "secret" },
+  );
+  const client = createKubeClient({
+    kubeConfig,
+    userAgent: "test/1",
+    clock: systemClock,
+    ...options,
+  });
   cleanups.push(() => {
     client.close();
     server.closeAllConnections();
@@ -45,12 +64,21 @@ test("a server that speaks no TLS, or speaks it without trust, is unreachable", 
   const port = (plain.server.address() as AddressInfo).port;
   const trusted = await connect("https", () => {});
   const trustedPort = (trusted.server.address() as AddressInfo).port;
-  for (const [url, skipTLSVerify] of [[`https://127.0.0.1:${port}`, true], [`https://127.0.0.1:${trustedPort}`, false]] as const) {
+  for (const [url, skipTLSVerify] of [
+    [`https://127.0.0.1:${port}`, true],
+    [`https://127.0.0.1:${trustedPort}`, false],
+  ] as const) {
     const kubeConfig = new KubeConfig();
-    kubeConfig.loadFromClusterAndUser({ name: "c", server: url, skipTLSVerify }, { name: "u", token: "secret" });
+    kubeConfig.loadFromClusterAndUser(
+      { name: "c", server: url, skipTLSVerify },
+      { name: "u", token: "secret" },
+    );
     const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock: systemClock });
     cleanups.push(() => client.close());
-    await expect(client.patch(namespaces, name, {})).rejects.toMatchObject({ code: 0, reason: "Unreachable" });
+    await expect(client.patch(namespaces, name, {})).rejects.toMatchObject({
+      code: 0,
+      reason: "Unreachable",
+    });
   }
 });
 
@@ -62,7 +90,14 @@ test("a server that takes the connection and says nothing to a handshake is give
   });
   const clock = new FakeClock();
   const kubeConfig = new KubeConfig();
-  kubeConfig.loadFromClusterAndUser({ name: "c", server: `https://127.0.0.1:${(silent.address() as AddressInfo).port}`, skipTLSVerify: true }, { name: "u", token: "secret" });
+  kubeConfig.loadFromClusterAndUser(
+    {
+      name: "c",
+      server: `https://127.0.0.1:${(silent.address() as AddressInfo).port}`,
+      skipTLSVerify: true,
+    },
+    { name: "u", token: "secret" },
+  );
   const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock });
   cleanups.push(() => {
     client.close();

@@ -2,13 +2,16 @@ import { describe, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
-import { KubeError } from "./client.ts";
 import { FakeKubeClient } from "./client-fake.ts";
+import { KubeError } from "./client.ts";
 import { Informer, type Change, type InformerOptions } from "./informer.ts";
 import { nodes, services, type Service } from "./objects.ts";
 
 function service(name: string, labels?: Record<string, string>): Service {
-  return { metadata: { name, namespace: "default", ...(labels === undefined ? {} : { labels }) }, spec: { type: "LoadBalancer" } };
+  return {
+    metadata: { name, namespace: "default", ...(labels === undefined ? {} : { labels }) },
+    spec: { type: "LoadBalancer" },
+  };
 }
 
 function setUp(options: Partial<InformerOptions<Service>> = {}): {
@@ -20,8 +23,17 @@ function setUp(options: Partial<InformerOptions<Service>> = {}): {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
   const told: string[] = [];
-  const onChange = (change: Change<Service>): void => void told.push(`${change.kind} ${change.object.metadata.name}`);
-  const informer = new Informer({ client, type: services, clock, random: seededRandom(1), log: silentLogger, onChange, ...options });
+  const onChange = (change: Change<Service>): void =>
+    void told.push(`${change.kind} ${change.object.metadata.name}`);
+  const informer = new Informer({
+    client,
+    type: services,
+    clock,
+    random: seededRandom(1),
+    log: silentLogger,
+    onChange,
+    ...options,
+  });
   return { client, clock, informer, told };
 }
 
@@ -110,13 +122,17 @@ describe("Informer", () => {
 
   test("a kind without news and without bookmarks causes no warnings", async () => {
     const warnings: string[] = [];
-    const { client, clock, informer } = setUp({ log: { ...silentLogger, warn: (event) => void warnings.push(event) } });
+    const { client, clock, informer } = setUp({
+      log: { ...silentLogger, warn: (event) => void warnings.push(event) },
+    });
     informer.start();
     for (let turn = 0; turn < 9; turn++) {
       client.put(nodes, { metadata: { name: `n${turn}` } });
       if (turn % 3 === 2) client.compact();
       await clock.advance(150_000);
-      client.endWatches(new KubeError({ code: 0, reason: "Silent", message: "a watch was silent for 150 s" }));
+      client.endWatches(
+        new KubeError({ code: 0, reason: "Silent", message: "a watch was silent for 150 s" }),
+      );
     }
     expect(client.calls.filter(({ verb }) => verb === "list").length).toBeGreaterThan(2);
     expect(warnings).toEqual([]);
@@ -140,9 +156,15 @@ describe("Informer", () => {
   });
 
   test.each<[string, KubeError | undefined]>([
-    ["ends with an error of the API server", new KubeError({ code: 500, reason: "InternalError", message: "can't decode" })],
+    [
+      "ends with an error of the API server",
+      new KubeError({ code: 500, reason: "InternalError", message: "can't decode" }),
+    ],
     ["ends at once without an event", undefined],
-    ["is cut at once without an event", new KubeError({ code: 0, reason: "Unreachable", message: "reset" })],
+    [
+      "is cut at once without an event",
+      new KubeError({ code: 0, reason: "Unreachable", message: "reset" }),
+    ],
   ])("a watch that %s leads to a new list", async (_, error) => {
     const { client, clock, informer } = setUp();
     informer.start();
@@ -155,7 +177,11 @@ describe("Informer", () => {
 
   test("a watch that is always refused is tried ever more slowly, and so are the lists between", async () => {
     const { client, clock, informer } = setUp();
-    client.failNext({ verb: "watch", times: 1_000, error: new KubeError({ code: 403, reason: "Forbidden", message: "no right to watch" }) });
+    client.failNext({
+      verb: "watch",
+      times: 1_000,
+      error: new KubeError({ code: 403, reason: "Forbidden", message: "no right to watch" }),
+    });
     informer.start();
     await clock.advance(60_000);
     expect(informer.isSynced).toBe(true);
@@ -194,7 +220,15 @@ describe("Informer", () => {
 
   test("what the API server asks to wait is waited", async () => {
     const { client, clock, informer } = setUp();
-    client.failNext({ verb: "list", error: new KubeError({ code: 429, reason: "TooManyRequests", message: "busy", retryAfterSeconds: 7 }) });
+    client.failNext({
+      verb: "list",
+      error: new KubeError({
+        code: 429,
+        reason: "TooManyRequests",
+        message: "busy",
+        retryAfterSeconds: 7,
+      }),
+    });
     informer.start();
     await clock.advance(6_900);
     expect(client.calls).toHaveLength(1);
@@ -207,7 +241,11 @@ describe("Informer", () => {
     const { client, clock, informer } = setUp();
     const heavy = service("a");
     Object.assign(heavy.metadata, { managedFields: [{ manager: "kubectl" }] });
-    heavy.metadata.annotations = { "kubectl.kubernetes.io/last-applied-configuration": "{}", foreign: "1", "metallb.io/address-pool": "p" };
+    heavy.metadata.annotations = {
+      "kubectl.kubernetes.io/last-applied-configuration": "{}",
+      foreign: "1",
+      "metallb.io/address-pool": "p",
+    };
     client.put(services, heavy);
     informer.start();
     await clock.advance(0);
@@ -219,8 +257,13 @@ describe("Informer", () => {
 
   test("says whether it follows: from the open watch until two failures in a row, not at a watch that ends or is cut once", async () => {
     const seen: boolean[] = [];
-    const { client, clock, informer } = setUp({ onFollowing: () => void seen.push(informer.isFollowing) });
-    client.failNext({ verb: "watch", error: new KubeError({ code: 500, reason: "InternalError", message: "not yet" }) });
+    const { client, clock, informer } = setUp({
+      onFollowing: () => void seen.push(informer.isFollowing),
+    });
+    client.failNext({
+      verb: "watch",
+      error: new KubeError({ code: 500, reason: "InternalError", message: "not yet" }),
+    });
     informer.start();
     await informer.whenSynced();
     expect(informer.isFollowing).toBe(false);
@@ -244,12 +287,22 @@ describe("Informer", () => {
 
   test("an idle watch that is cut time and again follows all the while, is open again at once, and is worth no warning", async () => {
     const told: string[] = [];
-    const note = (level: string) => (event: string): void => void told.push(`${level} ${event}`);
+    const note =
+      (level: string) =>
+      (event: string): void =>
+        void told.push(`${level} ${event}`);
     const following: boolean[] = [];
-    const { client, clock, informer } = setUp({ log: { ...silentLogger, info: note("info"), warn: note("warn") }, onFollowing: () => void following.push(informer.isFollowing) });
+    const { client, clock, informer } = setUp({
+      log: { ...silentLogger, info: note("info"), warn: note("warn") },
+      onFollowing: () => void following.push(informer.isFollowing),
+    });
     informer.start();
     await clock.advance(0);
-    const silent = new KubeError({ code: 0, reason: "Silent", message: "a watch was silent for 150 s" });
+    const silent = new KubeError({
+      code: 0,
+      reason: "Silent",
+      message: "a watch was silent for 150 s",
+    });
     for (let cut = 0; cut < 10; cut += 1) {
       await clock.advance(150_000);
       client.endWatches(silent);

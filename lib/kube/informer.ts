@@ -1,6 +1,6 @@
 /**
- * A cache of one kind of object that follows the API server by list and watch. It keeps its content during an outage, and
- * reports the differences afterwards.
+ * A cache of one kind of object that follows the API server by list and watch. It keeps its content
+ * during an outage, and reports the differences afterwards.
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -9,14 +9,20 @@ import { KubeError, type KubeClient, type ListOptions, type WatchEvent } from ".
 import type { KubeObject, ResourceType } from "./objects.ts";
 import { stripFor } from "./strip.ts";
 
-/** One change of the cache, reported after the cache has changed. `previous` is what the cache held before. */
+/**
+ * One change of the cache, reported after the cache has changed. `previous` is what the cache held
+ * before.
+ */
 export type Change<T extends KubeObject> =
   | { readonly kind: "added"; readonly object: T; readonly previous?: undefined }
   | { readonly kind: "updated"; readonly object: T; readonly previous: T }
   | { readonly kind: "deleted"; readonly object: T; readonly previous: T };
 
 export interface InformerListener<T extends KubeObject> {
-  /** Called for each change, in order. The objects of the first list are "added" once the cache holds all of them. */
+  /**
+   * Called for each change, in order. The objects of the first list are "added" once the cache
+   * holds all of them.
+   */
   readonly onChange?: (change: Change<T>) => void;
   /** Called when `isFollowing` has changed. */
   readonly onFollowing?: () => void;
@@ -36,7 +42,10 @@ export interface InformerOptions<T extends KubeObject> extends InformerListener<
   readonly log: Logger;
 }
 
-/** The wait after a failure doubles from the first to the second value (milliseconds); half of it is random. */
+/**
+ * The wait after a failure doubles from the first to the second value (milliseconds); half of it is
+ * random.
+ */
 const baseBackoffMs = 200;
 const maxBackoffMs = 10_000;
 /** A watch that ends sooner and brought no event counts as a failure (milliseconds). */
@@ -93,7 +102,10 @@ export class Informer<T extends KubeObject> {
     await this.#running;
   }
 
-  /** Ends the current list, watch or wait, and continues from the same version. For a caller that knows that the connection is dead. */
+  /**
+   * Ends the current list, watch or wait, and continues from the same version. For a caller that
+   * knows that the connection is dead.
+   */
   reconnect(): void {
     this.#setFollowing(false);
     this.#attempt.abort();
@@ -109,7 +121,10 @@ export class Informer<T extends KubeObject> {
     return this.#isSynced;
   }
 
-  /** Whether a watch is open: true once the API server has accepted it, false after two failures in a row or `reconnect`. */
+  /**
+   * Whether a watch is open: true once the API server has accepted it, false after two failures in
+   * a row or `reconnect`.
+   */
   get isFollowing(): boolean {
     return this.#isFollowing;
   }
@@ -138,7 +153,12 @@ export class Informer<T extends KubeObject> {
           openedMs = clock.now();
           this.#opened(signal);
         };
-        for await (const event of client.watch(type, { ...this.#list, resourceVersion: version, signal, onOpen })) {
+        for await (const event of client.watch(type, {
+          ...this.#list,
+          resourceVersion: version,
+          signal,
+          onOpen,
+        })) {
           if (signal.aborted) break;
           version = this.#take(event) ?? version;
           // A watch that brings an event works, even if it is short.
@@ -159,7 +179,13 @@ export class Informer<T extends KubeObject> {
   }
 
   #opened(signal: AbortSignal): void {
-    if (this.#isWarned) this.#options.log.info("watchRecovered", { msg: `Receiving changes of ${this.#options.type.kind} objects again`, kind: this.#options.type.kind, failures: this.#failures });
+    if (this.#isWarned) {
+      this.#options.log.info("watchRecovered", {
+        msg: `Receiving changes of ${this.#options.type.kind} objects again`,
+        kind: this.#options.type.kind,
+        failures: this.#failures,
+      });
+    }
     this.#isWarned = false;
     this.#setFollowing(!signal.aborted);
   }
@@ -172,7 +198,10 @@ export class Informer<T extends KubeObject> {
 
   /** @throws Error when the signal was aborted before the list came; the cache is unchanged then. */
   async #relist(signal: AbortSignal): Promise<string> {
-    const { items, resourceVersion } = await unlessAborted(this.#options.client.list(this.#options.type, this.#list), signal);
+    const { items, resourceVersion } = await unlessAborted(
+      this.#options.client.list(this.#options.type, this.#list),
+      signal,
+    );
     signal.throwIfAborted();
     const before = this.#cache;
     this.#cache = new Map(items.map((object) => [keyOf(object), object]));
@@ -180,19 +209,26 @@ export class Informer<T extends KubeObject> {
     this.#resolveSynced();
     for (const [key, object] of this.#cache) {
       const previous = before.get(key);
-      if (previous === undefined) this.#report({ kind: "added", object });
-      else if (previous.metadata.uid !== object.metadata.uid) {
+      if (previous === undefined) {
+        this.#report({ kind: "added", object });
+      } else if (previous.metadata.uid !== object.metadata.uid) {
         this.#report({ kind: "deleted", object: previous, previous });
         this.#report({ kind: "added", object });
-      } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) this.#report({ kind: "updated", object, previous });
+      } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) {
+        this.#report({ kind: "updated", object, previous });
+      }
     }
-    for (const [key, previous] of before) if (!this.#cache.has(key)) this.#report({ kind: "deleted", object: previous, previous });
+    for (const [key, previous] of before) {
+      if (!this.#cache.has(key)) this.#report({ kind: "deleted", object: previous, previous });
+    }
     return resourceVersion;
   }
 
   /** Gives the version from which to resume. */
   #take(event: WatchEvent<T>): string | undefined {
-    if (event.type === "BOOKMARK") return event.resourceVersion === "" ? undefined : event.resourceVersion;
+    if (event.type === "BOOKMARK") {
+      return event.resourceVersion === "" ? undefined : event.resourceVersion;
+    }
     const { object } = event;
     const key = keyOf(object);
     const previous = this.#cache.get(key);
@@ -201,8 +237,11 @@ export class Informer<T extends KubeObject> {
       if (previous !== undefined) this.#report({ kind: "deleted", object, previous });
     } else {
       this.#cache.set(key, object);
-      if (previous === undefined) this.#report({ kind: "added", object });
-      else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) this.#report({ kind: "updated", object, previous });
+      if (previous === undefined) {
+        this.#report({ kind: "added", object });
+      } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) {
+        this.#report({ kind: "updated", object, previous });
+      }
     }
     return object.metadata.resourceVersion;
   }
@@ -216,22 +255,38 @@ export class Informer<T extends KubeObject> {
       onChange?.(change);
     } catch (error) {
       // A defect that one object triggers must not end the watch of all others.
-      this.#options.log.error("changeHandlerFailed", { msg: "Herald failed to process a change of this object. Please report this as a bug", kind: this.#options.type.kind, key: keyOf(change.object), error });
+      this.#options.log.error("changeHandlerFailed", {
+        msg: "Herald failed to process a change of this object. Please report this as a bug",
+        kind: this.#options.type.kind,
+        key: keyOf(change.object),
+        error,
+      });
     }
   }
 
   async #waitAfterFailure(error: unknown, signal: AbortSignal): Promise<void> {
-    // Servers and proxies cut an open watch now and then. A second failure in a row means that something is wrong.
+    // Servers and proxies cut an open watch now and then. A second failure in a row means that
+    // something is wrong.
     if (this.#failures > 0) this.#setFollowing(false);
     const { clock, random, log, type } = this.#options;
     const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
     const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
     const waitMs = Math.max(full / 2 + (full / 2) * random.next(), Math.min(asked, maxBackoffMs));
     this.#failures += 1;
-    const fields = { msg: `Not receiving changes of ${type.kind} objects; trying again`, kind: type.kind, waitMs: Math.round(waitMs), reason: error ?? "the server closed the watch at once" };
-    // One warning per outage is enough. A kind that never changes may have a silent watch without any outage. If it has no bookmarks, as
-    // events have none, its version is then too old for the next watch.
-    const isIdle = error instanceof KubeError && (error.code === 410 ? this.#failures <= 2 : this.#failures === 1 && error.reason === "Silent");
+    const fields = {
+      msg: `Not receiving changes of ${type.kind} objects; trying again`,
+      kind: type.kind,
+      waitMs: Math.round(waitMs),
+      reason: error ?? "the server closed the watch at once",
+    };
+    // One warning per outage is enough. A kind that never changes may have a silent watch without
+    // any outage. If it has no bookmarks, as events have none, its version is then too old for the
+    // next watch.
+    const isIdle =
+      error instanceof KubeError &&
+      (error.code === 410
+        ? this.#failures <= 2
+        : this.#failures === 1 && error.reason === "Silent");
     if (this.#isWarned || isIdle) log.debug("watchFailed", fields);
     else log.warn("watchFailed", fields);
     this.#isWarned ||= !isIdle;
@@ -239,7 +294,11 @@ export class Informer<T extends KubeObject> {
   }
 }
 
-/** The value of `promise`. @throws Error as soon as `signal` is aborted; the result of the promise is then ignored. */
+/**
+ * The value of `promise`.
+ *
+ * @throws Error as soon as `signal` is aborted; the result of the promise is then ignored.
+ */
 function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(new Error("aborted"));
@@ -249,8 +308,9 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /**
- * Whether to list again instead of resuming the watch. Resuming helps when the API server was busy or out of reach. Any other
- * error would come again: an event that can't be read, a version that is too old, or one that a restored etcd doesn't know.
+ * Whether to list again instead of resuming the watch. Resuming helps when the API server was busy
+ * or out of reach. Any other error would come again: an event that can't be read, a version that is
+ * too old, or one that a restored etcd doesn't know.
  */
 function needsRelist(failure: unknown): boolean {
   return !(failure instanceof KubeError) || ![0, 429, 502, 503].includes(failure.code);

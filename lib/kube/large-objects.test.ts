@@ -1,6 +1,6 @@
 /**
- * A user who may create Services can make them as large as etcd takes them: 1.5 MiB. The API server writes each "<" as six
- * bytes, so that such a Service arrives as 9 MiB of JSON.
+ * A user who may create Services can make them as large as etcd takes them: 1.5 MiB. The API server
+ * writes each "<" as six bytes, so that such a Service arrives as 9 MiB of JSON.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
@@ -24,13 +24,20 @@ function large(name: string, version: number): string {
   return `{"metadata":{"namespace":"evil","name":"${name}","resourceVersion":"${version}"},"spec":{"type":"LoadBalancer","loadBalancerIP":"${TEXT}"}}`;
 }
 
-async function connect(handler: (query: URLSearchParams, response: ServerResponse) => void): Promise<KubeClient> {
-  const server = createServer((request: IncomingMessage, response) => handler(new URL(request.url ?? "", "http://x").searchParams, response));
+async function connect(
+  handler: (query: URLSearchParams, response: ServerResponse) => void,
+): Promise<KubeClient> {
+  const server = createServer((request: IncomingMessage, response) =>
+    handler(new URL(request.url ?? "", "http://x").searchParams, response),
+  );
   await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
   const address = server.address();
   if (typeof address !== "object" || address === null) throw new Error("no address");
   const kubeConfig = new KubeConfig();
-  kubeConfig.loadFromClusterAndUser({ name: "c", server: `http://127.0.0.1:${address.port}`, skipTLSVerify: true }, { name: "u" });
+  kubeConfig.loadFromClusterAndUser(
+    { name: "c", server: `http://127.0.0.1:${address.port}`, skipTLSVerify: true },
+    { name: "u" },
+  );
   const client = createKubeClient({ kubeConfig, userAgent: "test", clock: systemClock });
   cleanups.push(() => {
     client.close();
@@ -42,13 +49,27 @@ async function connect(handler: (query: URLSearchParams, response: ServerRespons
 
 test("an informer follows the Services of all users while one of them has 9 MiB", async () => {
   const client = await connect((query, response) => {
-    if (query.get("watch") === null) response.end(`{"metadata":{"resourceVersion":"10"},"items":[]}`);
-    else if (query.get("resourceVersion") === "10") response.write(`{"type":"ADDED","object":${large("large", 11)}}\n{"type":"ADDED","object":{"metadata":{"namespace":"good","name":"web","resourceVersion":"12"},"spec":{"type":"LoadBalancer"}}}\n`);
+    if (query.get("watch") === null) {
+      response.end(`{"metadata":{"resourceVersion":"10"},"items":[]}`);
+    } else if (query.get("resourceVersion") === "10") {
+      response.write(
+        `{"type":"ADDED","object":${large("large", 11)}}\n{"type":"ADDED","object":{"metadata":{"namespace":"good","name":"web","resourceVersion":"12"},"spec":{"type":"LoadBalancer"}}}\n`,
+      );
+    }
   });
-  const informer = new Informer({ client, type: services, clock: systemClock, random: systemRandom, log: silentLogger });
+  const informer = new Informer({
+    client,
+    type: services,
+    clock: systemClock,
+    random: systemRandom,
+    log: silentLogger,
+  });
   informer.start();
   await vi.waitFor(() => expect(informer.get("good/web")).toBeDefined(), 10_000);
-  expect(JSON.stringify(informer.get("evil/large")).length, "little of it stays in memory").toBeLessThan(500);
+  expect(
+    JSON.stringify(informer.get("evil/large")).length,
+    "little of it stays in memory",
+  ).toBeLessThan(500);
   await informer.stop();
 });
 
@@ -60,19 +81,30 @@ test("a list whose page is too long asks for smaller ones, and for larger ones a
     const from = Number(query.get("continue") ?? 0);
     const to = Math.min(from + limit, total);
     limits.push(limit);
-    response.write(`{"metadata":{"resourceVersion":"9","continue":"${to < total ? to : ""}"},"items":[`);
+    response.write(
+      `{"metadata":{"resourceVersion":"9","continue":"${to < total ? to : ""}"},"items":[`,
+    );
     for (let index = from; index < to; index += 1) {
-      response.write((index === from ? "" : ",") + (index < 4 ? large(`s${index}`, 1) : `{"metadata":{"name":"s${index}"},"spec":{}}`));
+      response.write(
+        (index === from ? "" : ",") +
+          (index < 4 ? large(`s${index}`, 1) : `{"metadata":{"name":"s${index}"},"spec":{}}`),
+      );
     }
     response.end("]}");
   });
-  const { items } = await client.list(services, { transform: ({ metadata: { name } }) => ({ metadata: { name } }) });
-  expect(items.map(({ metadata }) => metadata.name)).toEqual(Array.from({ length: total }, (_, index) => `s${index}`));
+  const { items } = await client.list(services, {
+    transform: ({ metadata: { name } }) => ({ metadata: { name } }),
+  });
+  expect(items.map(({ metadata }) => metadata.name)).toEqual(
+    Array.from({ length: total }, (_, index) => `s${index}`),
+  );
   expect(limits).toEqual([500, 1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64, 128]);
 });
 
 test("a watch that brings something unreadable ends with an error that makes an informer list again", async () => {
   const client = await connect((_query, response) => void response.write("{\n"));
-  const events = client.watch(services, { resourceVersion: "1", signal: new AbortController().signal })[Symbol.asyncIterator]();
+  const events = client
+    .watch(services, { resourceVersion: "1", signal: new AbortController().signal })
+    [Symbol.asyncIterator]();
   await expect(events.next()).rejects.toMatchObject({ code: 500, reason: "Unreadable" });
 });

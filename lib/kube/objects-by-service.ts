@@ -1,4 +1,7 @@
-/** Finds the objects of one kind that belong to a Service. The objects are those of the informer's cache, not copies. */
+/**
+ * Finds the objects of one kind that belong to a Service. The objects are those of the informer's
+ * cache, not copies.
+ */
 import { type Change, keyOf } from "./informer.ts";
 import type { KubeObject } from "./objects.ts";
 

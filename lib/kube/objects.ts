@@ -1,4 +1,7 @@
-/** The fields of Kubernetes objects that Herald reads or writes. Informers drop the others, which would need most of the memory. */
+/**
+ * The fields of Kubernetes objects that Herald reads or writes. Informers drop the others, which
+ * would need most of the memory.
+ */
 
 export interface ObjectMeta {
   name: string;
@@ -93,7 +96,15 @@ export interface Namespace extends KubeObject {}
 
 export interface Pod extends KubeObject {
   spec?: { nodeName?: string; hostNetwork?: boolean; containers?: Container[] };
-  status?: { phase?: string; podIP?: string; podIPs?: { ip: string }[]; hostIP?: string; hostIPs?: { ip: string }[]; conditions?: { type: string; status: string; message?: string }[]; containerStatuses?: ContainerStatus[] };
+  status?: {
+    phase?: string;
+    podIP?: string;
+    podIPs?: { ip: string }[];
+    hostIP?: string;
+    hostIPs?: { ip: string }[];
+    conditions?: { type: string; status: string; message?: string }[];
+    containerStatuses?: ContainerStatus[];
+  };
 }
 
 /** Only `kubectl herald` reads this. */
@@ -151,7 +162,14 @@ export interface Lease extends KubeObject {
 }
 
 export interface CoreEvent extends KubeObject {
-  involvedObject: { apiVersion?: string; kind: string; namespace?: string; name: string; uid?: string; resourceVersion?: string };
+  involvedObject: {
+    apiVersion?: string;
+    kind: string;
+    namespace?: string;
+    name: string;
+    uid?: string;
+    resourceVersion?: string;
+  };
   type: "Normal" | "Warning";
   reason: string;
   message: string;
@@ -175,7 +193,13 @@ export interface TokenReview extends KubeObject {
 
 /** Asks whether a user may do something. The API server answers in `status`, and stores nothing. */
 export interface SubjectAccessReview extends KubeObject {
-  spec: { user: string; uid?: string; groups?: string[]; extra?: Record<string, string[]>; nonResourceAttributes: { path: string; verb: string } };
+  spec: {
+    user: string;
+    uid?: string;
+    groups?: string[];
+    extra?: Record<string, string[]>;
+    nonResourceAttributes: { path: string; verb: string };
+  };
   status?: { allowed?: boolean; reason?: string };
 }
 
@@ -185,7 +209,11 @@ export interface CustomResource extends KubeObject {
   status?: unknown;
 }
 
-function core<T extends KubeObject>(plural: string, kind: string, namespaced = true): ResourceType<T> {
+function core<T extends KubeObject>(
+  plural: string,
+  kind: string,
+  namespaced = true,
+): ResourceType<T> {
   return { group: "", version: "v1", plural, kind, namespaced };
 }
 
@@ -196,13 +224,49 @@ export const pods: ResourceType<Pod> = core("pods", "Pod");
 export const configMaps: ResourceType<ConfigMap> = core("configmaps", "ConfigMap");
 export const secrets: ResourceType<Secret> = core("secrets", "Secret");
 export const events: ResourceType<CoreEvent> = core("events", "Event");
-export const deployments: ResourceType<Deployment> = { group: "apps", version: "v1", plural: "deployments", kind: "Deployment", namespaced: true };
-export const endpointSlices: ResourceType<EndpointSlice> = { group: "discovery.k8s.io", version: "v1", plural: "endpointslices", kind: "EndpointSlice", namespaced: true };
-export const serviceCidrs: ResourceType<CustomResource> = { group: "networking.k8s.io", version: "v1", plural: "servicecidrs", kind: "ServiceCIDR", namespaced: false };
-export const leases: ResourceType<Lease> = { group: "coordination.k8s.io", version: "v1", plural: "leases", kind: "Lease", namespaced: true };
+export const deployments: ResourceType<Deployment> = {
+  group: "apps",
+  version: "v1",
+  plural: "deployments",
+  kind: "Deployment",
+  namespaced: true,
+};
+export const endpointSlices: ResourceType<EndpointSlice> = {
+  group: "discovery.k8s.io",
+  version: "v1",
+  plural: "endpointslices",
+  kind: "EndpointSlice",
+  namespaced: true,
+};
+export const serviceCidrs: ResourceType<CustomResource> = {
+  group: "networking.k8s.io",
+  version: "v1",
+  plural: "servicecidrs",
+  kind: "ServiceCIDR",
+  namespaced: false,
+};
+export const leases: ResourceType<Lease> = {
+  group: "coordination.k8s.io",
+  version: "v1",
+  plural: "leases",
+  kind: "Lease",
+  namespaced: true,
+};
 
-export const tokenReviews: ResourceType<TokenReview> = { group: "authentication.k8s.io", version: "v1", plural: "tokenreviews", kind: "TokenReview", namespaced: false };
-export const subjectAccessReviews: ResourceType<SubjectAccessReview> = { group: "authorization.k8s.io", version: "v1", plural: "subjectaccessreviews", kind: "SubjectAccessReview", namespaced: false };
+export const tokenReviews: ResourceType<TokenReview> = {
+  group: "authentication.k8s.io",
+  version: "v1",
+  plural: "tokenreviews",
+  kind: "TokenReview",
+  namespaced: false,
+};
+export const subjectAccessReviews: ResourceType<SubjectAccessReview> = {
+  group: "authorization.k8s.io",
+  version: "v1",
+  plural: "subjectaccessreviews",
+  kind: "SubjectAccessReview",
+  namespaced: false,
+};
 
 function metallb(plural: string, kind: string, version = "v1beta1"): ResourceType<CustomResource> {
   return { group: "metallb.io", version, plural, kind, namespaced: true };

@@ -5,7 +5,8 @@ import { RequestLimiter } from "./request-limiter.ts";
 test("few run at once, in order, and a failure frees its place", async () => {
   const limiter = new RequestLimiter(2);
   const running: { name: string; end: () => void; fail: (error: Error) => void }[] = [];
-  const start = (name: string): Promise<void> => limiter.run(() => new Promise<void>((end, fail) => void running.push({ name, end, fail })));
+  const start = (name: string): Promise<void> =>
+    limiter.run(() => new Promise<void>((end, fail) => void running.push({ name, end, fail })));
   const names = (): string[] => running.map(({ name }) => name);
   const failed = expect(start("a")).rejects.toThrow("no");
   const rest = ["b", "c", "d"].map(start);

@@ -1,17 +1,34 @@
 /**
- * The part of an object that an informer keeps: the fields that `objects.ts` declares, and the annotations that Herald
- * reads. Most of an API server's answer is something else: managed fields, pod specifications, images of nodes.
+ * The part of an object that an informer keeps: the fields that `objects.ts` declares, and the
+ * annotations that Herald reads. Most of an API server's answer is something else: managed fields,
+ * pod specifications, images of nodes.
  */
 import { ANNOTATIONS_READ, unknownKey } from "../config/annotations.ts";
-import { type EndpointSlice, type KubeObject, type Node, type ObjectMeta, type Pod, type ResourceType, type Service, SERVICE_NAME_LABEL } from "./objects.ts";
+import {
+  type EndpointSlice,
+  type KubeObject,
+  type Node,
+  type ObjectMeta,
+  type Pod,
+  type ResourceType,
+  type Service,
+  SERVICE_NAME_LABEL,
+} from "./objects.ts";
 
 type AnyObject = KubeObject & Record<string, unknown>;
 
-/** The default transform of an informer for `type`. Pure: gives a new object, and the same result when applied twice. */
+/**
+ * The default transform of an informer for `type`. Pure: gives a new object, and the same result
+ * when applied twice.
+ */
 export function stripFor<T extends KubeObject>(type: ResourceType<T>): (object: T) => T {
   const body = bodies[`${type.group}/${type.plural}`] ?? keepBody;
   // Every body function keeps all fields that the kind's own type declares.
-  return (object) => ({ metadata: stripMetadata(object.metadata), ...body(object as KubeObject as AnyObject) }) as KubeObject as T;
+  return (object) =>
+    ({
+      metadata: stripMetadata(object.metadata),
+      ...body(object as KubeObject as AnyObject),
+    }) as KubeObject as T;
 }
 
 /** The API server accepts any text as loadBalancerIP, up to 1.5 MiB. */
@@ -26,12 +43,24 @@ const bodies: Readonly<Record<string, (object: AnyObject) => object>> = {
 
 const IDENTITY = ["name", "namespace", "uid", "resourceVersion"] as const;
 
-/** Without managed fields, owners, finalizers, and all annotations that Herald doesn't read, except for one that is probably misspelt. */
+/**
+ * Without managed fields, owners, finalizers, and all annotations that Herald doesn't read, except
+ * for one that is probably misspelt.
+ */
 export function stripMetadata(metadata: ObjectMeta): ObjectMeta {
-  const kept: ObjectMeta = defined(metadata, [...IDENTITY, "generation", "creationTimestamp", "deletionTimestamp", "labels"]);
+  const kept: ObjectMeta = defined(metadata, [
+    ...IDENTITY,
+    "generation",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "labels",
+  ]);
   if (metadata.annotations !== undefined) {
     const unknown = unknownKey(metadata.annotations);
-    const annotations = { ...defined(metadata.annotations, ANNOTATIONS_READ), ...(unknown === undefined ? {} : { [unknown]: "" }) };
+    const annotations = {
+      ...defined(metadata.annotations, ANNOTATIONS_READ),
+      ...(unknown === undefined ? {} : { [unknown]: "" }),
+    };
     if (Object.keys(annotations).length > 0) kept.annotations = annotations;
   }
   return kept;
@@ -47,55 +76,115 @@ function stripPod(object: KubeObject): object {
   const { spec, status } = object as Pod;
   const containers = spec?.containers?.map((container) => defined(container, ["name", "args"]));
   return {
-    ...(spec === undefined ? {} : { spec: { ...defined(spec, ["nodeName", "hostNetwork"]), ...(containers === undefined ? {} : { containers }) } }),
-    ...(status === undefined ? {} : { status: { ...defined(status, ["phase", "podIP", "podIPs", "hostIP", "hostIPs"]), ...conditionsOf(status, ["Ready"]) } }),
+    ...(spec === undefined
+      ? {}
+      : {
+          spec: {
+            ...defined(spec, ["nodeName", "hostNetwork"]),
+            ...(containers === undefined ? {} : { containers }),
+          },
+        }),
+    ...(status === undefined
+      ? {}
+      : {
+          status: {
+            ...defined(status, ["phase", "podIP", "podIPs", "hostIP", "hostIPs"]),
+            ...conditionsOf(status, ["Ready"]),
+          },
+        }),
   };
 }
 
 function stripNode(object: KubeObject): object {
   const { status } = object as Node;
-  return status === undefined ? {} : { status: { ...defined(status, ["addresses", "daemonEndpoints"]), ...conditionsOf(status, ["Ready", "NetworkUnavailable"]) } };
+  return status === undefined
+    ? {}
+    : {
+        status: {
+          ...defined(status, ["addresses", "daemonEndpoints"]),
+          ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
+        },
+      };
 }
 
-function conditionsOf({ conditions }: NonNullable<Node["status"]>, types: readonly string[]): Pick<NonNullable<Node["status"]>, "conditions"> {
-  return conditions === undefined ? {} : { conditions: conditions.filter(({ type }) => types.includes(type)).map(({ type, status }) => ({ type, status })) };
+function conditionsOf(
+  { conditions }: NonNullable<Node["status"]>,
+  types: readonly string[],
+): Pick<NonNullable<Node["status"]>, "conditions"> {
+  return conditions === undefined
+    ? {}
+    : {
+        conditions: conditions
+          .filter(({ type }) => types.includes(type))
+          .map(({ type, status }) => ({ type, status })),
+      };
 }
 
 /** Without the addresses of the endpoints. A cluster can have hundreds of thousands. */
 function stripEndpointSlice(object: KubeObject): object {
   const { metadata, addressType, endpoints, ports } = object as EndpointSlice;
   return {
-    metadata: { ...defined(metadata, IDENTITY), labels: defined(metadata.labels ?? {}, [SERVICE_NAME_LABEL]) },
+    metadata: {
+      ...defined(metadata, IDENTITY),
+      labels: defined(metadata.labels ?? {}, [SERVICE_NAME_LABEL]),
+    },
     addressType,
-    endpoints: (endpoints ?? []).map((endpoint) => ({ ...defined(endpoint, ["nodeName", "conditions"]), addresses: [] })),
+    endpoints: (endpoints ?? []).map((endpoint) => ({
+      ...defined(endpoint, ["nodeName", "conditions"]),
+      addresses: [],
+    })),
     ...(ports === null || ports?.length === 0 ? { ports: [] } : {}),
   };
 }
 
-/** What a speaker needs of a Service. Every node keeps all Services, so it's less than what the controller needs. */
+/**
+ * What a speaker needs of a Service. Every node keeps all Services, so it's less than what the
+ * controller needs.
+ */
 export function stripServiceForSpeaker({ metadata, spec, status }: Service): Service {
-  if (spec.type !== "LoadBalancer") return { metadata: defined(metadata, IDENTITY), spec: defined(spec, ["type"]) };
+  if (spec.type !== "LoadBalancer") {
+    return { metadata: defined(metadata, IDENTITY), spec: defined(spec, ["type"]) };
+  }
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
-  return { metadata: stripMetadata(metadata), spec: defined(spec, ["type", "loadBalancerClass", "externalTrafficPolicy", "ports", "loadBalancerSourceRanges"]), status: { loadBalancer: { ingress } } };
+  return {
+    metadata: stripMetadata(metadata),
+    spec: defined(spec, [
+      "type",
+      "loadBalancerClass",
+      "externalTrafficPolicy",
+      "ports",
+      "loadBalancerSourceRanges",
+    ]),
+    status: { loadBalancer: { ingress } },
+  };
 }
 
 function stripService(object: KubeObject): object {
   const { spec, status } = object as Service;
   const isLoadBalancer = spec.type === "LoadBalancer";
-  const kept = defined(spec, !isLoadBalancer ? ["type"] : [
-    "type",
-    "clusterIP",
-    "clusterIPs",
-    "ipFamilies",
-    "ipFamilyPolicy",
-    "loadBalancerIP",
-    "loadBalancerClass",
-    "loadBalancerSourceRanges",
-    "externalTrafficPolicy",
-    "selector",
-  ]);
-  if ((kept.loadBalancerIP?.length ?? 0) > MAX_ADDRESS_LENGTH) kept.loadBalancerIP = "(a text that is too long for an address)";
-  if (isLoadBalancer && spec.ports !== undefined) kept.ports = spec.ports.map((port) => defined(port, ["protocol", "port"]));
+  const kept = defined(
+    spec,
+    !isLoadBalancer
+      ? ["type"]
+      : [
+          "type",
+          "clusterIP",
+          "clusterIPs",
+          "ipFamilies",
+          "ipFamilyPolicy",
+          "loadBalancerIP",
+          "loadBalancerClass",
+          "loadBalancerSourceRanges",
+          "externalTrafficPolicy",
+          "selector",
+        ],
+  );
+  if ((kept.loadBalancerIP?.length ?? 0) > MAX_ADDRESS_LENGTH) {
+    kept.loadBalancerIP = "(a text that is too long for an address)";
+  }
+  if (isLoadBalancer && spec.ports !== undefined) {
+    kept.ports = spec.ports.map((port) => defined(port, ["protocol", "port"]));
+  }
   return { spec: kept, ...(status === undefined ? {} : { status }) };
 }
 

@@ -1,9 +1,7 @@
-/**
- * History and watches of the fake API server.
- */
+/** History and watches of the fake API server. */
 import { KubeError, type WatchEvent, type WatchOptions } from "./client.ts";
-import { matchesList } from "./selectors-fake.ts";
 import type { KubeObject } from "./objects.ts";
+import { matchesList } from "./selectors-fake.ts";
 
 /** One change of one object. `previous` is what was stored before. */
 export interface HistoryEntry {
@@ -71,12 +69,35 @@ export class FakeWatches {
     }
   }
 
-  /** Follows the changes after `options.resourceVersion` until the signal, the end, or an error. @throws KubeError 410 */
+  /**
+   * Follows the changes after `options.resourceVersion` until the signal, the end, or an error.
+   *
+   * @throws KubeError 410
+   */
   async *follow(typeKey: string, options: WatchOptions): AsyncGenerator<WatchEvent<KubeObject>> {
     const from = Number(options.resourceVersion);
-    if (Number.isNaN(from)) throw new KubeError({ code: 400, reason: "BadRequest", message: `invalid resource version: ${options.resourceVersion}` });
-    if (from < this.#compacted) throw new KubeError({ code: 410, reason: "Expired", message: `too old resource version: ${from} (${this.#compacted})` });
-    const watch: Watch = { typeKey, options, pending: [], ended: false, error: undefined, wake: () => {} };
+    if (Number.isNaN(from)) {
+      throw new KubeError({
+        code: 400,
+        reason: "BadRequest",
+        message: `invalid resource version: ${options.resourceVersion}`,
+      });
+    }
+    if (from < this.#compacted) {
+      throw new KubeError({
+        code: 410,
+        reason: "Expired",
+        message: `too old resource version: ${from} (${this.#compacted})`,
+      });
+    }
+    const watch: Watch = {
+      typeKey,
+      options,
+      pending: [],
+      ended: false,
+      error: undefined,
+      wake: () => {},
+    };
     for (const entry of this.#history) if (entry.version > from) push(watch, entry);
     const onAbort = (): void => {
       watch.ended = true;
@@ -88,10 +109,13 @@ export class FakeWatches {
     try {
       while (!options.signal.aborted) {
         const event = watch.pending.shift();
-        if (event !== undefined) yield event;
-        else if (watch.error !== undefined) throw watch.error;
-        else if (watch.ended) return;
-        else {
+        if (event !== undefined) {
+          yield event;
+        } else if (watch.error !== undefined) {
+          throw watch.error;
+        } else if (watch.ended) {
+          return;
+        } else {
           await new Promise<void>((resolve) => {
             watch.wake = resolve;
           });

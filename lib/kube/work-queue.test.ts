@@ -7,11 +7,24 @@ import { WorkQueue, type WorkResult, type WorkQueueOptions } from "./work-queue.
 
 function setUp(options: Partial<WorkQueueOptions> = {}): { clock: FakeClock; queue: WorkQueue } {
   const clock = new FakeClock();
-  return { clock, queue: new WorkQueue({ name: "test", clock, random: seededRandom(7), log: silentLogger, ...options }) };
+  return {
+    clock,
+    queue: new WorkQueue({
+      name: "test",
+      clock,
+      random: seededRandom(7),
+      log: silentLogger,
+      ...options,
+    }),
+  };
 }
 
 /** A worker whose pieces of work end when the test says so. */
-function manualWorker(): { worker: (key: string) => Promise<WorkResult>; started: string[]; finish: (result: WorkResult) => void } {
+function manualWorker(): {
+  worker: (key: string) => Promise<WorkResult>;
+  started: string[];
+  finish: (result: WorkResult) => void;
+} {
   const started: string[] = [];
   const open: ((result: WorkResult) => void)[] = [];
   return {
@@ -92,7 +105,9 @@ describe("WorkQueue", () => {
 
   test("a worker that throws is retried, and its error reported", async () => {
     const errors: unknown[] = [];
-    const { clock, queue } = setUp({ onResult: (_key, result, error) => errors.push([result, error]) });
+    const { clock, queue } = setUp({
+      onResult: (_key, result, error) => errors.push([result, error]),
+    });
     const problem = new Error("boom");
     let runs = 0;
     queue.run(async () => {
@@ -113,7 +128,12 @@ describe("WorkQueue", () => {
     let runs = 0;
     queue.run(async () => {
       runs += 1;
-      throw new KubeError({ code: 429, reason: "TooManyRequests", message: "busy", retryAfterSeconds: 3 });
+      throw new KubeError({
+        code: 429,
+        reason: "TooManyRequests",
+        message: "busy",
+        retryAfterSeconds: 3,
+      });
     });
     queue.add("a");
     await clock.advance(2_999);

@@ -1,10 +1,16 @@
-/** A queue of keys: one worker per key at a time, bounded concurrency, and retries with growing waits. */
+/**
+ * A queue of keys: one worker per key at a time, bounded concurrency, and retries with growing
+ * waits.
+ */
 import type { Clock, Timer } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { KubeError } from "./client.ts";
 
-/** The result of a worker. "retry" waits longer after each failure; "retryAfter" waits `ms` milliseconds. */
+/**
+ * The result of a worker. "retry" waits longer after each failure; "retryAfter" waits `ms`
+ * milliseconds.
+ */
 export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
 
 export interface WorkQueueOptions {
@@ -13,7 +19,10 @@ export interface WorkQueueOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** The wait after "retry" doubles from the first to the second value (milliseconds); 5 and 30,000 by default. */
+  /**
+   * The wait after "retry" doubles from the first to the second value (milliseconds); 5 and 30,000
+   * by default.
+   */
   readonly baseBackoffMs?: number;
   readonly maxBackoffMs?: number;
   /** Called with each result. `error` is what the worker threw, which counts as "retry". */
@@ -105,14 +114,18 @@ export class WorkQueue {
     this.#active.delete(key);
     this.#options.onResult?.(key, result, error);
     if (result !== "retry") this.#failures.delete(key);
-    const waitMs = result === "retry" ? this.#backoff(key, error) : result === "done" ? undefined : result.ms;
+    const waitMs =
+      result === "retry" ? this.#backoff(key, error) : result === "done" ? undefined : result.ms;
     // A key that was added again has changed, which may have removed the cause of a failure.
     if (this.#again.delete(key)) this.add(key);
     else if (waitMs !== undefined) this.addAfter(key, waitMs);
     this.#pump();
   }
 
-  /** The wait after a failure (milliseconds): half of it is random, and it's never shorter than what the API server asks for. */
+  /**
+   * The wait after a failure (milliseconds): half of it is random, and it's never shorter than what
+   * the API server asks for.
+   */
   #backoff(key: string, error: unknown): number {
     const { name, log, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
     const failures = this.#failures.get(key) ?? 0;
@@ -120,7 +133,13 @@ export class WorkQueue {
     const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
     const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
     const waitMs = Math.max(full / 2 + (full / 2) * random.next(), asked);
-    log.debug("workRetried", { msg: "An update failed; trying again", queue: name, key, reason: error, waitMs: Math.round(waitMs) });
+    log.debug("workRetried", {
+      msg: "An update failed; trying again",
+      queue: name,
+      key,
+      reason: error,
+      waitMs: Math.round(waitMs),
+    });
     return waitMs;
   }
 }

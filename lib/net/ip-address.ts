@@ -1,6 +1,6 @@
 /**
- * IP addresses and ranges as values. They are parsed once, compared as integers, and printed in one canonical form, which is
- * also the key of every map. RFC 4291 §2.2, RFC 5952 §4.
+ * IP addresses and ranges as values. They are parsed once, compared as integers, and printed in one
+ * canonical form, which is also the key of every map. RFC 4291 §2.2, RFC 5952 §4.
  */
 
 export type IpFamily = "IPv4" | "IPv6";
@@ -28,7 +28,10 @@ const IPV6_BITS = 128n;
 const IPV6_GROUPS = 8;
 /** Length of ::ffff:0:0/96, the prefix of IPv4-mapped addresses. RFC 4291 §2.5.5.2. */
 const MAPPED_PREFIX_BITS = 96n;
-/** Longest text of an address: 45 characters ("ffff:...:255.255.255.255"). Longer texts are rejected unread. */
+/**
+ * Longest text of an address: 45 characters ("ffff:...:255.255.255.255"). Longer texts are rejected
+ * unread.
+ */
 const MAX_ADDRESS_TEXT = 45;
 
 /** Number of bits in an address of the family. */
@@ -37,15 +40,21 @@ export function familyBits(family: IpFamily): bigint {
 }
 
 /**
- * Parses an address in text form: dotted quad without leading zeros, or RFC 4291 §2.2 (all three forms). IPv4-mapped IPv6
- * (::ffff:a.b.c.d) becomes IPv4, as with Go's net.ParseIP. Zones are rejected.
+ * Parses an address in text form: dotted quad without leading zeros, or RFC 4291 §2.2 (all three
+ * forms). IPv4-mapped IPv6 (::ffff:a.b.c.d) becomes IPv4, as with Go's net.ParseIP. Zones are
+ * rejected.
+ *
  * @throws AddressError when the text isn't an address.
  */
 export function parseIpAddress(text: string): IpAddress {
-  if (text.length > MAX_ADDRESS_TEXT) throw new AddressError(`invalid IP address "${text.slice(0, MAX_ADDRESS_TEXT)}..."`);
+  if (text.length > MAX_ADDRESS_TEXT) {
+    throw new AddressError(`invalid IP address "${text.slice(0, MAX_ADDRESS_TEXT)}..."`);
+  }
   const value = text.includes(":") ? parseIpv6(text) : undefined;
   if (value !== undefined) {
-    return value >> 32n === 0xffffn ? { family: "IPv4", value: value & 0xffffffffn } : { family: "IPv6", value };
+    return value >> 32n === 0xffffn
+      ? { family: "IPv4", value: value & 0xffffffffn }
+      : { family: "IPv6", value };
   }
   const ipv4 = parseIpv4(text);
   if (ipv4 === undefined) throw new AddressError(`invalid IP address ${JSON.stringify(text)}`);
@@ -96,17 +105,24 @@ function parseGroups(text: string, mayEndInIpv4: boolean): number[] | undefined 
   return groups.length <= IPV6_GROUPS ? groups : undefined;
 }
 
-/** The canonical text: dotted quad, or RFC 5952 §4 (lower case, longest run of zeros compressed, the first of equals). */
+/**
+ * The canonical text: dotted quad, or RFC 5952 §4 (lower case, longest run of zeros compressed, the
+ * first of equals).
+ */
 export function formatIpAddress(address: IpAddress): string {
   if (address.family === "IPv4") {
     const number = Number(address.value);
     return `${number >>> 24}.${(number >>> 16) & 0xff}.${(number >>> 8) & 0xff}.${number & 0xff}`;
   }
   const groups: string[] = [];
-  for (let shift = 112n; shift >= 0n; shift -= 16n) groups.push(((address.value >> shift) & 0xffffn).toString(16));
+  for (let shift = 112n; shift >= 0n; shift -= 16n) {
+    groups.push(((address.value >> shift) & 0xffffn).toString(16));
+  }
   const run = longestZeroRun(groups);
   if (run.length < 2) return groups.join(":");
-  return [groups.slice(0, run.start), groups.slice(run.start + run.length)].map((part) => part.join(":")).join("::");
+  return [groups.slice(0, run.start), groups.slice(run.start + run.length)]
+    .map((part) => part.join(":"))
+    .join("::");
 }
 
 function longestZeroRun(groups: readonly string[]): { start: number; length: number } {
@@ -136,17 +152,21 @@ export function ipAddressToBytes(address: IpAddress): Uint8Array {
 
 /**
  * The address held in 4 or 16 bytes of network byte order. 16 bytes are always IPv6, mapped or not.
+ *
  * @throws AddressError for any other length.
  */
 export function ipAddressFromBytes(bytes: Uint8Array): IpAddress {
-  if (bytes.length !== 4 && bytes.length !== 16) throw new AddressError(`an IP address has 4 or 16 bytes, not ${bytes.length}`);
+  if (bytes.length !== 4 && bytes.length !== 16) {
+    throw new AddressError(`an IP address has 4 or 16 bytes, not ${bytes.length}`);
+  }
   const value = bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
   return { family: bytes.length === 4 ? "IPv4" : "IPv6", value };
 }
 
 /**
- * Parses one entry of a pool: a CIDR (host bits are ignored) or `start-end` (spaces around the dash are allowed). A bare
- * address is rejected, as in MetalLB: write /32 or /128.
+ * Parses one entry of a pool: a CIDR (host bits are ignored) or `start-end` (spaces around the dash
+ * are allowed). A bare address is rejected, as in MetalLB: write /32 or /128.
+ *
  * @throws AddressError with MetalLB's words: invalid CIDR, invalid IP range.
  */
 export function parseIpRange(text: string): IpRange {
@@ -160,13 +180,19 @@ function parseStartEnd(text: string): IpRange {
     try {
       return parseIpAddress(part.trim());
     } catch {
-      throw new AddressError(`invalid IP range ${JSON.stringify(text)}: ${JSON.stringify(part.trim())} is not an IP address`);
+      throw new AddressError(
+        `invalid IP range ${JSON.stringify(text)}: ${JSON.stringify(part.trim())} is not an IP address`,
+      );
     }
   });
   if (start === undefined || end === undefined || start.family !== end.family) {
-    throw new AddressError(`invalid IP range ${JSON.stringify(text)}: start and end are of different families`);
+    throw new AddressError(
+      `invalid IP range ${JSON.stringify(text)}: start and end are of different families`,
+    );
   }
-  if (start.value > end.value) throw new AddressError(`invalid IP range ${JSON.stringify(text)}: start is after end`);
+  if (start.value > end.value) {
+    throw new AddressError(`invalid IP range ${JSON.stringify(text)}: start is after end`);
+  }
   return { family: start.family, first: start.value, last: end.value };
 }
 
@@ -174,12 +200,19 @@ function parseStartEnd(text: string): IpRange {
 export function formatIpRange({ family, first, last }: IpRange): string {
   const hostBits = (last - first + 1n).toString(2).length - 1;
   const isCidr = last - first + 1n === 1n << BigInt(hostBits) && first % (last - first + 1n) === 0n;
-  return formatIpAddress({ family, value: first }) + (isCidr ? `/${Number(familyBits(family)) - hostBits}` : `-${formatIpAddress({ family, value: last })}`);
+  return (
+    formatIpAddress({ family, value: first }) +
+    (isCidr
+      ? `/${Number(familyBits(family)) - hostBits}`
+      : `-${formatIpAddress({ family, value: last })}`)
+  );
 }
 
 /**
- * Parses `address/length` and ignores host bits. Without a length, it's a single address. Leading zeros of the length are ignored, as with Go's net.ParseCIDR.
- * ::ffff:a.b.c.d/96+n is the IPv4 range a.b.c.d/n.
+ * Parses `address/length` and ignores host bits. Without a length, it's a single address. Leading
+ * zeros of the length are ignored, as with Go's net.ParseCIDR. ::ffff:a.b.c.d/96+n is the IPv4
+ * range a.b.c.d/n.
+ *
  * @throws AddressError when the text isn't a CIDR.
  */
 export function parseCidr(text: string): IpRange {
@@ -194,7 +227,8 @@ export function parseCidr(text: string): IpRange {
   }
   const bits = familyBits(address.family);
   const isMapped = address.family === "IPv4" && text.includes(":");
-  const length = match[2] === undefined ? bits : BigInt(match[2]) - (isMapped ? MAPPED_PREFIX_BITS : 0n);
+  const length =
+    match[2] === undefined ? bits : BigInt(match[2]) - (isMapped ? MAPPED_PREFIX_BITS : 0n);
   if (length < 0n || length > bits) throw refuse();
   const hostMask = (1n << (bits - length)) - 1n;
   const first = address.value & ~hostMask;
@@ -204,9 +238,15 @@ export function parseCidr(text: string): IpRange {
 /** The largest CIDRs that make up the range, in order. */
 export function cidrsOf({ family, first, last }: IpRange): string[] {
   const cidrs: string[] = [];
-  for (let start = first; start <= last; ) {
+  for (let start = first; start <= last;) {
     let size = 1n;
-    while (start % (size * 2n) === 0n && start + size * 2n - 1n <= last && size < 1n << familyBits(family)) size *= 2n;
+    while (
+      start % (size * 2n) === 0n &&
+      start + size * 2n - 1n <= last &&
+      size < 1n << familyBits(family)
+    ) {
+      size *= 2n;
+    }
     const cidr = formatIpRange({ family, first: start, last: start + size - 1n });
     cidrs.push(cidr);
     start += size;
@@ -216,7 +256,9 @@ export function cidrsOf({ family, first, last }: IpRange): string[] {
 
 /** Whether the address lies in the range. */
 export function rangeContains(range: IpRange, address: IpAddress): boolean {
-  return range.family === address.family && range.first <= address.value && address.value <= range.last;
+  return (
+    range.family === address.family && range.first <= address.value && address.value <= range.last
+  );
 }
 
 /** Whether two ranges overlap. */

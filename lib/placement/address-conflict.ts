@@ -1,4 +1,7 @@
-/** The event with which a speaker reports that another machine has the address of a Service. The controller and `kubectl herald` read it. */
+/**
+ * The event with which a speaker reports that another machine has the address of a Service. The
+ * controller and `kubectl herald` read it.
+ */
 
 /** Reason of the event. */
 export const ADDRESS_CONFLICT = "AddressConflict";
@@ -15,6 +18,7 @@ export function describeConflict({ address, mac }: AddressConflict): string {
 
 /** Undefined if the text isn't from `describeConflict`. */
 export function readConflict(message: string): AddressConflict | undefined {
-  const [, address, mac] = /^Another machine uses (\S+)\. Its MAC address is ([\da-f:]+)\./.exec(message) ?? [];
+  const [, address, mac] =
+    /^Another machine uses (\S+)\. Its MAC address is ([\da-f:]+)\./.exec(message) ?? [];
   return address === undefined || mac === undefined ? undefined : { address, mac };
 }

@@ -1,12 +1,15 @@
 /**
- * The table of addresses, as the packet thread gets it. Stores one Announcement per Service and the rows that follow from them. A
- * change of a Service changes only the rows of its group.
+ * The table of addresses, as the packet thread gets it. Stores one Announcement per Service and the
+ * rows that follow from them. A change of a Service changes only the rows of its group.
  *
- * A group has all addresses that must move together: those of a Service, those of all Services that share one of them, and
- * so on. Its name is its first address (IPv4 before IPv6). All its rows have the same candidates:
+ * A group has all addresses that must move together: those of a Service, those of all Services that
+ * share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows have
+ * the same candidates:
+ *
  * - the nodes that may announce all Services of the group, each with its highest score;
- * - if there is no such node, the candidates of the Service whose key comes first. This happens when Services share an
- *   address but have their endpoints on different nodes. Then some of the traffic arrives, and every node decides the same.
+ * - if there is no such node, the candidates of the Service whose key comes first. This happens when
+ *   Services share an address but have their endpoints on different nodes. Then some of the traffic
+ *   arrives, and every node decides the same.
  *
  * An address is announced on the interfaces of all the Services that have it.
  */
@@ -19,15 +22,15 @@ export interface AddressRow {
   /** The address as canonical text (RFC 5952). */
   readonly address: string;
   /**
-   * Name of the group of addresses that move together: the first address of the group as canonical text. The rank depends on
-   * it.
+   * Name of the group of addresses that move together: the first address of the group as canonical
+   * text. The rank depends on it.
    */
   readonly group: string;
   /** Names of the interfaces that may announce the address. "all" means every usable one. */
   readonly interfaces: readonly string[] | "all";
   /**
-   * Nodes that may announce the address. Doesn't have to contain this node. The same on every node that sees the same state
-   * of the cluster.
+   * Nodes that may announce the address. Doesn't have to contain this node. The same on every node
+   * that sees the same state of the cluster.
    */
   readonly candidates: readonly Candidate[];
   /** Of the first Service that has the address. */
@@ -80,7 +83,10 @@ export class AddressTable {
     return this.#services.keys();
   }
 
-  /** Takes changes of Services and returns the changes of the rows. Leaves out rows that stay the same. */
+  /**
+   * Takes changes of Services and returns the changes of the rows. Leaves out rows that stay the
+   * same.
+   */
   apply(changes: Iterable<TableChange>): TableDelta {
     const touched = new Set<string>();
     for (const [key, announcement] of changes) {
@@ -105,7 +111,10 @@ export class AddressTable {
         upsert.push(row);
       }
     }
-    return { upsert: upsert.sort((a, b) => compareText(a.address, b.address)), remove: remove.sort(compareText) };
+    return {
+      upsert: upsert.sort((a, b) => compareText(a.address, b.address)),
+      remove: remove.sort(compareText),
+    };
   }
 
   #replace(key: string, announcement: Announcement | undefined): void {
@@ -131,7 +140,8 @@ export class AddressTable {
     const addresses: string[] = [start];
     const members = new Set<string>();
     done.add(start);
-    // The list grows during the loop. This is a breadth-first search over Services and their addresses.
+    // The list grows during the loop. This is a breadth-first search over Services and their
+    // addresses.
     for (const address of addresses) {
       for (const key of this.#holders.get(address) ?? []) {
         if (members.has(key)) continue;
@@ -144,14 +154,25 @@ export class AddressTable {
       }
     }
     const group = firstAddress(addresses);
-    const announcements = [...members].sort(compareText).flatMap((key) => this.#services.get(key) ?? []);
+    const announcements = [...members]
+      .sort(compareText)
+      .flatMap((key) => this.#services.get(key) ?? []);
     const candidates = mergeCandidates(announcements);
     const order = announcements[0]?.order;
-    return addresses.map((address) => ({ address, group, candidates, interfaces: this.#interfacesOf(address), sample: this.#sampleOf(address), ...(order === undefined ? {} : { order }) }));
+    return addresses.map((address) => ({
+      address,
+      group,
+      candidates,
+      interfaces: this.#interfacesOf(address),
+      sample: this.#sampleOf(address),
+      ...(order === undefined ? {} : { order }),
+    }));
   }
 
   #sampleOf(address: string): ClientSample | undefined {
-    return this.servicesOf(address).map((key) => this.#services.get(key)?.sample).find((sample) => sample !== undefined);
+    return this.servicesOf(address)
+      .map((key) => this.#services.get(key)?.sample)
+      .find((sample) => sample !== undefined);
   }
 
   #interfacesOf(address: string): readonly string[] | "all" {
@@ -166,7 +187,9 @@ export class AddressTable {
 }
 
 function firstAddress(addresses: readonly string[]): string {
-  return addresses.reduce((first, address) => (compareIpAddresses(parseIpAddress(address), parseIpAddress(first)) < 0 ? address : first));
+  return addresses.reduce((first, address) =>
+    compareIpAddresses(parseIpAddress(address), parseIpAddress(first)) < 0 ? address : first,
+  );
 }
 
 function mergeCandidates(announcements: readonly Announcement[]): readonly Candidate[] {
@@ -188,11 +211,24 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
 
 function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return sameTexts(a.addresses, b.addresses) && sameInterfaces(a.interfaces, b.interfaces) && sameCandidates(a.candidates, b.candidates) && sameSample(a.sample, b.sample) && sameTexts(a.order ?? [], b.order ?? []);
+  return (
+    sameTexts(a.addresses, b.addresses) &&
+    sameInterfaces(a.interfaces, b.interfaces) &&
+    sameCandidates(a.candidates, b.candidates) &&
+    sameSample(a.sample, b.sample) &&
+    sameTexts(a.order ?? [], b.order ?? [])
+  );
 }
 
 function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
-  return a !== undefined && a.group === b.group && sameInterfaces(a.interfaces, b.interfaces) && sameCandidates(a.candidates, b.candidates) && sameSample(a.sample, b.sample) && sameTexts(a.order ?? [], b.order ?? []);
+  return (
+    a !== undefined &&
+    a.group === b.group &&
+    sameInterfaces(a.interfaces, b.interfaces) &&
+    sameCandidates(a.candidates, b.candidates) &&
+    sameSample(a.sample, b.sample) &&
+    sameTexts(a.order ?? [], b.order ?? [])
+  );
 }
 
 function sameInterfaces(a: readonly string[] | "all", b: readonly string[] | "all"): boolean {
@@ -200,7 +236,12 @@ function sameInterfaces(a: readonly string[] | "all", b: readonly string[] | "al
 }
 
 function sameSample(a: ClientSample | undefined, b: ClientSample | undefined): boolean {
-  return a === b || (a?.protocol === b?.protocol && a?.port === b?.port && sameTexts(a?.clients ?? [], b?.clients ?? []));
+  return (
+    a === b ||
+    (a?.protocol === b?.protocol &&
+      a?.port === b?.port &&
+      sameTexts(a?.clients ?? [], b?.clients ?? []))
+  );
 }
 
 function sameTexts(a: readonly string[], b: readonly string[]): boolean {
@@ -208,5 +249,12 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 }
 
 function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
-  return a === b || (a.length === b.length && a.every((candidate, index) => candidate.node === b[index]?.node && candidate.score === b[index]?.score));
+  return (
+    a === b ||
+    (a.length === b.length &&
+      a.every(
+        (candidate, index) =>
+          candidate.node === b[index]?.node && candidate.score === b[index]?.score,
+      ))
+  );
 }

@@ -1,4 +1,7 @@
-/** The networks that Kubernetes uses inside of the cluster. Traffic for a Service with such an address never arrives there. */
+/**
+ * The networks that Kubernetes uses inside of the cluster. Traffic for a Service with such an
+ * address never arrives there.
+ */
 import { FieldErrors } from "../config/field-errors.ts";
 import { readIpAddressPool } from "../config/ip-address-pool.ts";
 import type { CustomResource, Node } from "../kube/objects.ts";
@@ -10,9 +13,18 @@ export interface ClusterNetworks {
   readonly serviceCidrs: readonly CustomResource[];
 }
 
-/** Which of these networks the pool overlaps, and what to do, in two sentences. Undefined if there is none. */
-export function clusterNetworkOf({ metadata: { name }, spec }: CustomResource, { nodes, serviceCidrs }: ClusterNetworks): string | undefined {
-  const { ranges } = readIpAddressPool({ name, spec }, new FieldErrors({ kind: "IPAddressPool", name }));
+/**
+ * Which of these networks the pool overlaps, and what to do, in two sentences. Undefined if there
+ * is none.
+ */
+export function clusterNetworkOf(
+  { metadata: { name }, spec }: CustomResource,
+  { nodes, serviceCidrs }: ClusterNetworks,
+): string | undefined {
+  const { ranges } = readIpAddressPool(
+    { name, spec },
+    new FieldErrors({ kind: "IPAddressPool", name }),
+  );
   const isInside = (cidr: string): boolean => {
     try {
       const network = parseCidr(cidr);
@@ -23,7 +35,11 @@ export function clusterNetworkOf({ metadata: { name }, spec }: CustomResource, {
     }
   };
   const ofPods = nodes.flatMap((node) => node.spec?.podCIDRs ?? []).find(isInside);
-  const ofServices = serviceCidrs.flatMap((object) => (object.spec as { readonly cidrs?: readonly string[] }).cidrs ?? []).find(isInside);
+  const ofServices = serviceCidrs
+    .flatMap((object) => (object.spec as { readonly cidrs?: readonly string[] }).cidrs ?? [])
+    .find(isInside);
   const network = ofServices ?? ofPods;
-  return network === undefined ? undefined : `The pool contains addresses of ${network}, which the cluster uses for ${network === ofServices ? "cluster IPs" : "pods"}. Use free addresses from the network of your nodes.`;
+  return network === undefined
+    ? undefined
+    : `The pool contains addresses of ${network}, which the cluster uses for ${network === ofServices ? "cluster IPs" : "pods"}. Use free addresses from the network of your nodes.`;
 }

@@ -1,6 +1,12 @@
 /** Reads the few facts of Kubernetes objects that decide which node announces a Service. */
 import { formerPool, PREFERRED_NODE, readServiceAnnotations } from "../config/annotations.ts";
-import { type EndpointSlice, type Node, type Pod, type Service, SERVICE_NAME_LABEL } from "../kube/objects.ts";
+import {
+  type EndpointSlice,
+  type Node,
+  type Pod,
+  type Service,
+  SERVICE_NAME_LABEL,
+} from "../kube/objects.ts";
 import type { ClientSample, EndpointInfo, NodeFacts, ServiceInfo } from "./eligibility.ts";
 
 /** The used data of a Service. */
@@ -14,15 +20,24 @@ export function serviceInfo(service: Service): ServiceInfo {
     sharesAddress: readServiceAnnotations(service.metadata).allowSharedIp !== undefined,
     pool: formerPool(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
-    ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => (entry.ip === "" ? undefined : entry.ip)),
+    ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) =>
+      entry.ip === "" ? undefined : entry.ip,
+    ),
     sample: sampleOf(service.spec),
   };
 }
 
-function sampleOf({ ports = [], loadBalancerSourceRanges = [] }: Service["spec"]): ClientSample | undefined {
+function sampleOf({
+  ports = [],
+  loadBalancerSourceRanges = [],
+}: Service["spec"]): ClientSample | undefined {
   // The range of all addresses begins with one that no packet can have.
-  const clients = loadBalancerSourceRanges.map((range) => range.split("/", 1).join()).filter((first) => first !== "0.0.0.0" && first !== "::");
-  const samples = ports.flatMap(({ protocol = "TCP", port }) => (protocol === "SCTP" ? [] : [{ protocol, port, clients }]));
+  const clients = loadBalancerSourceRanges
+    .map((range) => range.split("/", 1).join())
+    .filter((first) => first !== "0.0.0.0" && first !== "::");
+  const samples = ports.flatMap(({ protocol = "TCP", port }) =>
+    protocol === "SCTP" ? [] : [{ protocol, port, clients }],
+  );
   // Only a TCP connection shows whether clients reach the Service.
   return samples.find(({ protocol }) => protocol === "TCP") ?? samples[0];
 }
@@ -32,22 +47,35 @@ export function nodeFacts(node: Node): NodeFacts {
   return {
     name: node.metadata.name,
     labels: node.metadata.labels ?? {},
-    networkUnavailable: (node.status?.conditions ?? []).some((condition) => condition.type === "NetworkUnavailable" && condition.status === "True"),
+    networkUnavailable: (node.status?.conditions ?? []).some(
+      (condition) => condition.type === "NetworkUnavailable" && condition.status === "True",
+    ),
   };
 }
 
 /** Whether the node says that it isn't ready, or has said nothing for long. */
 export function isNotReady({ status }: Node | Pod): boolean {
-  return (status?.conditions ?? []).some((condition) => condition.type === "Ready" && condition.status !== "True");
+  return (status?.conditions ?? []).some(
+    (condition) => condition.type === "Ready" && condition.status !== "True",
+  );
 }
 
 /** The endpoints of a slice, without their addresses. */
 export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
-  return (slice.endpoints ?? []).map(({ nodeName, conditions }) => ({ nodeName, ready: conditions?.ready, serving: conditions?.serving }));
+  return (slice.endpoints ?? []).map(({ nodeName, conditions }) => ({
+    nodeName,
+    ready: conditions?.ready,
+    serving: conditions?.serving,
+  }));
 }
 
-/** "namespace/name" of the Service that a slice belongs to. Undefined if the slice has no such label. */
+/**
+ * "namespace/name" of the Service that a slice belongs to. Undefined if the slice has no such
+ * label.
+ */
 export function serviceKeyOfSlice(slice: EndpointSlice): string | undefined {
   const name = slice.metadata.labels?.[SERVICE_NAME_LABEL];
-  return name === undefined || name === "" ? undefined : `${slice.metadata.namespace ?? ""}/${name}`;
+  return name === undefined || name === ""
+    ? undefined
+    : `${slice.metadata.namespace ?? ""}/${name}`;
 }

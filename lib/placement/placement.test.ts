@@ -1,12 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
-import { capOf, positionOf, successorOf } from "./placement.ts";
-import type { Suitable } from "./placement.ts";
+import { capOf, positionOf, successorOf, type Suitable } from "./placement.ts";
 
 const NODES = ["a", "b", "c", "d"];
 /** Four suitable nodes. The first ones are preferred. */
-const suitable = (preferred = 0): Suitable => ({ nodes: NODES, scores: new Map(NODES.map((node, at) => [node, at < preferred ? 5 : 0])) });
+const suitable = (preferred = 0): Suitable => ({
+  nodes: NODES,
+  scores: new Map(NODES.map((node, at) => [node, at < preferred ? 5 : 0])),
+});
 
 describe("positionOf", () => {
   test.each([
@@ -22,7 +23,9 @@ describe("positionOf", () => {
   test("no two nodes have the same position, whichever are at their cap", () => {
     fc.assert(
       fc.property(fc.subarray(NODES), fc.nat(NODES.length), (full, preferred) => {
-        const positions = NODES.map((node) => positionOf(node, full.includes(node), suitable(preferred)));
+        const positions = NODES.map((node) =>
+          positionOf(node, full.includes(node), suitable(preferred)),
+        );
         expect(new Set(positions).size).toBe(NODES.length);
       }),
     );

@@ -7,14 +7,26 @@ const MAX_OUTPUT = 1024 * 1024;
 const MAX_COMPLAINT = 500;
 
 /**
- * Runs the program at `entry` with `input` on its standard input, and resolves with what it wrote to standard output.
- * @throws Error with a sentence when it can't be started, exits with another code than 0, or takes longer than `timeoutMs`.
+ * Runs the program at `entry` with `input` on its standard input, and resolves with what it wrote
+ * to standard output.
+ *
+ * @throws Error with a sentence when it can't be started, exits with another code than 0, or takes
+ *   longer than `timeoutMs`.
  */
-export function runNodeProgram(options: { readonly entry: URL; readonly input: string; readonly timeoutMs: number }): Promise<string> {
+export function runNodeProgram(options: {
+  readonly entry: URL;
+  readonly input: string;
+  readonly timeoutMs: number;
+}): Promise<string> {
   return new Promise((resolve, reject) => {
     const path = fileURLToPath(options.entry);
     // An empty environment, because ours can contain secrets.
-    const child = spawn(process.execPath, [path], { stdio: ["pipe", "pipe", "pipe"], env: {}, timeout: options.timeoutMs, killSignal: "SIGKILL" });
+    const child = spawn(process.execPath, [path], {
+      stdio: ["pipe", "pipe", "pipe"],
+      env: {},
+      timeout: options.timeoutMs,
+      killSignal: "SIGKILL",
+    });
     let output = "";
     let complaint = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -44,28 +56,56 @@ export interface ProgramOptions {
 
 /**
  * Runs a program with this one's environment, and resolves with what it wrote to standard output.
- * @throws Error with what it wrote to standard error when it can't be started, exits with another code than 0, or takes too long
+ *
+ * @throws Error with what it wrote to standard error when it can't be started, exits with another
+ *   code than 0, or takes too long
  */
-export function runProgram({ command, args, timeoutMs, maxOutput = MAX_OUTPUT }: ProgramOptions): Promise<string> {
+export function runProgram({
+  command,
+  args,
+  timeoutMs,
+  maxOutput = MAX_OUTPUT,
+}: ProgramOptions): Promise<string> {
   return new Promise((resolve, reject) => {
-    const options = { encoding: "utf8", timeout: timeoutMs, killSignal: "SIGKILL", maxBuffer: maxOutput } as const;
+    const options = {
+      encoding: "utf8",
+      timeout: timeoutMs,
+      killSignal: "SIGKILL",
+      maxBuffer: maxOutput,
+    } as const;
     execFile(command, args, options, (error, output, complaint) => {
-      if (error === null || error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") return resolve(output);
-      const why = error.killed === true ? `no result within ${timeoutMs / 1000} s` : complaint.trim().slice(0, MAX_COMPLAINT);
+      if (error === null || error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") {
+        return resolve(output);
+      }
+      const why =
+        error.killed === true
+          ? `no result within ${timeoutMs / 1000} s`
+          : complaint.trim().slice(0, MAX_COMPLAINT);
       reject(new Error(why === "" ? error.message : why));
     });
   });
 }
 
 /**
- * Runs the program at `entry` with this one's environment and output, and resolves with a sentence when it ends. Its standard
- * input stays open as long as this process lives, so that the program can end with it.
+ * Runs the program at `entry` with this one's environment and output, and resolves with a sentence
+ * when it ends. Its standard input stays open as long as this process lives, so that the program
+ * can end with it.
  */
-export function runAlongside(options: { readonly entry: URL; readonly nodeFlags: readonly string[]; readonly args: readonly string[] }): Promise<string> {
+export function runAlongside(options: {
+  readonly entry: URL;
+  readonly nodeFlags: readonly string[];
+  readonly args: readonly string[];
+}): Promise<string> {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, [...options.nodeFlags, fileURLToPath(options.entry), ...options.args], { stdio: ["pipe", "inherit", "inherit"] });
+    const child = spawn(
+      process.execPath,
+      [...options.nodeFlags, fileURLToPath(options.entry), ...options.args],
+      { stdio: ["pipe", "inherit", "inherit"] },
+    );
     child.on("error", (error) => resolve(error.message));
-    child.on("exit", (code, signal) => resolve(`the process ended with ${signal ?? `code ${code}`}`));
+    child.on("exit", (code, signal) =>
+      resolve(`the process ended with ${signal ?? `code ${code}`}`),
+    );
   });
 }
 

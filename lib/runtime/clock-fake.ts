@@ -7,10 +7,16 @@ interface Pending {
   readonly callback: () => void;
 }
 
-/** Turns of the event loop for promises between two timers. This is enough for the chains of awaits in this repository. */
+/**
+ * Turns of the event loop for promises between two timers. This is enough for the chains of awaits
+ * in this repository.
+ */
 const settleTurns = 5;
 
-/** A virtual clock. Monotonic time starts at 0, and wall time at `wallMs` (by default 2026-01-01T00:00:00Z). */
+/**
+ * A virtual clock. Monotonic time starts at 0, and wall time at `wallMs` (by default
+ * 2026-01-01T00:00:00Z).
+ */
 export class FakeClock implements Clock {
   #now = 0;
   #order = 0;
@@ -42,13 +48,17 @@ export class FakeClock implements Clock {
   }
 
   /**
-   * Moves time forward by `ms`, firing every timer on the way in order and letting promises settle before, between
-   * and after them.
+   * Moves time forward by `ms`, firing every timer on the way in order and letting promises settle
+   * before, between and after them.
    */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await settle();
-    for (let next = this.#earliest(); next !== undefined && next.at <= end; next = this.#earliest()) {
+    for (
+      let next = this.#earliest();
+      next !== undefined && next.at <= end;
+      next = this.#earliest()
+    ) {
       this.#pending.delete(next);
       this.#now = Math.max(this.#now, next.at);
       next.callback();
@@ -61,7 +71,13 @@ export class FakeClock implements Clock {
   #earliest(): Pending | undefined {
     let best: Pending | undefined;
     for (const pending of this.#pending) {
-      if (best === undefined || pending.at < best.at || (pending.at === best.at && pending.order < best.order)) best = pending;
+      if (
+        best === undefined ||
+        pending.at < best.at ||
+        (pending.at === best.at && pending.order < best.order)
+      ) {
+        best = pending;
+      }
     }
     return best;
   }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { rfc3339Micros, rfc3339Seconds, sleep, systemClock } from "./clock.ts";
 import { FakeClock } from "./clock-fake.ts";
+import { rfc3339Micros, rfc3339Seconds, sleep, systemClock } from "./clock.ts";
 
 test("timestamps", () => {
   const wallMs = Date.UTC(2026, 0, 2, 3, 4, 5, 67);

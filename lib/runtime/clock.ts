@@ -11,8 +11,8 @@ export interface Clock {
   /** Milliseconds since 1970-01-01 UTC, for timestamps that others read. May jump. */
   wallMs(): number;
   /**
-   * Runs `callback` once after `ms` milliseconds. If `ms` is 0 or less, this happens as soon as possible, but never
-   * synchronously.
+   * Runs `callback` once after `ms` milliseconds. If `ms` is 0 or less, this happens as soon as
+   * possible, but never synchronously.
    */
   after(ms: number, callback: () => void): Timer;
 }
@@ -30,7 +30,10 @@ export const systemClock: Clock = {
   },
 };
 
-/** Waits `ms` milliseconds. Resolves early, without an error, when `signal` is aborted: check the signal afterwards. */
+/**
+ * Waits `ms` milliseconds. Resolves early, without an error, when `signal` is aborted: check the
+ * signal afterwards.
+ */
 export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted === true) return Promise.resolve();
   return new Promise((resolve) => {

@@ -5,9 +5,20 @@ import { defineFlags, helpText, parseFlags } from "./flags.ts";
 const table = defineFlags({
   port: { kind: "int", default: 9120, min: 0, max: 65535, help: "Port of the metrics." },
   namespace: { kind: "string", default: "", env: "HERALD_NAMESPACE", help: "Own namespace." },
-  "log-level": { kind: "enum", default: "info", choices: ["debug", "info"], help: "How much to log." },
+  "log-level": {
+    kind: "enum",
+    default: "info",
+    choices: ["debug", "info"],
+    help: "How much to log.",
+  },
   quiet: { kind: "bool", default: false, help: "Say less." },
-  "ml-labels": { kind: "string", default: "", env: "HERALD_ML_LABELS", notInEffect: true, help: "Not yet." },
+  "ml-labels": {
+    kind: "string",
+    default: "",
+    env: "HERALD_ML_LABELS",
+    notInEffect: true,
+    help: "Not yet.",
+  },
 });
 
 function message(argv: readonly string[], env: Record<string, string> = {}): string {
@@ -25,7 +36,14 @@ describe("parseFlags", () => {
     });
   });
 
-  test.each([[["--port=1"]], [["--port", "1"]], [["-port", "1"]], [["-port=1"]], [["--port=7", "--port=1"]], [["--port=1", "--"]]])("%j sets the port", (argv) => {
+  test.each([
+    [["--port=1"]],
+    [["--port", "1"]],
+    [["-port", "1"]],
+    [["-port=1"]],
+    [["--port=7", "--port=1"]],
+    [["--port=1", "--"]],
+  ])("%j sets the port", (argv) => {
     expect(parseFlags(table, argv, {})).toMatchObject({ kind: "run", values: { port: 1 } });
   });
 
@@ -47,8 +65,13 @@ describe("parseFlags", () => {
   });
 
   test("flags not in effect are accepted and named", () => {
-    expect(parseFlags(table, ["--ml-labels=a"], {})).toMatchObject({ kind: "run", ignored: ["ml-labels"] });
-    expect(parseFlags(table, [], { HERALD_ML_LABELS: "a" })).toMatchObject({ ignored: ["ml-labels"] });
+    expect(parseFlags(table, ["--ml-labels=a"], {})).toMatchObject({
+      kind: "run",
+      ignored: ["ml-labels"],
+    });
+    expect(parseFlags(table, [], { HERALD_ML_LABELS: "a" })).toMatchObject({
+      ignored: ["ml-labels"],
+    });
   });
 
   test.each([
@@ -69,25 +92,44 @@ describe("parseFlags", () => {
   });
 
   test("a bad value from the environment names the variable", () => {
-    const withEnv = defineFlags({ wait: { kind: "int", default: 1, env: "HERALD_WAIT", help: "" } });
-    expect(parseFlags(withEnv, [], { HERALD_WAIT: "x" })).toEqual({ kind: "error", message: '--wait (from the environment variable HERALD_WAIT): "x" is not an integer' });
+    const withEnv = defineFlags({
+      wait: { kind: "int", default: 1, env: "HERALD_WAIT", help: "" },
+    });
+    expect(parseFlags(withEnv, [], { HERALD_WAIT: "x" })).toEqual({
+      kind: "error",
+      message: '--wait (from the environment variable HERALD_WAIT): "x" is not an integer',
+    });
   });
 
   test("a needed flag", () => {
-    const needed = defineFlags({ "node-name": { kind: "string", default: "", env: "NODE", required: true, help: "" } });
-    expect(parseFlags(needed, [], {})).toEqual({ kind: "error", message: "--node-name is needed (or the environment variable NODE)" });
+    const needed = defineFlags({
+      "node-name": { kind: "string", default: "", env: "NODE", required: true, help: "" },
+    });
+    expect(parseFlags(needed, [], {})).toEqual({
+      kind: "error",
+      message: "--node-name is needed (or the environment variable NODE)",
+    });
     expect(parseFlags(needed, [], { NODE: "n" })).toMatchObject({ kind: "run" });
   });
 
   test("help and version", () => {
-    for (const argv of [["--help"], ["-h"], ["--port=1", "-help"]]) expect(parseFlags(table, argv, {})).toEqual({ kind: "help", text: helpText(table) });
+    for (const argv of [["--help"], ["-h"], ["--port=1", "-help"]]) {
+      expect(parseFlags(table, argv, {})).toEqual({ kind: "help", text: helpText(table) });
+    }
     expect(parseFlags(table, ["--version"], {})).toEqual({ kind: "version" });
     for (const name of Object.keys(table)) expect(helpText(table)).toContain(`--${name} `);
   });
 
   test("any arguments give values or errors, never an exception", () => {
-    const word = fc.oneof(fc.string(), fc.constantFrom("--port", "-port", "--quiet=", "--", "=", "--log-level=info", "--=1"));
-    fc.assert(fc.property(fc.array(word), (argv) => ["run", "help", "version", "error"].includes(parseFlags(table, argv, {}).kind)));
+    const word = fc.oneof(
+      fc.string(),
+      fc.constantFrom("--port", "-port", "--quiet=", "--", "=", "--log-level=info", "--=1"),
+    );
+    fc.assert(
+      fc.property(fc.array(word), (argv) =>
+        ["run", "help", "version", "error"].includes(parseFlags(table, argv, {}).kind),
+      ),
+    );
   });
 
   test("every integer in range survives", () => {

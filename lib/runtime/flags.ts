@@ -1,7 +1,7 @@
 /**
- * Reads command-line flags with the rules of Go's `flag` package: `-port 1`, `--port=1`, `--quiet`, `--quiet=false`. The
- * keys of a table and of its values are the names of the flags ("log-level"). Pure: arguments and environment in, a result
- * out.
+ * Reads command-line flags with the rules of Go's `flag` package: `-port 1`, `--port=1`, `--quiet`,
+ * `--quiet=false`. The keys of a table and of its values are the names of the flags ("log-level").
+ * Pure: arguments and environment in, a result out.
  */
 
 interface FlagBase {
@@ -9,7 +9,10 @@ interface FlagBase {
   readonly help: string;
   /** Name of an environment variable with the default. An empty variable counts as absent. */
   readonly env?: string;
-  /** The flag has no effect. It's accepted so that MetalLB's manifests work, and reported in `ignored`. */
+  /**
+   * The flag has no effect. It's accepted so that MetalLB's manifests work, and reported in
+   * `ignored`.
+   */
   readonly notInEffect?: boolean;
   /** The value must not be empty. */
   readonly required?: boolean;
@@ -58,7 +61,10 @@ export type ParsedFlags<T extends FlagTable> =
   | {
       readonly kind: "run";
       readonly values: FlagValues<T>;
-      /** Flags without effect that were set on the command line or in the environment, in the order of the table. */
+      /**
+       * Flags without effect that were set on the command line or in the environment, in the order
+       * of the table.
+       */
       readonly ignored: readonly string[];
     }
   | { readonly kind: "help"; readonly text: string }
@@ -71,8 +77,8 @@ export function defineFlags<const T extends FlagTable>(table: T): T {
 }
 
 /**
- * Reads a command line. The last setting of a flag wins. If there is none, the environment counts, and then the default.
- * Never throws.
+ * Reads a command line. The last setting of a flag wins. If there is none, the environment counts,
+ * and then the default. Never throws.
  */
 export function parseFlags<T extends FlagTable>(
   table: T,
@@ -85,10 +91,15 @@ export function parseFlags<T extends FlagTable>(
   const ignored: string[] = [];
   for (const [name, flag] of Object.entries(table)) {
     const source = sourceOf({ name, flag, given: given.texts.get(name), env });
-    const value = source === undefined ? { ok: true as const, value: flag.default } : readValue(flag, source.text);
+    const value =
+      source === undefined
+        ? { ok: true as const, value: flag.default }
+        : readValue(flag, source.text);
     if (!value.ok) return error(`${source?.label ?? `--${name}`}: ${value.problem}`);
     if (flag.required === true && value.value === "") {
-      return error(`--${name} is needed${flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`}`);
+      return error(
+        `--${name} is needed${flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`}`,
+      );
     }
     if (source !== undefined && flag.notInEffect === true) ignored.push(name);
     values[name] = value.value;
@@ -102,7 +113,11 @@ type Given = { readonly kind: "given"; readonly texts: ReadonlyMap<string, strin
 function readArguments(
   table: FlagTable,
   argv: readonly string[],
-): Given | { kind: "help"; text: string } | { kind: "version" } | { kind: "error"; message: string } {
+):
+  | Given
+  | { kind: "help"; text: string }
+  | { kind: "version" }
+  | { kind: "error"; message: string } {
   const texts = new Map<string, string>();
   for (let index = 0; index < argv.length; index += 1) {
     const argument = argv[index] ?? "";
@@ -113,16 +128,26 @@ function readArguments(
     }
     const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(argument);
     const name = match?.[1];
-    if (name === undefined) return error(argument.startsWith("-") ? `bad flag syntax: ${argument}` : `unexpected argument ${JSON.stringify(argument)}`);
+    if (name === undefined) {
+      return error(
+        argument.startsWith("-")
+          ? `bad flag syntax: ${argument}`
+          : `unexpected argument ${JSON.stringify(argument)}`,
+      );
+    }
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
     if (flag === undefined) {
       if (name === "help" || name === "h") return { kind: "help", text: helpText(table) };
-      return name === "version" ? { kind: "version" } : error(`unknown flag --${name}. --help lists all flags`);
+      return name === "version"
+        ? { kind: "version" }
+        : error(`unknown flag --${name}. --help lists all flags`);
     }
     const inline = match?.[2];
-    if (inline !== undefined) texts.set(name, inline);
-    else if (flag.kind === "bool") texts.set(name, "true");
-    else {
+    if (inline !== undefined) {
+      texts.set(name, inline);
+    } else if (flag.kind === "bool") {
+      texts.set(name, "true");
+    } else {
       index += 1;
       const next = argv[index];
       if (next === undefined) return error(`--${name} needs a value`);
@@ -153,17 +178,27 @@ function readValue(flag: Flag, text: string): Read {
     case "string":
       return { ok: true, value: text };
     case "enum":
-      return flag.choices.includes(text) ? { ok: true, value: text } : { ok: false, problem: `${quoted} is none of ${flag.choices.join(", ")}` };
+      return flag.choices.includes(text)
+        ? { ok: true, value: text }
+        : { ok: false, problem: `${quoted} is none of ${flag.choices.join(", ")}` };
     case "bool": {
       if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return { ok: true, value: true };
-      if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) return { ok: true, value: false };
+      if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) {
+        return { ok: true, value: false };
+      }
       return { ok: false, problem: `${quoted} is neither true nor false` };
     }
     case "int": {
       const value = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;
-      if (!Number.isSafeInteger(value)) return { ok: false, problem: `${quoted} is not an integer` };
-      if (flag.min !== undefined && value < flag.min) return { ok: false, problem: `${value} is less than ${flag.min}` };
-      if (flag.max !== undefined && value > flag.max) return { ok: false, problem: `${value} is more than ${flag.max}` };
+      if (!Number.isSafeInteger(value)) {
+        return { ok: false, problem: `${quoted} is not an integer` };
+      }
+      if (flag.min !== undefined && value < flag.min) {
+        return { ok: false, problem: `${value} is less than ${flag.min}` };
+      }
+      if (flag.max !== undefined && value > flag.max) {
+        return { ok: false, problem: `${value} is more than ${flag.max}` };
+      }
       return { ok: true, value };
     }
   }
@@ -184,8 +219,16 @@ export function helpText(table: FlagTable): string {
       flag.required === true ? "required" : "",
       flag.notInEffect === true ? "no effect, accepted for compatibility with MetalLB" : "",
     ].filter((note) => note !== "");
-    lines.push(`  --${name} ${shape}`, `        ${flag.help}${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`);
+    lines.push(
+      `  --${name} ${shape}`,
+      `        ${flag.help}${notes.length === 0 ? "" : ` (${notes.join("; ")})`}`,
+    );
   }
-  lines.push("  --help", "        Print this text and exit", "  --version", "        Print the version and exit");
+  lines.push(
+    "  --help",
+    "        Print this text and exit",
+    "  --version",
+    "        Print the version and exit",
+  );
   return `Flags:\n${lines.join("\n")}\n`;
 }

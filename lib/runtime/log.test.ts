@@ -13,7 +13,14 @@ function written(level: LogLevel): Record<string, unknown>[] {
 
 test("a line has ts, level as text, event and the fields, and nothing else", () => {
   const line = written("info")[0];
-  expect(line).toEqual({ ts: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/), level: "info", event: "anInfo", key: "ns/name", error: "boom", event_: "clash" });
+  expect(line).toEqual({
+    ts: expect.stringMatching(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/),
+    level: "info",
+    event: "anInfo",
+    key: "ns/name",
+    error: "boom",
+    event_: "clash",
+  });
 });
 
 test.each([

@@ -1,6 +1,7 @@
 /**
- * Logs: one JSON object per line on stdout. Each has `ts` (RFC 3339), `level` (text), `event` (a name for programs), `msg` (a
- * sentence for people) and the event's fields. Written by drivers, never by machines.
+ * Logs: one JSON object per line on stdout. Each has `ts` (RFC 3339), `level` (text), `event` (a
+ * name for programs), `msg` (a sentence for people) and the event's fields. Written by drivers,
+ * never by machines.
  */
 import { pino } from "pino";
 
@@ -23,13 +24,25 @@ export interface LogDestination {
   write(line: string): void;
 }
 
-const pinoLevels = { all: "trace", debug: "debug", info: "info", warn: "warn", error: "error", none: "silent" } as const;
+const pinoLevels = {
+  all: "trace",
+  debug: "debug",
+  info: "info",
+  warn: "warn",
+  error: "error",
+  none: "silent",
+} as const;
 
 /**
- * Creates a logger. Lines are written synchronously, so none is lost when the process ends, and no buffer grows.
+ * Creates a logger. Lines are written synchronously, so none is lost when the process ends, and no
+ * buffer grows.
+ *
  * @param destination stdout, or a fake in tests.
  */
-export function createLogger(level: LogLevel, destination: LogDestination = pino.destination({ fd: 1, sync: true })): Logger {
+export function createLogger(
+  level: LogLevel,
+  destination: LogDestination = pino.destination({ fd: 1, sync: true }),
+): Logger {
   const sink = pino(
     {
       level: pinoLevels[level],
@@ -53,7 +66,8 @@ export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() 
 function line(event: string, fields: LogFields | undefined): Record<string, unknown> {
   const out: Record<string, unknown> = { event };
   for (const [key, value] of Object.entries(fields ?? {})) {
-    // The line itself uses the three reserved keys. A field with the same name would appear twice in the JSON.
+    // The line itself uses the three reserved keys. A field with the same name would appear twice
+    // in the JSON.
     const name = key === "ts" || key === "level" || key === "event" ? `${key}_` : key;
     out[name] = value instanceof Error ? value.message : value;
   }

@@ -3,9 +3,17 @@ import { expect, test } from "vitest";
 
 const url = JSON.stringify(new URL("./process.ts", import.meta.url).href);
 
-/** Runs a script in its own process, and sends `signals` one after another, each after the script has printed a line. */
-async function run(script: string, signals: readonly NodeJS.Signals[]): Promise<{ code: number | null; out: string }> {
-  const child = spawn(process.execPath, ["--input-type=module", "-e", script], { stdio: ["ignore", "pipe", "ignore"] });
+/**
+ * Runs a script in its own process, and sends `signals` one after another, each after the script
+ * has printed a line.
+ */
+async function run(
+  script: string,
+  signals: readonly NodeJS.Signals[],
+): Promise<{ code: number | null; out: string }> {
+  const child = spawn(process.execPath, ["--input-type=module", "-e", script], {
+    stdio: ["ignore", "pipe", "ignore"],
+  });
   const left = [...signals];
   let out = "";
   child.stdout.on("data", (chunk: Buffer) => {

@@ -4,8 +4,8 @@
 export type StopSignal = "SIGTERM" | "SIGINT";
 
 /**
- * Resolves with the first SIGTERM or SIGINT. A second signal ends the process at once with the usual code (128 + signal
- * number). This helps if the clean stop hangs.
+ * Resolves with the first SIGTERM or SIGINT. A second signal ends the process at once with the
+ * usual code (128 + signal number). This helps if the clean stop hangs.
  */
 export function stopSignal(): Promise<StopSignal> {
   return new Promise((resolve) => {

@@ -13,7 +13,10 @@ export const systemRandom: Random = { next: () => Math.random() };
 /** Number of values to read from the kernel at a time. */
 const POOL_NUMBERS = 1024;
 
-/** The kernel's generator, with 32 bits per number. For nonces, which must be unpredictable and unique. */
+/**
+ * The kernel's generator, with 32 bits per number. For nonces, which must be unpredictable and
+ * unique.
+ */
 export function cryptoRandom(): Random {
   const pool = new Uint32Array(POOL_NUMBERS);
   let used = POOL_NUMBERS;
@@ -28,10 +31,13 @@ export function cryptoRandom(): Random {
   };
 }
 
-/** A repeatable generator for tests: the same seed gives the same numbers. `seed` is taken modulo 2^32. */
+/**
+ * A repeatable generator for tests: the same seed gives the same numbers. `seed` is taken modulo
+ * 2^32.
+ */
 export function seededRandom(seed: number): Random {
-  // SplitMix in 32 bits (Steele, Lea, Flood 2014): a counter with a hash on top, so that similar seeds give unrelated
-  // numbers.
+  // SplitMix in 32 bits (Steele, Lea, Flood 2014): a counter with a hash on top, so that similar
+  // seeds give unrelated numbers.
   let state = seed >>> 0;
   return {
     next(): number {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
+import { FakeKubeClient } from "../kube/client-fake.ts";
+import { KubeError } from "../kube/client.ts";
+import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { AccessReview } from "./access-review.ts";
-import { KubeError } from "../kube/client.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
-import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 
 const scraper = "system:serviceaccount:monitoring:prometheus";
 let client = new FakeKubeClient();
@@ -19,13 +19,28 @@ beforeEach(() => {
   access = new AccessReview({ client, clock, path: "/metrics" });
   allowed = new Set([scraper]);
   client.answer(tokenReviews, (review) => {
-    const username = { good: scraper, other: "system:serviceaccount:default:other" }[review.spec.token];
-    return { ...review, status: username === undefined ? { authenticated: false } : { authenticated: true, user: { username, uid: "1", groups: ["system:authenticated"], extra: { pod: ["p"] } } } };
+    const username = { good: scraper, other: "system:serviceaccount:default:other" }[
+      review.spec.token
+    ];
+    return {
+      ...review,
+      status:
+        username === undefined
+          ? { authenticated: false }
+          : {
+              authenticated: true,
+              user: { username, uid: "1", groups: ["system:authenticated"], extra: { pod: ["p"] } },
+            },
+    };
   });
-  client.answer(subjectAccessReviews, (review) => ({ ...review, status: { allowed: allowed.has(review.spec.user) } }));
+  client.answer(subjectAccessReviews, (review) => ({
+    ...review,
+    status: { allowed: allowed.has(review.spec.user) },
+  }));
 });
 
-const kindOf = async (token: string): Promise<string> => (await access.check(`Bearer ${token}`)).kind;
+const kindOf = async (token: string): Promise<string> =>
+  (await access.check(`Bearer ${token}`)).kind;
 const asked = (): number => client.calls.filter(({ plural }) => plural === "tokenreviews").length;
 
 test("without a token, or with another scheme, the API server is not asked", async () => {
@@ -39,12 +54,28 @@ test("without a token, or with another scheme, the API server is not asked", asy
 
 test("the API server identifies the user, and then says whether this user may read the path", async () => {
   assert.equal(await kindOf("good"), "allowed");
-  assert.deepEqual(client.calls.map(({ body }) => body), [
-    { metadata: { name: "" }, spec: { token: "good" } },
-    { metadata: { name: "" }, spec: { user: scraper, uid: "1", groups: ["system:authenticated"], extra: { pod: ["p"] }, nonResourceAttributes: { path: "/metrics", verb: "get" } } },
-  ]);
+  assert.deepEqual(
+    client.calls.map(({ body }) => body),
+    [
+      { metadata: { name: "" }, spec: { token: "good" } },
+      {
+        metadata: { name: "" },
+        spec: {
+          user: scraper,
+          uid: "1",
+          groups: ["system:authenticated"],
+          extra: { pod: ["p"] },
+          nonResourceAttributes: { path: "/metrics", verb: "get" },
+        },
+      },
+    ],
+  );
   const forbidden = await access.check("bearer other");
-  assert.deepEqual(forbidden, { kind: "forbidden", message: 'system:serviceaccount:default:other may not read /metrics: bind it to a ClusterRole with the verb "get" on the nonResourceURL "/metrics".' });
+  assert.deepEqual(forbidden, {
+    kind: "forbidden",
+    message:
+      'system:serviceaccount:default:other may not read /metrics: bind it to a ClusterRole with the verb "get" on the nonResourceURL "/metrics".',
+  });
   assert.equal(await kindOf("nonsense"), "unknown");
 });
 
@@ -59,7 +90,11 @@ test("a token that is allowed is asked about once a minute, others each time", a
   await clock.advance(1);
   assert.equal(await kindOf("good"), "forbidden");
   client.outage(true);
-  assert.equal(await kindOf("good"), "unavailable", "a token that lost its right isn't held during an outage");
+  assert.equal(
+    await kindOf("good"),
+    "unavailable",
+    "a token that lost its right isn't held during an outage",
+  );
 });
 
 test("during an outage a token that was allowed stays so for ten minutes, and others get no access", async () => {
@@ -69,7 +104,10 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
   assert.equal(await kindOf("good"), "allowed");
   const answer = await access.check("Bearer other");
   assert.equal(answer.kind, "unavailable");
-  assert.match(answer.message, /^The API server can't be asked whether this token may read \/metrics: /);
+  assert.match(
+    answer.message,
+    /^The API server can't be asked whether this token may read \/metrics: /,
+  );
   await clock.advance(1);
   assert.equal(await kindOf("good"), "unavailable");
   client.outage(false);
@@ -77,17 +115,27 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
 });
 
 test("rights that Herald itself lacks are named", async () => {
-  client.failNext({ plural: "tokenreviews", error: new KubeError({ code: 403, reason: "Forbidden", message: "no" }) });
+  client.failNext({
+    plural: "tokenreviews",
+    error: new KubeError({ code: 403, reason: "Forbidden", message: "no" }),
+  });
   const answer = await access.check("Bearer good");
   assert.equal(answer.kind, "unavailable");
   assert.match(answer.message, /create tokenreviews and subjectaccessreviews/);
 });
 
 test("an API server that does not answer costs five seconds, not the scrape", async () => {
-  const silent = new AccessReview({ client: { create: () => new Promise(() => {}) }, clock, path: "/metrics" });
+  const silent = new AccessReview({
+    client: { create: () => new Promise(() => {}) },
+    clock,
+    path: "/metrics",
+  });
   const answer = silent.check("Bearer good");
   await clock.advance(5_000);
-  assert.deepEqual(await answer, { kind: "unavailable", message: "The API server did not say within 5 s whether this token may read /metrics." });
+  assert.deepEqual(await answer, {
+    kind: "unavailable",
+    message: "The API server did not say within 5 s whether this token may read /metrics.",
+  });
 });
 
 test("a flood of made-up tokens keeps few requests in flight, and never keeps out a token that was allowed", async () => {
@@ -95,11 +143,18 @@ test("a flood of made-up tokens keeps few requests in flight, and never keeps ou
   await clock.advance(60_000);
   const create = client.create.bind(client);
   let hanging = 0;
-  client.create = (type, object) => (JSON.stringify(object).includes("nonsense") ? (hanging++, new Promise(() => {})) : create(type, object));
+  client.create = (type, object) =>
+    JSON.stringify(object).includes("nonsense")
+      ? (hanging++, new Promise(() => {}))
+      : create(type, object);
   const flood = Array.from({ length: 600 }, (_, index) => kindOf(`nonsense-${index}`));
   assert.equal(await kindOf("good"), "allowed");
   await clock.advance(5_000);
   assert.deepEqual(new Set(await Promise.all(flood)), new Set(["unavailable"]));
-  assert.equal(await kindOf("nonsense"), "unavailable", "the API server still works on the first ones");
+  assert.equal(
+    await kindOf("nonsense"),
+    "unavailable",
+    "the API server still works on the first ones",
+  );
   assert.equal(hanging, 2);
 });

@@ -1,11 +1,12 @@
 /**
- * Whether the user with this token may read a path of this program. The API server says who the user is (TokenReview) and what
- * the user may do (SubjectAccessReview on a nonResourceURL). Only hashes of tokens are kept.
+ * Whether the user with this token may read a path of this program. The API server says who the
+ * user is (TokenReview) and what the user may do (SubjectAccessReview on a nonResourceURL). Only
+ * hashes of tokens are kept.
  */
 import { createHash } from "node:crypto";
-import { type Clock, sleep } from "../runtime/clock.ts";
 import { KubeError, type KubeClient } from "../kube/client.ts";
 import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
+import { type Clock, sleep } from "../runtime/clock.ts";
 
 export type Access =
   | { readonly kind: "allowed" }
@@ -18,11 +19,17 @@ export type Access =
 
 /** A token that was allowed is asked about again after this time (milliseconds). */
 const ALLOWED_MS = 60_000;
-/** While the API server doesn't answer, a token stays allowed for this time: metrics matter most during an outage. */
+/**
+ * While the API server doesn't answer, a token stays allowed for this time: metrics matter most
+ * during an outage.
+ */
 const HELD_MS = 600_000;
 /** Tokens that are remembered as allowed; the oldest is forgotten. */
 const MAX_ALLOWED = 256;
-/** New tokens that are asked about at once. A speaker has 6 requests in flight, and most must stay free for its work. */
+/**
+ * New tokens that are asked about at once. A speaker has 6 requests in flight, and most must stay
+ * free for its work.
+ */
 const MAX_ASKING = 2;
 /** Longest wait for the answer (milliseconds): a scrape usually waits 10 s. */
 const ANSWER_MS = 5_000;
@@ -44,17 +51,28 @@ export class AccessReview {
     this.#options = options;
   }
 
-  /** Checks the value of an Authorization header; undefined when the request has none. Never rejects. */
+  /**
+   * Checks the value of an Authorization header; undefined when the request has none. Never
+   * rejects.
+   */
   async check(authorization: string | undefined): Promise<Access> {
     const { clock } = this.#options;
     const token = /^bearer +(\S+) *$/i.exec(authorization ?? "")?.[1];
-    if (token === undefined) return { kind: "unknown", message: "A token is needed: send a ServiceAccount's as the header 'Authorization: Bearer TOKEN'." };
+    if (token === undefined) {
+      return {
+        kind: "unknown",
+        message:
+          "A token is needed: send a ServiceAccount's as the header 'Authorization: Bearer TOKEN'.",
+      };
+    }
     const key = createHash("sha256").update(token).digest("base64");
     const age = clock.now() - (this.#allowed.get(key) ?? -Infinity);
     if (age < ALLOWED_MS) return { kind: "allowed" };
     // A flood of made-up tokens must not keep out a token that was allowed before.
     const isHeld = age < HELD_MS;
-    if (this.#asking >= MAX_ASKING && !isHeld) return { kind: "unavailable", message: "Too many new tokens at once; try again." };
+    if (this.#asking >= MAX_ASKING && !isHeld) {
+      return { kind: "unavailable", message: "Too many new tokens at once; try again." };
+    }
     const access = await this.#ask(token);
     if (access.kind === "unavailable") return isHeld ? { kind: "allowed" } : access;
     this.#allowed.delete(key);
@@ -71,25 +89,47 @@ export class AccessReview {
       .catch((error: unknown): Access => ({ kind: "unavailable", message: this.#whyNot(error) }))
       .finally(() => (this.#asking -= 1));
     const waiting = new AbortController();
-    const late: Access = { kind: "unavailable", message: `The API server did not say within ${ANSWER_MS / 1000} s whether this token may read ${path}.` };
-    const access = await Promise.race([answer, sleep(clock, ANSWER_MS, waiting.signal).then(() => late)]);
+    const late: Access = {
+      kind: "unavailable",
+      message: `The API server did not say within ${ANSWER_MS / 1000} s whether this token may read ${path}.`,
+    };
+    const access = await Promise.race([
+      answer,
+      sleep(clock, ANSWER_MS, waiting.signal).then(() => late),
+    ]);
     waiting.abort();
     return access;
   }
 
   async #review(token: string): Promise<Access> {
     const { client, path } = this.#options;
-    const { status: identity } = await client.create(tokenReviews, { metadata: { name: "" }, spec: { token } });
+    const { status: identity } = await client.create(tokenReviews, {
+      metadata: { name: "" },
+      spec: { token },
+    });
     const { username, ...rest } = identity?.user ?? {};
-    if (identity?.authenticated !== true || username === undefined) return { kind: "unknown", message: "The API server does not accept this token; it may have expired." };
-    const { status } = await client.create(subjectAccessReviews, { metadata: { name: "" }, spec: { user: username, ...rest, nonResourceAttributes: { path, verb: "get" } } });
+    if (identity?.authenticated !== true || username === undefined) {
+      return {
+        kind: "unknown",
+        message: "The API server does not accept this token; it may have expired.",
+      };
+    }
+    const { status } = await client.create(subjectAccessReviews, {
+      metadata: { name: "" },
+      spec: { user: username, ...rest, nonResourceAttributes: { path, verb: "get" } },
+    });
     if (status?.allowed === true) return { kind: "allowed" };
-    return { kind: "forbidden", message: `${username} may not read ${path}: bind it to a ClusterRole with the verb "get" on the nonResourceURL "${path}".` };
+    return {
+      kind: "forbidden",
+      message: `${username} may not read ${path}: bind it to a ClusterRole with the verb "get" on the nonResourceURL "${path}".`,
+    };
   }
 
   #whyNot(error: unknown): string {
     const reason = error instanceof Error ? error.message : String(error);
-    if (error instanceof KubeError && error.code === 403) return `Herald itself may not ask whose token this is (create tokenreviews and subjectaccessreviews): ${reason}`;
+    if (error instanceof KubeError && error.code === 403) {
+      return `Herald itself may not ask whose token this is (create tokenreviews and subjectaccessreviews): ${reason}`;
+    }
     return `The API server can't be asked whether this token may read ${this.#options.path}: ${reason}`;
   }
 }

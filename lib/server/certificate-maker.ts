@@ -1,17 +1,30 @@
-/** Makes X.509 certificates (RFC 5280), with a large library that only the child process of `certificates.ts` loads. */
+/**
+ * Makes X.509 certificates (RFC 5280), with a large library that only the child process of
+ * `certificates.ts` loads.
+ */
 import "reflect-metadata/lite";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import type { CertificateRequest, IssuedCertificate } from "./certificates.ts";
 
 const ECDSA = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
-const RSA = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256", modulusLength: 2048, publicExponent: new Uint8Array([1, 0, 1]) } as const;
+const RSA = {
+  name: "RSASSA-PKCS1-v1_5",
+  hash: "SHA-256",
+  modulusLength: 2048,
+  publicExponent: new Uint8Array([1, 0, 1]),
+} as const;
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** Certificates are valid from an hour ago, for clients whose clock is behind. */
 const BACKDATED_MS = 60 * 60 * 1000;
 
 /** Makes a key, and a certificate for it that signs itself. */
-export async function makeCertificate({ names, wallMs, days, key = "ecdsa" }: CertificateRequest): Promise<IssuedCertificate> {
+export async function makeCertificate({
+  names,
+  wallMs,
+  days,
+  key = "ecdsa",
+}: CertificateRequest): Promise<IssuedCertificate> {
   const algorithm = key === "rsa" ? RSA : ECDSA;
   const keys = await crypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
@@ -26,9 +39,14 @@ export async function makeCertificate({ names, wallMs, days, key = "ecdsa" }: Ce
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(digitalSignature | (key === "rsa" ? keyEncipherment : 0), true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension(names.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }))),
+      new x509.SubjectAlternativeNameExtension(
+        names.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value })),
+      ),
     ],
   });
   const pkcs8 = await crypto.subtle.exportKey("pkcs8", keys.privateKey);
-  return { certificatePem: `${certificate.toString("pem")}\n`, privateKeyPem: `${x509.PemConverter.encode(pkcs8, "PRIVATE KEY")}\n` };
+  return {
+    certificatePem: `${certificate.toString("pem")}\n`,
+    privateKeyPem: `${x509.PemConverter.encode(pkcs8, "PRIVATE KEY")}\n`,
+  };
 }

@@ -6,15 +6,30 @@ import { issueCertificate } from "./certificates.ts";
 const wallMs = Date.UTC(2026, 5, 1);
 const day = 24 * 60 * 60 * 1000;
 
-test.each(["ecdsa", "rsa"] as const)("a server's certificate says whom it is for, and until when (%s)", async (key) => {
-  const names = ["webhook.metallb-system.svc", "localhost", "192.0.2.7", "2001:db8::7"] as const;
-  const { certificatePem, privateKeyPem } = await issueCertificate({ names, wallMs, days: 365, key });
-  const parsed = new X509Certificate(certificatePem);
-  assert.equal(parsed.subjectAltName, "DNS:webhook.metallb-system.svc, DNS:localhost, IP Address:192.0.2.7, IP Address:2001:DB8:0:0:0:0:0:7");
-  expect([parsed.ca, parsed.validFromDate.getTime(), parsed.validToDate.getTime()]).toEqual([false, wallMs - day / 24, wallMs + 365 * day]);
-  assert.equal(parsed.checkIP("2001:db8::7"), "2001:db8::7");
-  assert.ok(parsed.verify(parsed.publicKey));
-  const privateKey = createPrivateKey(privateKeyPem);
-  assert.ok(parsed.checkPrivateKey(privateKey));
-  assert.equal(privateKey.asymmetricKeyType, key === "rsa" ? "rsa" : "ec");
-});
+test.each(["ecdsa", "rsa"] as const)(
+  "a server's certificate says whom it is for, and until when (%s)",
+  async (key) => {
+    const names = ["webhook.metallb-system.svc", "localhost", "192.0.2.7", "2001:db8::7"] as const;
+    const { certificatePem, privateKeyPem } = await issueCertificate({
+      names,
+      wallMs,
+      days: 365,
+      key,
+    });
+    const parsed = new X509Certificate(certificatePem);
+    assert.equal(
+      parsed.subjectAltName,
+      "DNS:webhook.metallb-system.svc, DNS:localhost, IP Address:192.0.2.7, IP Address:2001:DB8:0:0:0:0:0:7",
+    );
+    expect([parsed.ca, parsed.validFromDate.getTime(), parsed.validToDate.getTime()]).toEqual([
+      false,
+      wallMs - day / 24,
+      wallMs + 365 * day,
+    ]);
+    assert.equal(parsed.checkIP("2001:db8::7"), "2001:db8::7");
+    assert.ok(parsed.verify(parsed.publicKey));
+    const privateKey = createPrivateKey(privateKeyPem);
+    assert.ok(parsed.checkPrivateKey(privateKey));
+    assert.equal(privateKey.asymmetricKeyType, key === "rsa" ? "rsa" : "ec");
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * Makes X.509 certificates. The library that does it would keep 15 MB of memory in each program, so a child process loads it, for
- * 0.15 s.
+ * Makes X.509 certificates. The library that does it would keep 15 MB of memory in each program, so
+ * a child process loads it, for 0.15 s.
  */
 import { runNodeProgram } from "../runtime/child-process.ts";
 
@@ -25,14 +25,25 @@ export interface CertificateRequest {
 
 const makeTimeoutMs = 30_000;
 
-/** Makes a key and its certificate. @throws Error when no process can start */
+/**
+ * Makes a key and its certificate.
+ *
+ * @throws Error when no process can start
+ */
 export async function issueCertificate(request: CertificateRequest): Promise<IssuedCertificate> {
-  const text = await runNodeProgram({ entry: programEntry(), input: JSON.stringify(request), timeoutMs: makeTimeoutMs });
+  const text = await runNodeProgram({
+    entry: programEntry(),
+    input: JSON.stringify(request),
+    timeoutMs: makeTimeoutMs,
+  });
   // certificate-program.ts writes exactly this.
   return JSON.parse(text) as IssuedCertificate;
 }
 
 /** A bundle starts the bundle in its directory, and the source starts the source. */
 function programEntry(): URL {
-  return new URL(import.meta.url.endsWith(".mjs") ? "./certificate-program.mjs" : "./certificate-program.ts", import.meta.url);
+  return new URL(
+    import.meta.url.endsWith(".mjs") ? "./certificate-program.mjs" : "./certificate-program.ts",
+    import.meta.url,
+  );
 }

@@ -1,6 +1,4 @@
-/**
- * The server for health probes, over plain HTTP, and what all of Herald's servers share.
- */
+/** The server for health probes, over plain HTTP, and what all of Herald's servers share. */
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { Server, Socket } from "node:net";
 
@@ -16,22 +14,38 @@ export interface HttpServer {
 /** Open connections of one server. */
 const MAX_CONNECTIONS = 64;
 /** Time for a whole request, and how often Node checks it (milliseconds). */
-export const SERVER_LIMITS = { requestTimeout: 5_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 } as const;
+export const SERVER_LIMITS = {
+  requestTimeout: 5_000,
+  headersTimeout: 5_000,
+  connectionsCheckingInterval: 1_000,
+} as const;
 
 /**
- * Serves /healthz and /readyz: 200 "ok", or 503 with a line `name: what is wrong` for each failed check. Port 0 picks a free
- * one. Rejects with an Error whose message is a sentence when the port can't be used.
+ * Serves /healthz and /readyz: 200 "ok", or 503 with a line `name: what is wrong` for each failed
+ * check. Port 0 picks a free one. Rejects with an Error whose message is a sentence when the port
+ * can't be used.
  */
 export async function startHealthServer(options: {
-  /** All addresses of the machine when absent: a kubelet uses the pod's first one, which may be IPv6. */
+  /**
+   * All addresses of the machine when absent: a kubelet uses the pod's first one, which may be
+   * IPv6.
+   */
   readonly host?: string;
   readonly port: number;
   readonly liveness: Readonly<Record<string, HealthCheck>>;
   readonly readiness: Readonly<Record<string, HealthCheck>>;
 }): Promise<HttpServer> {
   const { host, port, liveness, readiness } = options;
-  const routes = new Map([["/healthz", () => checked(liveness)], ["/readyz", () => checked(readiness)]]);
-  return listen({ purpose: "health probes", host, port, server: createServer(SERVER_LIMITS, listenerOf(routes)) });
+  const routes = new Map([
+    ["/healthz", () => checked(liveness)],
+    ["/readyz", () => checked(readiness)],
+  ]);
+  return listen({
+    purpose: "health probes",
+    host,
+    port,
+    server: createServer(SERVER_LIMITS, listenerOf(routes)),
+  });
 }
 
 export interface Answer {
@@ -55,17 +69,30 @@ function checked(checks: Readonly<Record<string, HealthCheck>>): Answer {
 }
 
 /** Answers GET and HEAD on these paths, and 404 or 405 to everything else. */
-export function listenerOf(routes: ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>): RequestListener {
+export function listenerOf(
+  routes: ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>,
+): RequestListener {
   return async (request, response) => {
-    const { code, type, body, headers } = await answerOf(request, routes.get((request.url ?? "").split("?", 1)[0] ?? ""));
-    response.writeHead(code, { ...headers, "content-type": type, "content-length": Buffer.byteLength(body), "x-content-type-options": "nosniff" });
+    const { code, type, body, headers } = await answerOf(
+      request,
+      routes.get((request.url ?? "").split("?", 1)[0] ?? ""),
+    );
+    response.writeHead(code, {
+      ...headers,
+      "content-type": type,
+      "content-length": Buffer.byteLength(body),
+      "x-content-type-options": "nosniff",
+    });
     response.end(request.method === "HEAD" ? undefined : body);
     // No route reads a body, and an unread one would block the connection.
     request.resume();
   };
 }
 
-async function answerOf(request: IncomingMessage, route: ((request: IncomingMessage) => Answer | Promise<Answer>) | undefined): Promise<Answer> {
+async function answerOf(
+  request: IncomingMessage,
+  route: ((request: IncomingMessage) => Answer | Promise<Answer>) | undefined,
+): Promise<Answer> {
   if (route === undefined) return text(404, "not found\n");
   if (request.method !== "GET" && request.method !== "HEAD") return text(405, "only GET\n");
   try {
@@ -76,12 +103,23 @@ async function answerOf(request: IncomingMessage, route: ((request: IncomingMess
 }
 
 /**
- * Opens the port of a server. Rejects with an Error whose message is a sentence when the port can't be used.
+ * Opens the port of a server. Rejects with an Error whose message is a sentence when the port can't
+ * be used.
  *
- * At most MAX_CONNECTIONS stay open: a new one closes the oldest. Refusing the new one would let a client with that many
- * silent connections keep out the kubelet's probe or the API server's call.
+ * At most MAX_CONNECTIONS stay open: a new one closes the oldest. Refusing the new one would let a
+ * client with that many silent connections keep out the kubelet's probe or the API server's call.
  */
-export async function listen({ purpose, host, port, server }: { readonly purpose: string; readonly host?: string | undefined; readonly port: number; readonly server: Server }): Promise<HttpServer> {
+export async function listen({
+  purpose,
+  host,
+  port,
+  server,
+}: {
+  readonly purpose: string;
+  readonly host?: string | undefined;
+  readonly port: number;
+  readonly server: Server;
+}): Promise<HttpServer> {
   const connections = new Set<Socket>();
   server.on("connection", (socket: Socket) => {
     connections.add(socket);
@@ -94,7 +132,12 @@ export async function listen({ purpose, host, port, server }: { readonly purpose
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const place = host === undefined ? `port ${port}` : `${host}:${port}`;
-      reject(new Error(`Cannot serve ${purpose} on ${place}: ${LISTEN_PROBLEMS[error.code ?? ""] ?? error.message}`, { cause: error }));
+      reject(
+        new Error(
+          `Cannot serve ${purpose} on ${place}: ${LISTEN_PROBLEMS[error.code ?? ""] ?? error.message}`,
+          { cause: error },
+        ),
+      );
     });
     // Without a host Node listens for both families, or for IPv4 where the kernel has no IPv6.
     server.listen(host === undefined ? { port } : { host, port }, resolve);

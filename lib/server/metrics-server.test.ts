@@ -5,14 +5,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { FakeKubeClient } from "../kube/client-fake.ts";
+import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { silentLogger } from "../runtime/log.ts";
 import { issueCertificate } from "./certificates.ts";
-import { FakeKubeClient } from "../kube/client-fake.ts";
 import { startHealthServer, type HttpServer } from "./http-server.ts";
-import { type MetricsGuard, type MetricsServerOptions, startMetricsServer } from "./metrics-server.ts";
+import {
+  type MetricsGuard,
+  type MetricsServerOptions,
+  startMetricsServer,
+} from "./metrics-server.ts";
 import { countResults, createSharedMetrics } from "./metrics.ts";
-import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { parseTlsSettings } from "./tls-settings.ts";
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -25,8 +29,17 @@ let clock = new FakeClock();
 beforeEach(() => {
   client = new FakeKubeClient();
   clock = new FakeClock(Date.now());
-  client.answer(tokenReviews, (review) => ({ ...review, status: review.spec.token === "bad" ? { authenticated: false } : { authenticated: true, user: { username: review.spec.token } } }));
-  client.answer(subjectAccessReviews, (review) => ({ ...review, status: { allowed: review.spec.user === "prometheus" } }));
+  client.answer(tokenReviews, (review) => ({
+    ...review,
+    status:
+      review.spec.token === "bad"
+        ? { authenticated: false }
+        : { authenticated: true, user: { username: review.spec.token } },
+  }));
+  client.answer(subjectAccessReviews, (review) => ({
+    ...review,
+    status: { allowed: review.spec.user === "prometheus" },
+  }));
 });
 afterEach(async () => {
   for (const server of open.splice(0)) await server.close();
@@ -39,8 +52,17 @@ async function freePort(): Promise<number> {
   return free.port;
 }
 
-async function start(guard: MetricsGuard | undefined, rest: Partial<MetricsServerOptions> = {}): Promise<HttpServer> {
-  const server = await startMetricsServer({ host, port: await freePort(), registry: createSharedMetrics().registry, guard, ...rest });
+async function start(
+  guard: MetricsGuard | undefined,
+  rest: Partial<MetricsServerOptions> = {},
+): Promise<HttpServer> {
+  const server = await startMetricsServer({
+    host,
+    port: await freePort(),
+    registry: createSharedMetrics().registry,
+    guard,
+    ...rest,
+  });
   assert.ok(server !== undefined);
   open.push(server);
   // A process of its own makes the certificate, which takes long on a busy machine.
@@ -48,11 +70,30 @@ async function start(guard: MetricsGuard | undefined, rest: Partial<MetricsServe
   return server;
 }
 
-function guard(options: { certificateFolder?: string; minVersion?: string; cipherSuites?: string; curvePreferences?: string } = {}): MetricsGuard {
-  const { certificateFolder = "", minVersion = "", cipherSuites = "", curvePreferences = "" } = options;
+function guard(
+  options: {
+    certificateFolder?: string;
+    minVersion?: string;
+    cipherSuites?: string;
+    curvePreferences?: string;
+  } = {},
+): MetricsGuard {
+  const {
+    certificateFolder = "",
+    minVersion = "",
+    cipherSuites = "",
+    curvePreferences = "",
+  } = options;
   const tls = parseTlsSettings({ minVersion, cipherSuites, curvePreferences });
   assert.equal(tls.kind, "settings");
-  return { client, clock, log: silentLogger, tls: tls.settings, certificateFolder, names: ["controller-1", ""] };
+  return {
+    client,
+    clock,
+    log: silentLogger,
+    tls: tls.settings,
+    certificateFolder,
+    names: ["controller-1", ""],
+  };
 }
 
 interface Reply {
@@ -64,16 +105,49 @@ interface Reply {
 }
 
 /** One GET over HTTPS on a connection of its own. Rejects when the handshake fails. */
-function get(server: HttpServer, options: { path?: string; token?: string; ca?: string; maxVersion?: "TLSv1.2"; ciphers?: string; ecdhCurve?: string } = {}): Promise<Reply> {
+function get(
+  server: HttpServer,
+  options: {
+    path?: string;
+    token?: string;
+    ca?: string;
+    maxVersion?: "TLSv1.2";
+    ciphers?: string;
+    ecdhCurve?: string;
+  } = {},
+): Promise<Reply> {
   const { path = "/metrics", token, ca, ...tls } = options;
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   return new Promise((resolve, reject) => {
-    const call = request({ host, port: server.port, path, headers, agent: false, servername: "localhost", ...(ca === undefined ? { rejectUnauthorized: false } : { ca }), ...tls }, (response) => {
-      const socket = response.socket as TLSSocket;
-      const [protocol, cipher] = [socket.getProtocol(), socket.getCipher().standardName];
-      let body = "";
-      response.setEncoding("utf8").on("data", (part: string) => void (body += part)).on("end", () => resolve({ code: response.statusCode ?? 0, body, headers: response.headers, protocol, cipher }));
-    });
+    const call = request(
+      {
+        host,
+        port: server.port,
+        path,
+        headers,
+        agent: false,
+        servername: "localhost",
+        ...(ca === undefined ? { rejectUnauthorized: false } : { ca }),
+        ...tls,
+      },
+      (response) => {
+        const socket = response.socket as TLSSocket;
+        const [protocol, cipher] = [socket.getProtocol(), socket.getCipher().standardName];
+        let body = "";
+        response
+          .setEncoding("utf8")
+          .on("data", (part: string) => void (body += part))
+          .on("end", () =>
+            resolve({
+              code: response.statusCode ?? 0,
+              body,
+              headers: response.headers,
+              protocol,
+              cipher,
+            }),
+          );
+      },
+    );
     call.on("error", reject).end();
   });
 }
@@ -84,11 +158,22 @@ test("plain HTTP on request: metrics under MetalLB's names; port 0 is off", asyn
   count("a", "done");
   count("a", "retry");
   expect(await startMetricsServer({ host, port: 0, registry: metrics.registry })).toBeUndefined();
-  const server = await startMetricsServer({ host, port: await freePort(), registry: metrics.registry });
+  const server = await startMetricsServer({
+    host,
+    port: await freePort(),
+    registry: metrics.registry,
+  });
   assert.ok(server !== undefined);
   open.push(server);
   const text = await (await fetch(`http://${host}:${server.port}/metrics`)).text();
-  for (const line of ["updates_total 2", "update_errors_total 1", "config_loaded_bool 0", "config_stale_bool 0"]) expect(text).toContain(`metallb_k8s_client_${line}\n`);
+  for (const line of [
+    "updates_total 2",
+    "update_errors_total 1",
+    "config_loaded_bool 0",
+    "config_stale_bool 0",
+  ]) {
+    expect(text).toContain(`metallb_k8s_client_${line}\n`);
+  }
   expect(text).toMatch(/^process_resident_memory_bytes \d{7,}$/m);
   expect(text).toMatch(/^process_cpu_seconds_total [\d.]+$/m);
   assert.deepEqual(client.calls, []);
@@ -102,8 +187,14 @@ test("HTTPS answers clients that the API server allows, and names the missing pe
   const nobody = await get(server);
   assert.deepEqual([nobody.code, nobody.headers["www-authenticate"]], [401, "Bearer"]);
   assert.match(nobody.body, /A token is needed/);
-  assert.deepEqual([(await get(server, { token: "bad" })).code, (await get(server, { token: "someone" })).code], [401, 403]);
-  assert.match((await get(server, { token: "someone" })).body, /^someone may not read \/metrics: .*nonResourceURL "\/metrics"\.$/m);
+  assert.deepEqual(
+    [(await get(server, { token: "bad" })).code, (await get(server, { token: "someone" })).code],
+    [401, 403],
+  );
+  assert.match(
+    (await get(server, { token: "someone" })).body,
+    /^someone may not read \/metrics: .*nonResourceURL "\/metrics"\.$/m,
+  );
   assert.equal((await get(server, { path: "/healthz", token: "prometheus" })).code, 404);
   client.outage(true);
   const away = await get(server, { token: "another" });
@@ -132,8 +223,13 @@ test("the connection of a client that is slow to ask is closed", async () => {
   const server = await start(guard(), { limits });
   const letGo = (begin: string): Promise<void> =>
     new Promise((resolve) => {
-      const socket = connect({ host, port: server.port, rejectUnauthorized: false }, () => socket.write(begin));
-      socket.on("error", () => socket.destroy()).on("close", () => resolve()).resume();
+      const socket = connect({ host, port: server.port, rejectUnauthorized: false }, () =>
+        socket.write(begin),
+      );
+      socket
+        .on("error", () => socket.destroy())
+        .on("close", () => resolve())
+        .resume();
     });
   await Promise.all([letGo(""), letGo("GET /metrics HTTP/1.1\r\nhost: x\r\nx-slow: ")]);
 });
@@ -142,10 +238,17 @@ test("a client of TLS 1.2 is refused unless it is asked for, and then gets a sui
   const strict = await start(guard());
   await get(strict);
   await assert.rejects(get(strict, { maxVersion: "TLSv1.2" }), /protocol version|EPROTO/);
-  const chosen = await start(guard({ minVersion: "VersionTLS12", cipherSuites: "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384" }));
+  const chosen = await start(
+    guard({ minVersion: "VersionTLS12", cipherSuites: "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384" }),
+  );
   const reply = await get(chosen, { maxVersion: "TLSv1.2" });
-  assert.deepEqual([reply.protocol, reply.cipher], ["TLSv1.2", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"]);
-  await assert.rejects(get(chosen, { maxVersion: "TLSv1.2", ciphers: "ECDHE-RSA-AES128-GCM-SHA256" }));
+  assert.deepEqual(
+    [reply.protocol, reply.cipher],
+    ["TLSv1.2", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"],
+  );
+  await assert.rejects(
+    get(chosen, { maxVersion: "TLSv1.2", ciphers: "ECDHE-RSA-AES128-GCM-SHA256" }),
+  );
   assert.equal((await get(chosen)).protocol, "TLSv1.3");
 });
 
@@ -159,7 +262,9 @@ test("curves are those asked for", async () => {
 test("a certificate from a directory is shown, and its successor without a restart", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-metrics-"));
   try {
-    const [one, two] = await Promise.all([1, 2].map(() => issueCertificate({ names: ["localhost"], wallMs: clock.wallMs(), days: 1 })));
+    const [one, two] = await Promise.all(
+      [1, 2].map(() => issueCertificate({ names: ["localhost"], wallMs: clock.wallMs(), days: 1 })),
+    );
     assert.ok(one !== undefined && two !== undefined);
     const put = (pair: typeof one): void => {
       writeFileSync(join(folder, "tls.crt"), pair.certificatePem);
@@ -179,7 +284,14 @@ test("a certificate from a directory is shown, and its successor without a resta
 
 test("a taken port is a clear sentence, and no certificate is made", async () => {
   const first = await start(undefined);
-  const second = startMetricsServer({ host, port: first.port, registry: createSharedMetrics().registry, guard: guard() });
-  await expect(second).rejects.toThrow(`Cannot serve metrics on 127.0.0.1:${first.port}: another process has taken the port.`);
+  const second = startMetricsServer({
+    host,
+    port: first.port,
+    registry: createSharedMetrics().registry,
+    guard: guard(),
+  });
+  await expect(second).rejects.toThrow(
+    `Cannot serve metrics on 127.0.0.1:${first.port}: another process has taken the port.`,
+  );
   assert.equal(clock.timers, 0);
 });

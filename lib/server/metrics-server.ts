@@ -1,14 +1,22 @@
 /**
- * Serves /metrics: over HTTPS to users that the API server allows it, as in MetalLB, or over plain HTTP to everyone on request.
+ * Serves /metrics: over HTTPS to users that the API server allows it, as in MetalLB, or over plain
+ * HTTP to everyone on request.
  */
 import { createServer as createPlainServer, type IncomingMessage } from "node:http";
 import { createServer } from "node:https";
 import type { Registry } from "prom-client";
+import type { KubeClient } from "../kube/client.ts";
 import type { Clock } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import { AccessReview, type Access } from "./access-review.ts";
-import type { KubeClient } from "../kube/client.ts";
-import { type Answer, type HttpServer, listen, listenerOf, SERVER_LIMITS, text } from "./http-server.ts";
+import {
+  type Answer,
+  type HttpServer,
+  listen,
+  listenerOf,
+  SERVER_LIMITS,
+  text,
+} from "./http-server.ts";
 import { followCertificate } from "./serving-certificate.ts";
 import type { TlsSettings } from "./tls-settings.ts";
 
@@ -38,26 +46,53 @@ export interface MetricsGuard {
 const PATH = "/metrics";
 
 /**
- * Serves /metrics; undefined when that is turned off. HTTPS connections fail until there is a certificate.
- * Rejects with an Error whose message is a sentence when the port can't be used.
+ * Serves /metrics; undefined when that is turned off. HTTPS connections fail until there is a
+ * certificate. Rejects with an Error whose message is a sentence when the port can't be used.
  */
-export async function startMetricsServer(options: MetricsServerOptions): Promise<HttpServer | undefined> {
+export async function startMetricsServer(
+  options: MetricsServerOptions,
+): Promise<HttpServer | undefined> {
   const { host, port, registry, guard, limits = SERVER_LIMITS } = options;
   if (port === 0) return undefined;
-  const metrics = async (): Promise<Answer> => ({ code: 200, type: registry.contentType, body: await registry.metrics() });
-  if (guard === undefined) return listen({ purpose: "metrics", host, port, server: createPlainServer(limits, listenerOf(new Map([[PATH, metrics]]))) });
+  const metrics = async (): Promise<Answer> => ({
+    code: 200,
+    type: registry.contentType,
+    body: await registry.metrics(),
+  });
+  if (guard === undefined) {
+    return listen({
+      purpose: "metrics",
+      host,
+      port,
+      server: createPlainServer(limits, listenerOf(new Map([[PATH, metrics]]))),
+    });
+  }
 
   const { client, clock, log, tls, certificateFolder: folder } = guard;
   const access = new AccessReview({ client, clock, path: PATH });
-  const guarded = async (request: IncomingMessage): Promise<Answer> => refusal(await access.check(request.headers.authorization)) ?? metrics();
-  const settings = { minVersion: tls.minVersion, ciphers: tls.ciphers, ecdhCurve: tls.ecdhCurve, honorCipherOrder: true };
-  const server = createServer({ ...limits, ...settings, handshakeTimeout: limits.requestTimeout }, listenerOf(new Map([[PATH, guarded]])));
+  const guarded = async (request: IncomingMessage): Promise<Answer> =>
+    refusal(await access.check(request.headers.authorization)) ?? metrics();
+  const settings = {
+    minVersion: tls.minVersion,
+    ciphers: tls.ciphers,
+    ecdhCurve: tls.ecdhCurve,
+    honorCipherOrder: true,
+  };
+  const server = createServer(
+    { ...limits, ...settings, handshakeTimeout: limits.requestTimeout },
+    listenerOf(new Map([[PATH, guarded]])),
+  );
   const listening = await listen({ purpose: "metrics", host, port, server });
   const closing = new AbortController();
   void followCertificate({
-    clock, log, folder, key: tls.key, signal: closing.signal,
+    clock,
+    log,
+    folder,
+    key: tls.key,
+    signal: closing.signal,
     names: ["localhost", ...guard.names.filter((name) => name !== "")],
-    onCertificate: ({ certificatePem, privateKeyPem }) => server.setSecureContext({ ...settings, cert: certificatePem, key: privateKeyPem }),
+    onCertificate: ({ certificatePem, privateKeyPem }) =>
+      server.setSecureContext({ ...settings, cert: certificatePem, key: privateKeyPem }),
   });
   return {
     port: listening.port,

@@ -1,7 +1,7 @@
 /** The metrics that controller and speaker share, with MetalLB's names. */
 import { Counter, Gauge, Registry } from "prom-client";
-import { processUsage } from "../runtime/process.ts";
 import type { WorkResult } from "../kube/work-queue.ts";
+import { processUsage } from "../runtime/process.ts";
 
 export interface SharedMetrics {
   readonly registry: Registry;
@@ -22,23 +22,41 @@ export function createSharedMetrics(): SharedMetrics {
   addProcessMetrics(registers);
   return {
     registry,
-    updates: new Counter({ name: "metallb_k8s_client_updates_total", help: "Number of Kubernetes objects that Herald processed.", registers }),
-    updateErrors: new Counter({ name: "metallb_k8s_client_update_errors_total", help: "Number of times that processing a Kubernetes object failed. Herald usually retries it.", registers }),
-    configLoaded: new Gauge({ name: "metallb_k8s_client_config_loaded_bool", help: "1 after Herald loaded a valid configuration, 0 before.", registers }),
-    configStale: new Gauge({ name: "metallb_k8s_client_config_stale_bool", help: "1 while the latest configuration has an error, so that Herald uses an older one.", registers }),
+    updates: new Counter({
+      name: "metallb_k8s_client_updates_total",
+      help: "Number of Kubernetes objects that Herald processed.",
+      registers,
+    }),
+    updateErrors: new Counter({
+      name: "metallb_k8s_client_update_errors_total",
+      help: "Number of times that processing a Kubernetes object failed. Herald usually retries it.",
+      registers,
+    }),
+    configLoaded: new Gauge({
+      name: "metallb_k8s_client_config_loaded_bool",
+      help: "1 after Herald loaded a valid configuration, 0 before.",
+      registers,
+    }),
+    configStale: new Gauge({
+      name: "metallb_k8s_client_config_stale_bool",
+      help: "1 while the latest configuration has an error, so that Herald uses an older one.",
+      registers,
+    }),
   };
 }
 
 /** Adds herald_api_fresh. */
 export function registerFreshness(registry: Registry, fresh: () => boolean): void {
-  registry.registerMetric(new Gauge({
-    name: "herald_api_fresh",
-    help: "1 while Herald is connected to the API server, otherwise 0.",
-    registers: [],
-    collect() {
-      this.set(fresh() ? 1 : 0);
-    },
-  }));
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_api_fresh",
+      help: "1 while Herald is connected to the API server, otherwise 0.",
+      registers: [],
+      collect() {
+        this.set(fresh() ? 1 : 0);
+      },
+    }),
+  );
 }
 
 /** Counts the work of a WorkQueue, as its `onResult`. */
@@ -49,10 +67,23 @@ export function countResults(metrics: SharedMetrics): (key: string, result: Work
   };
 }
 
-/** Adds three usual process metrics. prom-client has them too, but together with a timer that runs 100 times a second. */
+/**
+ * Adds three usual process metrics. prom-client has them too, but together with a timer that runs
+ * 100 times a second.
+ */
 function addProcessMetrics(registers: Registry[]): void {
-  const resident: Gauge = new Gauge({ name: "process_resident_memory_bytes", help: "Resident memory in bytes.", registers, collect: () => void resident.set(processUsage().residentBytes) });
-  const started: Gauge = new Gauge({ name: "process_start_time_seconds", help: "Start time of the process, in seconds since 1970.", registers, collect: () => void started.set(processUsage().startedSeconds) });
+  const resident: Gauge = new Gauge({
+    name: "process_resident_memory_bytes",
+    help: "Resident memory in bytes.",
+    registers,
+    collect: () => void resident.set(processUsage().residentBytes),
+  });
+  const started: Gauge = new Gauge({
+    name: "process_start_time_seconds",
+    help: "Start time of the process, in seconds since 1970.",
+    registers,
+    collect: () => void started.set(processUsage().startedSeconds),
+  });
   let counted = 0;
   const cpu: Counter = new Counter({
     name: "process_cpu_seconds_total",

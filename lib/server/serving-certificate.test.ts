@@ -29,8 +29,19 @@ afterEach(() => {
 });
 
 function follow(from = folder): Promise<void> {
-  const log = { ...silentLogger, error: (_event: string, fields: object = {}) => void problems.push(JSON.stringify(fields)) };
-  return followCertificate({ clock, log, folder: from, names: ["a"], key: "ecdsa", onCertificate: (certificate) => void shown.push(certificate), signal: stopping.signal });
+  const log = {
+    ...silentLogger,
+    error: (_event: string, fields: object = {}) => void problems.push(JSON.stringify(fields)),
+  };
+  return followCertificate({
+    clock,
+    log,
+    folder: from,
+    names: ["a"],
+    key: "ecdsa",
+    onCertificate: (certificate) => void shown.push(certificate),
+    signal: stopping.signal,
+  });
 }
 
 function make(name: string): Promise<IssuedCertificate> {
@@ -66,11 +77,16 @@ test("files that can't be used are reported once, and the last good certificate 
   rmSync(join(folder, "tls.key"));
   await clock.advance(60_000);
   assert.deepEqual(shown, [first]);
-  expect(problems).toEqual([expect.stringContaining("tls.key doesn't belong to tls.crt"), expect.stringContaining("tls.key is missing")]);
+  expect(problems).toEqual([
+    expect.stringContaining("tls.key doesn't belong to tls.crt"),
+    expect.stringContaining("tls.key is missing"),
+  ]);
 });
 
 test("without a directory it makes a certificate, once", async () => {
   await follow("");
-  expect(shown.map(({ certificatePem }) => new X509Certificate(certificatePem).subjectAltName)).toEqual(["DNS:a"]);
+  expect(
+    shown.map(({ certificatePem }) => new X509Certificate(certificatePem).subjectAltName),
+  ).toEqual(["DNS:a"]);
   assert.equal(clock.timers, 0);
 });

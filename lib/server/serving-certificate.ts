@@ -24,13 +24,27 @@ export interface ServingCertificateOptions {
   readonly signal: AbortSignal;
 }
 
-/** Finds the certificate, and follows the files of a directory, which are replaced when it is renewed. Never rejects. */
-export async function followCertificate({ clock, log, folder, names, key, onCertificate, signal }: ServingCertificateOptions): Promise<void> {
+/**
+ * Finds the certificate, and follows the files of a directory, which are replaced when it is
+ * renewed. Never rejects.
+ */
+export async function followCertificate({
+  clock,
+  log,
+  folder,
+  names,
+  key,
+  onCertificate,
+  signal,
+}: ServingCertificateOptions): Promise<void> {
   let shown: string | undefined;
   let problem: string | undefined;
   while (!signal.aborted) {
     try {
-      const certificate = folder === "" ? await issueCertificate({ names, wallMs: clock.wallMs(), days: OWN_DAYS, key }) : readCertificate(folder);
+      const certificate =
+        folder === ""
+          ? await issueCertificate({ names, wallMs: clock.wallMs(), days: OWN_DAYS, key })
+          : readCertificate(folder);
       if (certificate.certificatePem !== shown && !signal.aborted) onCertificate(certificate);
       shown = certificate.certificatePem;
       problem = undefined;
@@ -38,20 +52,32 @@ export async function followCertificate({ clock, log, folder, names, key, onCert
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       // Once is enough for the log. The last good certificate stays.
-      if (reason !== problem) log.error("servingCertificateUnusable", { msg: `The certificate can't be used: ${reason}. ${shown === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`, folder, reason });
+      if (reason !== problem) {
+        log.error("servingCertificateUnusable", {
+          msg: `The certificate can't be used: ${reason}. ${shown === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`,
+          folder,
+          reason,
+        });
+      }
       problem = reason;
     }
     await sleep(clock, LOOK_MS, signal);
   }
 }
 
-/** The certificate in a directory. @throws Error when a file is missing, or the two don't belong together */
+/**
+ * The certificate in a directory.
+ *
+ * @throws Error when a file is missing, or the two don't belong together
+ */
 export function readCertificate(folder: string): IssuedCertificate {
   const [certificatePem, privateKeyPem] = ["tls.crt", "tls.key"].map((name) => {
     const text = readTextFileIfPresent(`${folder}/${name}`);
     if (text === undefined) throw new Error(`${folder}/${name} is missing`);
     return text;
   }) as [string, string];
-  if (!new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(privateKeyPem))) throw new Error(`the key in ${folder}/tls.key doesn't belong to tls.crt`);
+  if (!new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(privateKeyPem))) {
+    throw new Error(`the key in ${folder}/tls.key doesn't belong to tls.crt`);
+  }
   return { certificatePem, privateKeyPem };
 }

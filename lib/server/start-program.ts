@@ -1,8 +1,8 @@
 /** The start that the controller and the speaker have in common: flags, log, and TLS settings. */
 import type { FlagTable, ParsedFlags } from "../runtime/flags.ts";
-import { heraldVersion } from "../runtime/version.ts";
 import { createLogger, type Logger, type LogLevel } from "../runtime/log.ts";
 import { exit, onFatal, printError, printOut } from "../runtime/process.ts";
+import { heraldVersion } from "../runtime/version.ts";
 import { parseTlsSettings, type TlsSettings } from "./tls-settings.ts";
 
 interface CommonFlags {
@@ -13,10 +13,18 @@ interface CommonFlags {
 }
 
 /** A command line whose flags include the common ones. */
-type CommandLine<V extends CommonFlags> = Exclude<ParsedFlags<FlagTable>, { kind: "run" }> | { readonly kind: "run"; readonly values: V; readonly ignored: readonly string[] };
+type CommandLine<V extends CommonFlags> =
+  | Exclude<ParsedFlags<FlagTable>, { kind: "run" }>
+  | { readonly kind: "run"; readonly values: V; readonly ignored: readonly string[] };
 
-/** Ends the process instead if the command line requests only a text, or has an error. `name` is the command after `herald`. */
-export function startProgram<V extends CommonFlags>({ name, purpose }: { readonly name: string; readonly purpose: string }, commandLine: CommandLine<V>): { readonly flags: V; readonly log: Logger; readonly tls: TlsSettings } {
+/**
+ * Ends the process instead if the command line requests only a text, or has an error. `name` is the
+ * command after `herald`.
+ */
+export function startProgram<V extends CommonFlags>(
+  { name, purpose }: { readonly name: string; readonly purpose: string },
+  commandLine: CommandLine<V>,
+): { readonly flags: V; readonly log: Logger; readonly tls: TlsSettings } {
   const refuse = (message: string): never => {
     printError(`herald ${name}: ${message}\n`);
     return exit(1);
@@ -32,11 +40,26 @@ export function startProgram<V extends CommonFlags>({ name, purpose }: { readonl
       return refuse(commandLine.message);
     case "run": {
       const { values: flags, ignored } = commandLine;
-      const tls = parseTlsSettings({ minVersion: flags["tls-min-version"], cipherSuites: flags["tls-cipher-suites"], curvePreferences: flags["tls-curve-preferences"] });
+      const tls = parseTlsSettings({
+        minVersion: flags["tls-min-version"],
+        cipherSuites: flags["tls-cipher-suites"],
+        curvePreferences: flags["tls-curve-preferences"],
+      });
       if (tls.kind === "error") return refuse(tls.message);
       const log = createLogger(flags["log-level"]);
-      onFatal((error) => log.error("fatal", { msg: `The ${name} stops because of an unexpected error`, error, stack: error instanceof Error ? error.stack : undefined }));
-      if (ignored.length > 0) log.warn("flagsNotInEffect", { msg: "These flags are accepted for MetalLB compatibility and have no effect", flags: ignored.map((flag) => `--${flag}`) });
+      onFatal((error) =>
+        log.error("fatal", {
+          msg: `The ${name} stops because of an unexpected error`,
+          error,
+          stack: error instanceof Error ? error.stack : undefined,
+        }),
+      );
+      if (ignored.length > 0) {
+        log.warn("flagsNotInEffect", {
+          msg: "These flags are accepted for MetalLB compatibility and have no effect",
+          flags: ignored.map((flag) => `--${flag}`),
+        });
+      }
       return { flags, log, tls: tls.settings };
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Translates the TLS flags of Kubernetes programs to Node's options: `--tls-min-version`, `--tls-cipher-suites` with IANA's names,
- * and `--tls-curve-preferences` with names or numbers of IANA's "TLS Supported Groups". Pure.
+ * Translates the TLS flags of Kubernetes programs to Node's options: `--tls-min-version`,
+ * `--tls-cipher-suites` with IANA's names, and `--tls-curve-preferences` with names or numbers of
+ * IANA's "TLS Supported Groups". Pure.
  */
 
 /** Options of a TLS server, as in `node:tls`. */
@@ -21,11 +22,20 @@ export interface TlsFlagTexts {
   readonly curvePreferences: string;
 }
 
-export type ParsedTlsSettings = { readonly kind: "settings"; readonly settings: TlsSettings } | { readonly kind: "error"; readonly message: string };
+export type ParsedTlsSettings =
+  | { readonly kind: "settings"; readonly settings: TlsSettings }
+  | { readonly kind: "error"; readonly message: string };
 
-const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
+const TLS13_SUITES = [
+  "TLS_AES_128_GCM_SHA256",
+  "TLS_AES_256_GCM_SHA384",
+  "TLS_CHACHA20_POLY1305_SHA256",
+];
 
-/** OpenSSL's names of the suites for TLS 1.2, by IANA's name. RFC 5289, 7905. The last ones are for old clients only. */
+/**
+ * OpenSSL's names of the suites for TLS 1.2, by IANA's name. RFC 5289, 7905. The last ones are for
+ * old clients only.
+ */
 const TLS12_SUITES: ReadonlyMap<string, string> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "ECDHE-RSA-AES128-GCM-SHA256"],
@@ -48,10 +58,20 @@ const TLS12_SUITES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The default for TLS 1.2: suites with forward secrecy and authenticated encryption. */
-const DEFAULT_TLS12_SUITES = [...new Set([...TLS12_SUITES].filter(([name]) => /_ECDHE_.*(GCM|POLY1305)/.test(name)).map(([, openssl]) => openssl))];
+const DEFAULT_TLS12_SUITES = [
+  ...new Set(
+    [...TLS12_SUITES]
+      .filter(([name]) => /_ECDHE_.*(GCM|POLY1305)/.test(name))
+      .map(([, openssl]) => openssl),
+  ),
+];
 
 /** Groups by their number, with all their names. RFC 8446 §4.2.7, 7748. */
-const GROUPS: readonly { readonly id: number; readonly openssl: string; readonly names: readonly string[] }[] = [
+const GROUPS: readonly {
+  readonly id: number;
+  readonly openssl: string;
+  readonly names: readonly string[];
+}[] = [
   { id: 23, openssl: "prime256v1", names: ["secp256r1", "CurveP256", "P-256"] },
   { id: 24, openssl: "secp384r1", names: ["secp384r1", "CurveP384", "P-384"] },
   { id: 25, openssl: "secp521r1", names: ["secp521r1", "CurveP521", "P-521"] },
@@ -65,14 +85,27 @@ const DEFAULT_GROUPS = "X25519MLKEM768:X25519:prime256v1:secp384r1:secp521r1";
 /** Reads the three flags. The message of an error names the flag. */
 export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
   const minVersion = readMinVersion(texts.minVersion);
-  if (minVersion === undefined) return error(`--tls-min-version: ${quoted(texts.minVersion)} is none of VersionTLS12, VersionTLS13`);
+  if (minVersion === undefined) {
+    return error(
+      `--tls-min-version: ${quoted(texts.minVersion)} is none of VersionTLS12, VersionTLS13`,
+    );
+  }
   const suites = listOf(texts.cipherSuites);
-  if (suites.length > 0 && minVersion === "TLSv1.3") return error("--tls-cipher-suites: suites can be chosen for TLS 1.2 only, and --tls-min-version is VersionTLS13");
+  if (suites.length > 0 && minVersion === "TLSv1.3") {
+    return error(
+      "--tls-cipher-suites: suites can be chosen for TLS 1.2 only, and --tls-min-version is VersionTLS13",
+    );
+  }
   const chosen: string[] = [];
   for (const suite of suites) {
     const openssl = TLS12_SUITES.get(suite);
-    if (openssl !== undefined) chosen.push(openssl);
-    else if (!TLS13_SUITES.includes(suite)) return error(`--tls-cipher-suites: ${quoted(suite)} is none of ${[...TLS12_SUITES.keys()].join(", ")}`);
+    if (openssl !== undefined) {
+      chosen.push(openssl);
+    } else if (!TLS13_SUITES.includes(suite)) {
+      return error(
+        `--tls-cipher-suites: ${quoted(suite)} is none of ${[...TLS12_SUITES.keys()].join(", ")}`,
+      );
+    }
   }
   const groups = readGroups(listOf(texts.curvePreferences));
   if (groups.kind === "error") return groups;
@@ -95,13 +128,21 @@ function readMinVersion(text: string): TlsSettings["minVersion"] | undefined {
   }
 }
 
-function readGroups(wanted: readonly string[]): { kind: "groups"; text: string } | { kind: "error"; message: string } {
+function readGroups(
+  wanted: readonly string[],
+): { kind: "groups"; text: string } | { kind: "error"; message: string } {
   if (wanted.length === 0) return { kind: "groups", text: DEFAULT_GROUPS };
   const chosen: string[] = [];
   for (const name of wanted) {
     const group = GROUPS.find(({ id, names }) => String(id) === name || names.includes(name));
-    if (group === undefined) return error(`--tls-curve-preferences: ${quoted(name)} is none of ${GROUPS.map(({ id, openssl }) => `${id} (${openssl})`).join(", ")}`);
-    if (chosen.includes(group.openssl)) return error(`--tls-curve-preferences: ${quoted(name)} is there twice`);
+    if (group === undefined) {
+      return error(
+        `--tls-curve-preferences: ${quoted(name)} is none of ${GROUPS.map(({ id, openssl }) => `${id} (${openssl})`).join(", ")}`,
+      );
+    }
+    if (chosen.includes(group.openssl)) {
+      return error(`--tls-curve-preferences: ${quoted(name)} is there twice`);
+    }
     chosen.push(group.openssl);
   }
   return { kind: "groups", text: chosen.join(":") };

@@ -1,23 +1,56 @@
+import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
+import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
+import { MAX_ENTRIES_PER_OWNER } from "../../speaker/election/claims/claim-list.ts";
+import { MAX_PEERS } from "../../speaker/election/membership/message.ts";
 /** The table of docs/reference/limits.md, from the constants that enforce the limits. */
 import { MAX_EXCLUDE_ENTRIES } from "../../speaker/exclude-interfaces.ts";
-import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
-import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
-import { MAX_ENTRIES_PER_OWNER } from "../../speaker/election/claims/claim-list.ts";
-import { MAX_ANNOUNCING_INTERFACES } from "../../speaker/layer2/network-interface.ts";
 import { MAX_MEMBERSHIPS } from "../../speaker/io/packet/solicited-groups.ts";
-import { MAX_PEERS } from "../../speaker/election/membership/message.ts";
+import { MAX_ANNOUNCING_INTERFACES } from "../../speaker/layer2/network-interface.ts";
 
-const LIMITS: readonly { readonly what: string; readonly limit: number; readonly unit?: string; readonly effect: string }[] = [
-  { what: "Addresses that a node announces", limit: MAX_ENTRIES_PER_OWNER, effect: "Other nodes can announce the further addresses too" },
+const LIMITS: readonly {
+  readonly what: string;
+  readonly limit: number;
+  readonly unit?: string;
+  readonly effect: string;
+}[] = [
+  {
+    what: "Addresses that a node announces",
+    limit: MAX_ENTRIES_PER_OWNER,
+    effect: "Other nodes can announce the further addresses too",
+  },
   { what: "Nodes with a speaker", limit: MAX_PEERS + 1, effect: "Further speakers are ignored" },
-  { what: "Entries in a list of a resource, such as the addresses of a pool", limit: MAX_ENTRIES, effect: "Herald rejects the resource" },
-  { what: "Network interfaces of a node that announce addresses", limit: MAX_ANNOUNCING_INTERFACES, effect: "Further interfaces don't announce" },
-  { what: "IPv6 addresses that a node announces, multiplied by its interfaces", limit: MAX_MEMBERSHIPS, effect: "Further addresses can be unreachable. The speaker logs `groupNotJoined`" },
-  { what: "Entries in the list of excluded interfaces", limit: MAX_EXCLUDE_ENTRIES, effect: "The speaker doesn't start" },
-  { what: "Length of a message in a condition", limit: MAX_CONDITION_MESSAGE, unit: "characters", effect: "The rest is cut off" },
+  {
+    what: "Entries in a list of a resource, such as the addresses of a pool",
+    limit: MAX_ENTRIES,
+    effect: "Herald rejects the resource",
+  },
+  {
+    what: "Network interfaces of a node that announce addresses",
+    limit: MAX_ANNOUNCING_INTERFACES,
+    effect: "Further interfaces don't announce",
+  },
+  {
+    what: "IPv6 addresses that a node announces, multiplied by its interfaces",
+    limit: MAX_MEMBERSHIPS,
+    effect: "Further addresses can be unreachable. The speaker logs `groupNotJoined`",
+  },
+  {
+    what: "Entries in the list of excluded interfaces",
+    limit: MAX_EXCLUDE_ENTRIES,
+    effect: "The speaker doesn't start",
+  },
+  {
+    what: "Length of a message in a condition",
+    limit: MAX_CONDITION_MESSAGE,
+    unit: "characters",
+    effect: "The rest is cut off",
+  },
 ];
 
 export function limitTable(): string {
-  const rows = LIMITS.map(({ what, limit, unit, effect }) => `| ${what} | ${limit.toLocaleString("en-US")}${unit === undefined ? "" : ` ${unit}`} | ${effect} |`);
+  const rows = LIMITS.map(
+    ({ what, limit, unit, effect }) =>
+      `| ${what} | ${limit.toLocaleString("en-US")}${unit === undefined ? "" : ` ${unit}`} | ${effect} |`,
+  );
   return ["| Limit | Value | What happens at the limit |", "|---|---|---|", ...rows].join("\n");
 }

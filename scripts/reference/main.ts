@@ -1,13 +1,20 @@
 /**
- * Writes the generated parts of docs/reference/ from the sources: `node scripts/reference/main.ts`. A page marks each part
- * with `<!-- generated: NAME -->` and `<!-- end -->`. `npm run check` fails when a page is out of date.
+ * Writes the generated parts of docs/reference/ from the sources: `node scripts/reference/main.ts`.
+ * A page marks each part with `<!-- generated: NAME -->` and `<!-- end -->`. `npm run check` fails
+ * when a page is out of date.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { controllerFlags } from "../../controller/flags.ts";
 import { speakerFlags } from "../../speaker/flags.ts";
 import { limitTable } from "./limits.ts";
-import { controllerMetrics, flagTable, metricTable, sharedMetrics, speakerMetrics } from "./programs.ts";
+import {
+  controllerMetrics,
+  flagTable,
+  metricTable,
+  sharedMetrics,
+  speakerMetrics,
+} from "./programs.ts";
 import { resourceTables } from "./resources.ts";
 import { valueTables } from "./values.ts";
 
@@ -24,18 +31,33 @@ const PARTS: Readonly<Record<string, () => string>> = {
   "speaker metrics": () => metricTable(speakerMetrics()),
 };
 
-/** The page with its generated parts up to date. @throws Error when it names a part that doesn't exist. */
+/**
+ * The page with its generated parts up to date.
+ *
+ * @throws Error when it names a part that doesn't exist.
+ */
 export function upToDate(page: string): string {
-  return page.replace(/(<!-- generated: (.*) -->\n)[\s\S]*?(<!-- end -->)/g, (_, begin: string, name: string, end: string) => {
-    const part = PARTS[name];
-    if (part === undefined) throw new Error(`there is no generated part "${name}": use ${Object.keys(PARTS).join(", ")}`);
-    return `${begin}\n${part()}\n\n${end}`;
-  });
+  return page.replace(
+    /(<!-- generated: (.*) -->\n)[\s\S]*?(<!-- end -->)/g,
+    (_, begin: string, name: string, end: string) => {
+      const part = PARTS[name];
+      if (part === undefined) {
+        throw new Error(
+          `there is no generated part "${name}": use ${Object.keys(PARTS).join(", ")}`,
+        );
+      }
+      return `${begin}\n${part()}\n\n${end}`;
+    },
+  );
 }
 
 /** The reference pages by file name. */
 export function referencePages(): ReadonlyMap<string, string> {
-  return new Map(readdirSync(REFERENCE).map((file) => [file, readFileSync(join(REFERENCE, file), "utf8")]));
+  return new Map(
+    readdirSync(REFERENCE).map((file) => [file, readFileSync(join(REFERENCE, file), "utf8")]),
+  );
 }
 
-if (import.meta.main) for (const [file, page] of referencePages()) writeFileSync(join(REFERENCE, file), upToDate(page));
+if (import.meta.main) {
+  for (const [file, page] of referencePages()) writeFileSync(join(REFERENCE, file), upToDate(page));
+}

@@ -1,22 +1,30 @@
-/** The tables of docs/reference/flags.md and metrics.md, from the flag tables and metric registries of both programs. */
+/**
+ * The tables of docs/reference/flags.md and metrics.md, from the flag tables and metric registries
+ * of both programs.
+ */
 import { Registry } from "prom-client";
-import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { Allocator } from "../../controller/allocator/allocator.ts";
 import { registerAllocatorMetrics, registerAssignmentTimes } from "../../controller/metrics.ts";
+import type { FlagTable } from "../../lib/runtime/flags.ts";
+import { createLogger } from "../../lib/runtime/log.ts";
 import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
 import { registerBgpMetrics } from "../../speaker/io/bgp/session-metrics.ts";
 import { EventLog } from "../../speaker/status/event-log.ts";
 import { registerSpeakerMetrics, registerTestDurations } from "../../speaker/status/metrics.ts";
-import { createLogger } from "../../lib/runtime/log.ts";
 
 /** One row per flag, in the order of `--help`. */
 export function flagTable(flags: FlagTable): string {
   const rows = Object.entries(flags).map(([name, flag]) => {
-    const choices = flag.kind === "enum" ? ` One of ${flag.choices.map((choice) => `\`${choice}\``).join(", ")}.` : "";
+    const choices =
+      flag.kind === "enum"
+        ? ` One of ${flag.choices.map((choice) => `\`${choice}\``).join(", ")}.`
+        : "";
     const notes = `${flag.required === true ? " Required." : ""}${flag.notInEffect === true ? " No effect; accepted for compatibility with MetalLB." : ""}`;
     return `| \`--${name}\` | ${flag.default === "" ? "" : `\`${flag.default}\``} | ${flag.env === undefined ? "" : `\`${flag.env}\``} | ${flag.help}.${choices}${notes} |`;
   });
-  return ["| Flag | Default | Environment variable | Meaning |", "|---|---|---|---|", ...rows].join("\n");
+  return ["| Flag | Default | Environment variable | Meaning |", "|---|---|---|---|", ...rows].join(
+    "\n",
+  );
 }
 
 /** One row per metric. */
@@ -43,7 +51,14 @@ export function controllerMetrics(): Registry {
 
 export function speakerMetrics(): Registry {
   const registry = new Registry();
-  registerSpeakerMetrics({ registry, node: "", announced: () => [], layer2Addresses: () => 0, counters: () => Promise.resolve(undefined), lastTurnAgoMs: () => 0 });
+  registerSpeakerMetrics({
+    registry,
+    node: "",
+    announced: () => [],
+    layer2Addresses: () => 0,
+    counters: () => Promise.resolve(undefined),
+    lastTurnAgoMs: () => 0,
+  });
   registerBgpMetrics(registry, () => []);
   registerTestDurations(registry);
   void new EventLog(createLogger("none"), registry);

@@ -2,8 +2,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
-import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
 import type { RefusalReason } from "../../controller/allocator/allocation.ts";
+import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
 import { referencePages, upToDate } from "./main.ts";
 import { valueRows, VALUES_FILE } from "./values.ts";
 
@@ -11,47 +11,90 @@ const pages = referencePages();
 
 describe("docs/reference", () => {
   it("marks exactly the fields that MetalLB doesn't have", () => {
-    const additions = [...(pages.get("resources.md") ?? "").matchAll(/^\| `([^`]+)`(?: \\\*)? \*\*\+\*\*/gm)].map((match) => match[1]);
-    expect(additions).toEqual(["status.conditions", "status.since", "status.reason", "status.mac", "status.test"]);
+    const additions = [
+      ...(pages.get("resources.md") ?? "").matchAll(/^\| `([^`]+)`(?: \\\*)? \*\*\+\*\*/gm),
+    ].map((match) => match[1]);
+    expect(additions).toEqual([
+      "status.conditions",
+      "status.since",
+      "status.reason",
+      "status.mac",
+      "status.test",
+    ]);
   });
 
   it("refuses a part that doesn't exist", () => {
-    expect(() => upToDate("<!-- generated: nonsense -->\n<!-- end -->")).toThrow('no generated part "nonsense"');
+    expect(() => upToDate("<!-- generated: nonsense -->\n<!-- end -->")).toThrow(
+      'no generated part "nonsense"',
+    );
   });
 });
 
 describe("the pages that are written by hand", () => {
   const root = join(import.meta.dirname, "../..");
-  const sources = globSync("{controller,explain,speaker,kube}/**/*.ts", { cwd: root, exclude: (name) => name.endsWith(".test.ts") }).map((file) => readFileSync(join(root, file), "utf8")).join("\n");
-  const codes = (page: string): string[] => [...(pages.get(page) ?? "").matchAll(/^\|(?: \w+ \|| `[\w/.]+` \| \w+ \|)? `([^`]+)` \|/gm)].map(([, code = ""]) => code);
+  const sources = globSync("{controller,explain,speaker,kube}/**/*.ts", {
+    cwd: root,
+    exclude: (name) => name.endsWith(".test.ts"),
+  })
+    .map((file) => readFileSync(join(root, file), "utf8"))
+    .join("\n");
+  const codes = (page: string): string[] =>
+    [
+      ...(pages.get(page) ?? "").matchAll(/^\|(?: \w+ \|| `[\w/.]+` \| \w+ \|)? `([^`]+)` \|/gm),
+    ].map(([, code = ""]) => code);
 
   it("list every reason why a Service has no address", () => {
     const reasons: Record<RefusalReason, true> = {
-      NoPools: true, NoFreeAddress: true, UnknownPool: true, PoolNotAllowed: true, PoolHasNoSuchFamily: true, AddressNotInPool: true,
-      AddressNotInRequestedPool: true, AddressesInDifferentPools: true, AddressInUse: true, SharingConflict: true, FamilyMismatch: true,
+      NoPools: true,
+      NoFreeAddress: true,
+      UnknownPool: true,
+      PoolNotAllowed: true,
+      PoolHasNoSuchFamily: true,
+      AddressNotInPool: true,
+      AddressNotInRequestedPool: true,
+      AddressesInDifferentPools: true,
+      AddressInUse: true,
+      SharingConflict: true,
+      FamilyMismatch: true,
     };
     expect(codes("conditions-and-events.md")).toEqual(expect.arrayContaining(Object.keys(reasons)));
   });
 
   it("list every event that Herald records", () => {
-    const reasons = [...sources.matchAll(/\btype: "(?:Normal|Warning)",\s+reason: "([^"]+)"/g)].map(([, reason = ""]) => reason);
+    const reasons = [...sources.matchAll(/\btype: "(?:Normal|Warning)",\s+reason: "([^"]+)"/g)].map(
+      ([, reason = ""]) => reason,
+    );
     expect(reasons.length).toBeGreaterThan(5);
     expect(codes("conditions-and-events.md")).toEqual(expect.arrayContaining(reasons));
   });
 
   it("list every fault that kubectl herald finds", () => {
-    const model = globSync("lib/diagnosis/**/*.ts", { cwd: root, exclude: (name) => name.endsWith(".test.ts") }).map((file) => readFileSync(join(root, file), "utf8")).join("\n");
-    const reasons = [...model.matchAll(/\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\("(\w+)"/g)].flatMap(([, ...names]) => names.filter((name) => name !== undefined));
-    expect(reasons).toEqual(expect.arrayContaining(["NodeNotReady", "NoSpeaker", "NoEligibleNode", "WrongNamespace"]));
+    const model = globSync("lib/diagnosis/**/*.ts", {
+      cwd: root,
+      exclude: (name) => name.endsWith(".test.ts"),
+    })
+      .map((file) => readFileSync(join(root, file), "utf8"))
+      .join("\n");
+    const reasons = [
+      ...model.matchAll(
+        /\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\("(\w+)"/g,
+      ),
+    ].flatMap(([, ...names]) => names.filter((name) => name !== undefined));
+    expect(reasons).toEqual(
+      expect.arrayContaining(["NodeNotReady", "NoSpeaker", "NoEligibleNode", "WrongNamespace"]),
+    );
     const listed = codes("conditions-and-events.md");
     expect(reasons.filter((reason) => !listed.includes(reason))).toEqual([]);
   });
 
-  it.each(["conditions-and-events.md", "log-events.md"])("%s names nothing that the sources don't have", (page) => {
-    const named = codes(page).filter((code) => !["ts", "level", "event", "msg"].includes(code));
-    expect(named.length).toBeGreaterThan(5);
-    expect(named.filter((code) => !sources.includes(`"${code}"`))).toEqual([]);
-  });
+  it.each(["conditions-and-events.md", "log-events.md"])(
+    "%s names nothing that the sources don't have",
+    (page) => {
+      const named = codes(page).filter((code) => !["ts", "level", "event", "msg"].includes(code));
+      expect(named.length).toBeGreaterThan(5);
+      expect(named.filter((code) => !sources.includes(`"${code}"`))).toEqual([]);
+    },
+  );
 
   it("list every annotation that Herald reads", () => {
     const current = ANNOTATIONS_READ.filter((name) => name.startsWith("metallb.io/"));
@@ -61,22 +104,54 @@ describe("the pages that are written by hand", () => {
 
 it("Herald has the metrics that MetalLB's dashboards and alerts use", () => {
   const names = [
-    ...["addresses_total", "addresses_in_use_total", "services_allocated_total"].map((name) => `allocator_${name}`),
-    ...["updates_total", "update_errors_total", "config_loaded_bool", "config_stale_bool"].map((name) => `k8s_client_${name}`),
+    ...["addresses_total", "addresses_in_use_total", "services_allocated_total"].map(
+      (name) => `allocator_${name}`,
+    ),
+    ...["updates_total", "update_errors_total", "config_loaded_bool", "config_stale_bool"].map(
+      (name) => `k8s_client_${name}`,
+    ),
     ...["requests_received", "responses_sent", "gratuitous_sent"].map((name) => `layer2_${name}`),
-    ...["session_up", "updates_total", "announced_prefixes_total", "opens_sent", "opens_received", "notifications_sent", "updates_total_received"].map((name) => `bgp_${name}`),
-    ...["keepalives_sent", "keepalives_received", "route_refresh_sent", "total_sent", "total_received"].map((name) => `bgp_${name}`),
-    ...["session_up", "control_packet_input", "control_packet_output", "session_up_events", "session_down_events"].map((name) => `bfd_${name}`),
+    ...[
+      "session_up",
+      "updates_total",
+      "announced_prefixes_total",
+      "opens_sent",
+      "opens_received",
+      "notifications_sent",
+      "updates_total_received",
+    ].map((name) => `bgp_${name}`),
+    ...[
+      "keepalives_sent",
+      "keepalives_received",
+      "route_refresh_sent",
+      "total_sent",
+      "total_received",
+    ].map((name) => `bgp_${name}`),
+    ...[
+      "session_up",
+      "control_packet_input",
+      "control_packet_output",
+      "session_up_events",
+      "session_down_events",
+    ].map((name) => `bfd_${name}`),
     "speaker_announced",
   ].map((name) => `metallb_${name}`);
-  expect(names.filter((name) => !(pages.get("metrics.md") ?? "").includes(`| \`${name}\` |`))).toEqual([]);
+  expect(
+    names.filter((name) => !(pages.get("metrics.md") ?? "").includes(`| \`${name}\` |`)),
+  ).toEqual([]);
 });
 
 describe("the Helm values", () => {
   /** Paths of all values without further values inside. */
   function leaves(value: unknown, path: readonly string[] = []): string[] {
-    const isSection = typeof value === "object" && value !== null && !Array.isArray(value) && Object.keys(value).length > 0;
-    return isSection ? Object.entries(value).flatMap(([key, inner]) => leaves(inner, [...path, key])) : [path.join(".")];
+    const isSection =
+      typeof value === "object" &&
+      value !== null &&
+      !Array.isArray(value) &&
+      Object.keys(value).length > 0;
+    return isSection
+      ? Object.entries(value).flatMap(([key, inner]) => leaves(inner, [...path, key]))
+      : [path.join(".")];
   }
 
   it("are listed once each, with a description", () => {
@@ -87,7 +162,8 @@ describe("the Helm values", () => {
   });
 
   it("have the comment above them as their description", () => {
-    const text = "# Of the file.\n\n# About a.\na: 1\n# About b.\nb:\n  # And c.\n  c: {}\n  d:\n    - e: 1\n      f: 2\n";
+    const text =
+      "# Of the file.\n\n# About a.\na: 1\n# About b.\nb:\n  # And c.\n  c: {}\n  d:\n    - e: 1\n      f: 2\n";
     expect(valueRows(text)).toEqual([
       { path: "a", default: "1", text: "About a." },
       { path: "b.c", default: "{}", text: "About b. And c." },

@@ -25,33 +25,76 @@ interface Schema {
 interface Crd {
   readonly spec: {
     readonly names: { readonly kind: string };
-    readonly versions: readonly { readonly name: string; readonly deprecated?: boolean; readonly schema: { readonly openAPIV3Schema: Schema } }[];
+    readonly versions: readonly {
+      readonly name: string;
+      readonly deprecated?: boolean;
+      readonly schema: { readonly openAPIV3Schema: Schema };
+    }[];
   };
 }
 
 /** Kinds in the order in which a newcomer needs them. */
-const ORDER = ["IPAddressPool", "L2Advertisement", "ServiceL2Status", "ConfigurationState", "BGPPeer", "BGPAdvertisement", "BFDProfile", "Community", "BGPSessionState", "ServiceBGPStatus"];
+const ORDER = [
+  "IPAddressPool",
+  "L2Advertisement",
+  "ServiceL2Status",
+  "ConfigurationState",
+  "BGPPeer",
+  "BGPAdvertisement",
+  "BFDProfile",
+  "Community",
+  "BGPSessionState",
+  "ServiceBGPStatus",
+];
 
 /** One section per kind, with a table of its fields. */
 export function resourceTables(): string {
-  const crds = readdirSync(CRD_FOLDER).filter((file) => file.endsWith(".yaml")).map((file) => load(readFileSync(join(CRD_FOLDER, file), "utf8")) as Crd);
-  return crds.toSorted((a, b) => ORDER.indexOf(a.spec.names.kind) - ORDER.indexOf(b.spec.names.kind)).flatMap(({ spec }) =>
-    // The deprecated version has the same fields.
-    spec.versions.filter(({ deprecated }) => deprecated !== true).map((version) => {
-      const root = version.schema.openAPIV3Schema;
-      const rows = Object.entries(root.properties ?? {})
-        .filter(([name]) => name === "spec" || name === "status")
-        .flatMap(([name, schema]) => fieldRows(name, schema, root.required?.includes(name) ?? false));
-      return [`## ${spec.names.kind}`, "", root.description ?? "", "", "| Field | Type | Default | Meaning |", "|---|---|---|---|", ...rows].join("\n");
-    })).join("\n\n");
+  const crds = readdirSync(CRD_FOLDER)
+    .filter((file) => file.endsWith(".yaml"))
+    .map((file) => load(readFileSync(join(CRD_FOLDER, file), "utf8")) as Crd);
+  return crds
+    .toSorted((a, b) => ORDER.indexOf(a.spec.names.kind) - ORDER.indexOf(b.spec.names.kind))
+    .flatMap(({ spec }) =>
+      // The deprecated version has the same fields.
+      spec.versions
+        .filter(({ deprecated }) => deprecated !== true)
+        .map((version) => {
+          const root = version.schema.openAPIV3Schema;
+          const rows = Object.entries(root.properties ?? {})
+            .filter(([name]) => name === "spec" || name === "status")
+            .flatMap(([name, schema]) =>
+              fieldRows(name, schema, root.required?.includes(name) ?? false),
+            );
+          return [
+            `## ${spec.names.kind}`,
+            "",
+            root.description ?? "",
+            "",
+            "| Field | Type | Default | Meaning |",
+            "|---|---|---|---|",
+            ...rows,
+          ].join("\n");
+        }),
+    )
+    .join("\n\n");
 }
 
-/** Rows of a field and of the fields inside it. Selectors and conditions are described once, at the top of the page. */
+/**
+ * Rows of a field and of the fields inside it. Selectors and conditions are described once, at the
+ * top of the page.
+ */
 function fieldRows(path: string, schema: Schema, required: boolean): string[] {
   const inner = schema.items ?? schema;
   const isOpaque = isSelector(inner) || isCondition(inner);
-  const children = isOpaque ? [] : Object.entries(inner.properties ?? {}).flatMap(([name, child]) =>
-    fieldRows(`${path}${schema.items === undefined ? "" : "[]"}.${name}`, child, inner.required?.includes(name) ?? false));
+  const children = isOpaque
+    ? []
+    : Object.entries(inner.properties ?? {}).flatMap(([name, child]) =>
+        fieldRows(
+          `${path}${schema.items === undefined ? "" : "[]"}.${name}`,
+          child,
+          inner.required?.includes(name) ?? false,
+        ),
+      );
   // A spec or status that only groups its fields needs no row of its own, unless it has rules.
   const rules = schema["x-kubernetes-validations"] ?? [];
   const isGroup = !path.includes(".") && rules.length === 0;
@@ -62,19 +105,28 @@ function row(path: string, schema: Schema, required: boolean): string {
   const text = schema.description ?? "";
   const isAddition = text.startsWith(ADDITION);
   const rules = (schema["x-kubernetes-validations"] ?? []).map(({ message }) => `${message}.`);
-  const meaning = [isAddition ? text.slice(ADDITION.length) : text, ...(rules.length > 0 ? [`Rules: ${rules.join(" ")}`] : [])].join(" ").replaceAll("|", "\\|");
+  const meaning = [
+    isAddition ? text.slice(ADDITION.length) : text,
+    ...(rules.length > 0 ? [`Rules: ${rules.join(" ")}`] : []),
+  ]
+    .join(" ")
+    .replaceAll("|", "\\|");
   const value = schema.default === undefined ? "" : `\`${JSON.stringify(schema.default)}\``;
   return `| \`${path}\`${required ? " \\*" : ""}${isAddition ? " **+**" : ""} | ${typeText(schema)} | ${value} | ${meaning} |`;
 }
 
 function typeText(schema: Schema): string {
-  if (schema.items !== undefined) return `list of ${typeText(schema.items)}${schema.minItems === undefined ? "" : `, at least ${schema.minItems}`}`;
+  if (schema.items !== undefined) {
+    return `list of ${typeText(schema.items)}${schema.minItems === undefined ? "" : `, at least ${schema.minItems}`}`;
+  }
   if (isSelector(schema)) return "LabelSelector";
   if (isCondition(schema)) return "Condition";
   if (schema.enum !== undefined) return schema.enum.join(", ");
   if (schema.format === "date-time") return "time";
   const base = schema.type ?? "any";
-  if (schema.minimum !== undefined && schema.maximum !== undefined) return `${base}, ${schema.minimum} to ${schema.maximum}`;
+  if (schema.minimum !== undefined && schema.maximum !== undefined) {
+    return `${base}, ${schema.minimum} to ${schema.maximum}`;
+  }
   if (schema.maximum !== undefined) return `${base}, at most ${schema.maximum}`;
   return base;
 }

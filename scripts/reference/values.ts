@@ -1,4 +1,7 @@
-/** The tables of docs/reference/helm-values.md, from the comments and defaults of charts/herald/values.yaml. */
+/**
+ * The tables of docs/reference/helm-values.md, from the comments and defaults of
+ * charts/herald/values.yaml.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { CHART } from "../chart-render.ts";
@@ -16,7 +19,9 @@ export interface ValueRow {
 }
 
 /**
- * The values that have a default, in the file's order. A comment above a section belongs to the section's first value.
+ * The values that have a default, in the file's order. A comment above a section belongs to the
+ * section's first value.
+ *
  * @param yaml block mappings with two spaces per level, and comments on lines of their own.
  */
 export function valueRows(yaml: string): ValueRow[] {
@@ -48,7 +53,13 @@ function isInList(lines: readonly string[], index: number): boolean {
   let indent = indentOf(lines[index] ?? "");
   for (let above = index; above >= 0 && indent > 0; above -= 1) {
     const line = lines[above] ?? "";
-    if (line.trim() === "" || line.trim().startsWith("#") || (above < index && indentOf(line) >= indent)) continue;
+    if (
+      line.trim() === "" ||
+      line.trim().startsWith("#") ||
+      (above < index && indentOf(line) >= indent)
+    ) {
+      continue;
+    }
     if (line.trim().startsWith("- ")) return true;
     indent = indentOf(line);
   }
@@ -57,9 +68,21 @@ function isInList(lines: readonly string[], index: number): boolean {
 
 /** One table for the values at the top of the file, and one per section. */
 export function valueTables(): string {
-  const sections = Map.groupBy(valueRows(readFileSync(VALUES_FILE, "utf8")), ({ path }) => (path.includes(".") ? path.replace(/\..*/, "") : "general"));
-  return [...sections].map(([name, rows]) => [
-    `### ${name === "general" ? "General" : `\`${name}\``}`, "", "| Value | Default | Meaning |", "|---|---|---|",
-    ...rows.map(({ path, default: value, text }) => `| \`${path}\` | \`${value}\` | ${text.replaceAll("|", "\\|").replace(/\bdocs\/(\S+\.md)/g, "[$&](../$1)")} |`),
-  ].join("\n")).join("\n\n");
+  const sections = Map.groupBy(valueRows(readFileSync(VALUES_FILE, "utf8")), ({ path }) =>
+    path.includes(".") ? path.replace(/\..*/, "") : "general",
+  );
+  return [...sections]
+    .map(([name, rows]) =>
+      [
+        `### ${name === "general" ? "General" : `\`${name}\``}`,
+        "",
+        "| Value | Default | Meaning |",
+        "|---|---|---|",
+        ...rows.map(
+          ({ path, default: value, text }) =>
+            `| \`${path}\` | \`${value}\` | ${text.replaceAll("|", "\\|").replace(/\bdocs\/(\S+\.md)/g, "[$&](../$1)")} |`,
+        ),
+      ].join("\n"),
+    )
+    .join("\n\n");
 }

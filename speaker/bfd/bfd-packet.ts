@@ -8,7 +8,12 @@ const STATES = ["AdminDown", "Down", "Init", "Up"] as const;
 export type BfdState = (typeof STATES)[number];
 
 /** Why the sender's session left the state Up. */
-export const Diagnostic = { none: 0, detectionTimeExpired: 1, neighborSignaledDown: 3, administrativelyDown: 7 } as const;
+export const Diagnostic = {
+  none: 0,
+  detectionTimeExpired: 1,
+  neighborSignaledDown: 3,
+  administrativelyDown: 7,
+} as const;
 
 /** All intervals are in microseconds. */
 export interface BfdPacket {
@@ -32,7 +37,9 @@ const FLAG = { poll: 0x20, final: 0x10, authentication: 0x04 } as const;
 const NO_ECHO = 0;
 
 /**
- * Decodes a packet, and checks it in the order of RFC 5880 section 6.8.6. Herald's sessions have no authentication.
+ * Decodes a packet, and checks it in the order of RFC 5880 section 6.8.6. Herald's sessions have no
+ * authentication.
+ *
  * @throws DecodeError when a rule fails; the clause names the field.
  */
 export function decodeBfdPacket(bytes: Uint8Array): BfdPacket {
@@ -43,14 +50,22 @@ export function decodeBfdPacket(bytes: Uint8Array): BfdPacket {
   const flags = reader.u8();
   const detectMultiplier = reader.u8();
   const length = reader.u8();
-  if (length < PACKET_LENGTH || length > bytes.length) throw reader.error(`length ${length} in a datagram of ${bytes.length} bytes`);
+  if (length < PACKET_LENGTH || length > bytes.length) {
+    throw reader.error(`length ${length} in a datagram of ${bytes.length} bytes`);
+  }
   if (detectMultiplier === 0) throw reader.error("detection multiplier 0", clause("Detect Mult"));
   const myDiscriminator = reader.u32();
-  if (myDiscriminator === 0) throw reader.error("no discriminator of the sender", clause("My Discriminator"));
+  if (myDiscriminator === 0) {
+    throw reader.error("no discriminator of the sender", clause("My Discriminator"));
+  }
   const yourDiscriminator = reader.u32();
   const state = STATES[flags >> 6] ?? "AdminDown";
-  if (yourDiscriminator === 0 && (state === "Init" || state === "Up")) throw reader.error(`state ${state} without our discriminator`, clause("Your Discriminator"));
-  if ((flags & FLAG.authentication) !== 0) throw reader.error("authentication isn't in use", clause("Authentication Present"));
+  if (yourDiscriminator === 0 && (state === "Init" || state === "Up")) {
+    throw reader.error(`state ${state} without our discriminator`, clause("Your Discriminator"));
+  }
+  if ((flags & FLAG.authentication) !== 0) {
+    throw reader.error("authentication isn't in use", clause("Authentication Present"));
+  }
   return {
     diagnostic: first & 0x1f,
     state,

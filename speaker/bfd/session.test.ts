@@ -3,12 +3,23 @@ import { seededRandom } from "../../lib/runtime/random.ts";
 import { type BfdPacket, type BfdState, decodeBfdPacket, Diagnostic } from "./bfd-packet.ts";
 import { type BfdInput, BfdSession, type BfdSettings } from "./session.ts";
 
-const FAST: BfdSettings = { transmitIntervalMs: 50, receiveIntervalMs: 50, detectMultiplier: 3, passiveMode: false, minimumTtl: 255, discriminator: 1 };
+const FAST: BfdSettings = {
+  transmitIntervalMs: 50,
+  receiveIntervalMs: 50,
+  detectMultiplier: 3,
+  passiveMode: false,
+  minimumTtl: 255,
+  discriminator: 1,
+};
 
 interface End {
   readonly session: BfdSession;
   readonly sent: { readonly at: number; readonly packet: BfdPacket }[];
-  readonly changes: { readonly at: number; readonly state: BfdState; readonly isFailure: boolean }[];
+  readonly changes: {
+    readonly at: number;
+    readonly state: BfdState;
+    readonly isFailure: boolean;
+  }[];
 }
 
 /** Two sessions that send to each other on a virtual clock, with a delay of 1 ms. */
@@ -21,24 +32,36 @@ class Scene {
   #underWay: { readonly at: number; readonly to: End; readonly packet: BfdPacket }[] = [];
 
   constructor(a: Partial<BfdSettings> = {}, b: Partial<BfdSettings> = {}) {
-    const end = (settings: BfdSettings): End => ({ session: new BfdSession(settings, seededRandom(settings.discriminator)), sent: [], changes: [] });
+    const end = (settings: BfdSettings): End => ({
+      session: new BfdSession(settings, seededRandom(settings.discriminator)),
+      sent: [],
+      changes: [],
+    });
     this.a = end({ ...FAST, ...a });
     this.b = end({ ...FAST, discriminator: 2, ...b });
   }
 
   handle(end: End, input: BfdInput): void {
     for (const output of end.session.handle(input, this.now)) {
-      if (output.kind === "changed") end.changes.push({ at: this.now, state: output.state, isFailure: output.isFailure });
+      if (output.kind === "changed") {
+        end.changes.push({ at: this.now, state: output.state, isFailure: output.isFailure });
+      }
       if (output.kind !== "send") continue;
       const packet = decodeBfdPacket(output.bytes);
       end.sent.push({ at: this.now, packet });
-      if (!this.lost.includes(end)) this.#underWay.push({ at: this.now + 1, to: end === this.a ? this.b : this.a, packet });
+      if (!this.lost.includes(end)) {
+        this.#underWay.push({ at: this.now + 1, to: end === this.a ? this.b : this.a, packet });
+      }
     }
   }
 
   run(ms: number): void {
-    for (const until = this.now + ms; ; ) {
-      const next = Math.min(...this.#underWay.map(({ at }) => at), this.a.session.nextTimeout() ?? Infinity, this.b.session.nextTimeout() ?? Infinity);
+    for (const until = this.now + ms; ;) {
+      const next = Math.min(
+        ...this.#underWay.map(({ at }) => at),
+        this.a.session.nextTimeout() ?? Infinity,
+        this.b.session.nextTimeout() ?? Infinity,
+      );
       if (next > until) {
         this.now = until;
         return;
@@ -47,7 +70,11 @@ class Scene {
       const arrived = this.#underWay.filter(({ at }) => at <= this.now);
       this.#underWay = this.#underWay.filter(({ at }) => at > this.now);
       for (const { to, packet } of arrived) this.handle(to, { kind: "packet", packet, ttl: 255 });
-      for (const end of [this.a, this.b]) if ((end.session.nextTimeout() ?? Infinity) <= this.now) this.handle(end, { kind: "timeout" });
+      for (const end of [this.a, this.b]) {
+        if ((end.session.nextTimeout() ?? Infinity) <= this.now) {
+          this.handle(end, { kind: "timeout" });
+        }
+      }
     }
   }
 
@@ -64,8 +91,16 @@ function gaps({ sent }: End, since: number): number[] {
 /** A packet of a peer in this state. */
 function packet(state: BfdState, change: Partial<BfdPacket> = {}): BfdPacket {
   return {
-    diagnostic: 0, state, poll: false, final: false, detectMultiplier: 3, myDiscriminator: 9, yourDiscriminator: 1,
-    desiredMinTxInterval: 50_000, requiredMinRxInterval: 50_000, ...change,
+    diagnostic: 0,
+    state,
+    poll: false,
+    final: false,
+    detectMultiplier: 3,
+    myDiscriminator: 9,
+    yourDiscriminator: 1,
+    desiredMinTxInterval: 50_000,
+    requiredMinRxInterval: 50_000,
+    ...change,
   };
 }
 
@@ -76,7 +111,9 @@ describe("two BFD sessions", () => {
     expect(scene.states).toEqual(["Up", "Up"]);
     scene.run(600_000);
     expect(scene.a.changes.map(({ state }) => state).at(-1)).toBe("Up");
-    expect([...scene.a.changes, ...scene.b.changes].filter(({ state }) => state === "Down")).toEqual([]);
+    expect(
+      [...scene.a.changes, ...scene.b.changes].filter(({ state }) => state === "Down"),
+    ).toEqual([]);
   });
 
   it("send slowly until they are up, and then at the negotiated interval, shortened at random", () => {
@@ -100,7 +137,11 @@ describe("two BFD sessions", () => {
     scene.lost = [scene.b];
     scene.run(151);
     expect(scene.a.changes.at(-1)).toMatchObject({ state: "Down", isFailure: true });
-    expect(scene.a.sent.at(-1)?.packet).toMatchObject({ state: "Down", diagnostic: Diagnostic.detectionTimeExpired, yourDiscriminator: 0 });
+    expect(scene.a.sent.at(-1)?.packet).toMatchObject({
+      state: "Down",
+      diagnostic: Diagnostic.detectionTimeExpired,
+      yourDiscriminator: 0,
+    });
     // The other end learns it from that packet.
     scene.run(1);
     expect(scene.b.changes.at(-1)).toMatchObject({ state: "Down", isFailure: true });
@@ -115,7 +156,9 @@ describe("two BFD sessions", () => {
     scene.run(5_000);
     const before = scene.a.sent.length;
     scene.handle(scene.a, { kind: "stop" });
-    expect(scene.a.sent.slice(before).map(({ packet: { state, diagnostic } }) => [state, diagnostic])).toEqual(Array.from({ length: 3 }, () => ["AdminDown", Diagnostic.administrativelyDown]));
+    expect(
+      scene.a.sent.slice(before).map(({ packet: { state, diagnostic } }) => [state, diagnostic]),
+    ).toEqual(Array.from({ length: 3 }, () => ["AdminDown", Diagnostic.administrativelyDown]));
     scene.run(10_000);
     expect(scene.states).toEqual(["AdminDown", "Down"]);
     expect(scene.b.changes.at(-1)).toMatchObject({ state: "Down", isFailure: false });
@@ -133,7 +176,9 @@ describe("two BFD sessions", () => {
       expect(Math.max(...gaps(scene.a, scene.now - 5_000))).toBeLessThanOrEqual(expected);
       expect(Math.min(...gaps(scene.b, scene.now - 5_000))).toBeGreaterThanOrEqual(expected * 0.75);
     }
-    expect([...scene.a.changes, ...scene.b.changes].filter(({ state }) => state === "Down")).toEqual([]);
+    expect(
+      [...scene.a.changes, ...scene.b.changes].filter(({ state }) => state === "Down"),
+    ).toEqual([]);
     scene.lost = [scene.b];
     scene.run(901);
     expect(scene.a.session.state).toBe("Down");
@@ -151,8 +196,12 @@ describe("two BFD sessions", () => {
 });
 
 describe("a BFD session", () => {
-  const started = (settings: Partial<BfdSettings> = {}): BfdSession => new BfdSession({ ...FAST, ...settings }, seededRandom(1));
-  const sent = (session: BfdSession, input: BfdInput, now: number): BfdPacket[] => session.handle(input, now).flatMap((output) => (output.kind === "send" ? [decodeBfdPacket(output.bytes)] : []));
+  const started = (settings: Partial<BfdSettings> = {}): BfdSession =>
+    new BfdSession({ ...FAST, ...settings }, seededRandom(1));
+  const sent = (session: BfdSession, input: BfdInput, now: number): BfdPacket[] =>
+    session
+      .handle(input, now)
+      .flatMap((output) => (output.kind === "send" ? [decodeBfdPacket(output.bytes)] : []));
 
   it("sends the next packet within the new interval as soon as it's up, not at the end of the slow one", () => {
     const session = started();
@@ -165,17 +214,25 @@ describe("a BFD session", () => {
 
   it("asks for a confirmation of the new interval until it gets one, and confirms at once", () => {
     const session = started();
-    expect(sent(session, { kind: "packet", packet: packet("Init"), ttl: 255 }, 0)).toMatchObject([{ poll: true, final: false }]);
+    expect(sent(session, { kind: "packet", packet: packet("Init"), ttl: 255 }, 0)).toMatchObject([
+      { poll: true, final: false },
+    ]);
     expect(sent(session, { kind: "timeout" }, 50)).toMatchObject([{ poll: true }]);
-    expect(sent(session, { kind: "packet", packet: packet("Up", { poll: true }), ttl: 255 }, 51)).toMatchObject([{ poll: false, final: true }]);
+    expect(
+      sent(session, { kind: "packet", packet: packet("Up", { poll: true }), ttl: 255 }, 51),
+    ).toMatchObject([{ poll: false, final: true }]);
     expect(sent(session, { kind: "timeout" }, 101)).toMatchObject([{ poll: true }]);
-    expect(sent(session, { kind: "packet", packet: packet("Up", { final: true }), ttl: 255 }, 102)).toEqual([]);
+    expect(
+      sent(session, { kind: "packet", packet: packet("Up", { final: true }), ttl: 255 }, 102),
+    ).toEqual([]);
     expect(sent(session, { kind: "timeout" }, 151)).toMatchObject([{ poll: false, final: false }]);
   });
 
   it("ignores packets that came over too many routers", () => {
     const session = started();
-    expect(session.handle({ kind: "packet", packet: packet("Init"), ttl: 254 }, 0)).toEqual([{ kind: "dropped", reason: "bfdTtl" }]);
+    expect(session.handle({ kind: "packet", packet: packet("Init"), ttl: 254 }, 0)).toEqual([
+      { kind: "dropped", reason: "bfdTtl" },
+    ]);
     expect(session.state).toBe("Down");
     const multihop = started({ minimumTtl: 250 });
     multihop.handle({ kind: "packet", packet: packet("Init"), ttl: 250 }, 0);
@@ -184,7 +241,18 @@ describe("a BFD session", () => {
 
   it("waits for the slower of both intervals before it reports a failure", () => {
     const session = started();
-    session.handle({ kind: "packet", packet: packet("Init", { desiredMinTxInterval: 400_000, detectMultiplier: 5, requiredMinRxInterval: 5_000_000 }), ttl: 255 }, 0);
+    session.handle(
+      {
+        kind: "packet",
+        packet: packet("Init", {
+          desiredMinTxInterval: 400_000,
+          detectMultiplier: 5,
+          requiredMinRxInterval: 5_000_000,
+        }),
+        ttl: 255,
+      },
+      0,
+    );
     expect(session.nextTimeout()).toBe(2_000);
   });
 

@@ -1,23 +1,26 @@
 /**
- * One BFD session in asynchronous mode (RFC 5880): both ends send small packets all the time, and an end that receives none for the
- * detection time reports a failure.
+ * One BFD session in asynchronous mode (RFC 5880): both ends send small packets all the time, and
+ * an end that receives none for the detection time reports a failure.
  *
- * | State | Meaning |
- * |---|---|
- * | Down | The peer is silent, or its session is down too |
- * | Init | This node receives the peer's packets, and the peer doesn't know it yet |
- * | Up | Each end receives the packets of the other one |
- * | AdminDown | The session was ended on purpose |
+ * | State     | Meaning                                                                 |
+ * | --------- | ----------------------------------------------------------------------- |
+ * | Down      | The peer is silent, or its session is down too                          |
+ * | Init      | This node receives the peer's packets, and the peer doesn't know it yet |
+ * | Up        | Each end receives the packets of the other one                          |
+ * | AdminDown | The session was ended on purpose                                        |
  *
- * The echo function, demand mode, and authentication are left out. A session over one hop (RFC 5881) and one over
- * several hops (RFC 5883) differ only in their port and in `minimumTtl`.
+ * The echo function, demand mode, and authentication are left out. A session over one hop (RFC 5881)
+ * and one over several hops (RFC 5883) differ only in their port and in `minimumTtl`.
  */
 
 import type { BfdProfile } from "../../lib/config/bfd-profile.ts";
 import { type Instant, isDue, type Machine, type Random } from "../machine.ts";
 import { type BfdPacket, type BfdState, Diagnostic, encodeBfdPacket } from "./bfd-packet.ts";
 
-export interface BfdSettings extends Pick<BfdProfile, "transmitIntervalMs" | "receiveIntervalMs" | "detectMultiplier" | "passiveMode" | "minimumTtl"> {
+export interface BfdSettings extends Pick<
+  BfdProfile,
+  "transmitIntervalMs" | "receiveIntervalMs" | "detectMultiplier" | "passiveMode" | "minimumTtl"
+> {
   /** Distinguishes the sessions of this node. Not 0. */
   readonly discriminator: number;
 }
@@ -45,7 +48,10 @@ const US_PER_MS = 1_000;
 
 export class BfdSession implements Machine<BfdInput, BfdOutput> {
   #settings: BfdSettings;
-  /** The intervals in effect. After a change, they follow when the peer has confirmed it. RFC 5880 section 6.8.3. */
+  /**
+   * The intervals in effect. After a change, they follow when the peer has confirmed it. RFC 5880
+   * section 6.8.3.
+   */
   #inEffect: Pick<BfdSettings, "transmitIntervalMs" | "receiveIntervalMs">;
   readonly #random: Random;
   #state: BfdState = "Down";
@@ -73,15 +79,20 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   nextTimeout(): Instant | undefined {
-    return this.#sendAt === undefined || this.#detectAt === undefined ? (this.#sendAt ?? this.#detectAt) : Math.min(this.#sendAt, this.#detectAt);
+    return this.#sendAt === undefined || this.#detectAt === undefined
+      ? (this.#sendAt ?? this.#detectAt)
+      : Math.min(this.#sendAt, this.#detectAt);
   }
 
   handle(input: BfdInput, now: Instant): BfdOutput[] {
     this.#outputs = [];
     switch (input.kind) {
       case "packet":
-        if (input.ttl < this.#settings.minimumTtl) this.#outputs.push({ kind: "dropped", reason: "bfdTtl" });
-        else this.#receive(input.packet, now);
+        if (input.ttl < this.#settings.minimumTtl) {
+          this.#outputs.push({ kind: "dropped", reason: "bfdTtl" });
+        } else {
+          this.#receive(input.packet, now);
+        }
         break;
       case "settings":
         this.#change(input.settings, now);
@@ -103,8 +114,14 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
       this.#isPolling = false;
       this.#inEffect = this.#settings;
     }
-    this.#detectAt = now + packet.detectMultiplier * Math.max(this.#inEffect.receiveIntervalMs, packet.desiredMinTxInterval / US_PER_MS);
-    const hasChanged = this.#enter(stateAfter(this.#state, packet.state), Diagnostic.neighborSignaledDown);
+    this.#detectAt =
+      now +
+      packet.detectMultiplier *
+        Math.max(this.#inEffect.receiveIntervalMs, packet.desiredMinTxInterval / US_PER_MS);
+    const hasChanged = this.#enter(
+      stateAfter(this.#state, packet.state),
+      Diagnostic.neighborSignaledDown,
+    );
     // The peer learns about a new state at once, not after the rest of the interval.
     if (hasChanged || packet.poll) this.#send(now, { isFinal: packet.poll });
     this.#planSending();
@@ -114,7 +131,9 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
     if (isDue(this.#detectAt, now)) {
       this.#detectAt = undefined;
       this.#remote = undefined;
-      if (this.#enter("Down", Diagnostic.detectionTimeExpired) && !this.#settings.passiveMode) this.#send(now);
+      if (this.#enter("Down", Diagnostic.detectionTimeExpired) && !this.#settings.passiveMode) {
+        this.#send(now);
+      }
       this.#planSending();
     }
     if (isDue(this.#sendAt, now)) this.#send(now);
@@ -126,7 +145,10 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
     this.#settings = settings;
     this.#inEffect = settings;
     if (this.#state === "Up") {
-      this.#inEffect = { transmitIntervalMs: Math.min(transmitIntervalMs, settings.transmitIntervalMs), receiveIntervalMs: Math.max(receiveIntervalMs, settings.receiveIntervalMs) };
+      this.#inEffect = {
+        transmitIntervalMs: Math.min(transmitIntervalMs, settings.transmitIntervalMs),
+        receiveIntervalMs: Math.max(receiveIntervalMs, settings.receiveIntervalMs),
+      };
       this.#isPolling = true;
       this.#send(now);
     }
@@ -135,7 +157,8 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
 
   #stop(now: Instant): void {
     this.#enter("AdminDown", Diagnostic.administrativelyDown);
-    // Nothing follows, so the packet is repeated: this protects it from loss as well as the detection time protects the others.
+    // Nothing follows, so the packet is repeated: this protects it from loss as well as the
+    // detection time protects the others.
     for (let sent = 0; sent < this.#settings.detectMultiplier; sent++) this.#send(now);
     this.#sendAt = undefined;
     this.#detectAt = undefined;
@@ -144,7 +167,8 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   /** Returns whether the state has changed. */
   #enter(state: BfdState, diagnostic: number): boolean {
     if (state === this.#state) return false;
-    const isFailure = this.#state === "Up" && state === "Down" && this.#remote?.state !== "AdminDown";
+    const isFailure =
+      this.#state === "Up" && state === "Down" && this.#remote?.state !== "AdminDown";
     this.#state = state;
     this.#diagnostic = state === "Up" || state === "Init" ? Diagnostic.none : diagnostic;
     // From here on, the interval is another one. RFC 5880 section 6.8.3.
@@ -155,7 +179,8 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   #send(now: Instant, { isFinal = false } = {}): void {
-    const { discriminator, detectMultiplier, transmitIntervalMs, receiveIntervalMs } = this.#settings;
+    const { discriminator, detectMultiplier, transmitIntervalMs, receiveIntervalMs } =
+      this.#settings;
     const bytes = encodeBfdPacket({
       diagnostic: this.#diagnostic,
       state: this.#state,
@@ -178,20 +203,29 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
   }
 
   /**
-   * Plans the next packet after a packet was sent, and after the interval changed. A shorter interval counts from the last packet:
-   * the peer expects the next one that early.
+   * Plans the next packet after a packet was sent, and after the interval changed. A shorter
+   * interval counts from the last packet: the peer expects the next one that early.
    */
   #planSending(): void {
     const intervalMs = this.#periodMs();
     if (intervalMs !== undefined && intervalMs === this.#intervalMs) return;
     this.#intervalMs = intervalMs;
-    this.#sendAt = intervalMs === undefined ? undefined : this.#sentAt + intervalMs * (MIN_JITTER + (1 - MIN_JITTER) * this.#random.next());
+    this.#sendAt =
+      intervalMs === undefined
+        ? undefined
+        : this.#sentAt + intervalMs * (MIN_JITTER + (1 - MIN_JITTER) * this.#random.next());
   }
 
-  /** The interval between two packets. Undefined if this end waits for the peer's first packet. RFC 5880 section 6.8.7. */
+  /**
+   * The interval between two packets. Undefined if this end waits for the peer's first packet. RFC
+   * 5880 section 6.8.7.
+   */
   #periodMs(): number | undefined {
     if (this.#remote === undefined && this.#settings.passiveMode) return undefined;
-    return Math.max(this.#atLeastSlow(this.#inEffect.transmitIntervalMs), (this.#remote?.requiredMinRxInterval ?? 0) / US_PER_MS);
+    return Math.max(
+      this.#atLeastSlow(this.#inEffect.transmitIntervalMs),
+      (this.#remote?.requiredMinRxInterval ?? 0) / US_PER_MS,
+    );
   }
 }
 

@@ -1,4 +1,7 @@
-/** The routes that one peer has from us (the Adj-RIB-Out of RFC 4271 section 3.2). It finds the messages for a change. */
+/**
+ * The routes that one peer has from us (the Adj-RIB-Out of RFC 4271 section 3.2). It finds the
+ * messages for a change.
+ */
 
 import { formatCommunity } from "../../lib/config/community.ts";
 import type { Route, Routes } from "../../lib/placement/route.ts";
@@ -14,27 +17,35 @@ export class AdjRibOut {
   }
 
   /**
-   * The bodies of the UPDATE messages after which the peer has exactly these routes. Routes without a next hop are left out. With a
-   * new context, all of them are sent again.
+   * The bodies of the UPDATE messages after which the peer has exactly these routes. Routes without
+   * a next hop are left out. With a new context, all of them are sent again.
    */
   replace(routes: Routes, context = this.#context): Uint8Array[] {
     if (context === undefined) return [];
     const before = this.#sent;
     const old = this.#context ?? context;
     const isAgain = context !== this.#context;
-    const next = new Map([...routes].filter(([, { family }]) => context.nextHops[family] !== undefined));
+    const next = new Map(
+      [...routes].filter(([, { family }]) => context.nextHops[family] !== undefined),
+    );
     const withdrawn: Route[] = [];
     for (const [prefix, route] of before) if (!next.has(prefix)) withdrawn.push(route);
     const changed: Route[] = [];
     for (const [prefix, route] of next) {
       const known = before.get(prefix);
-      if (isAgain || known === undefined || attributesOf(known) !== attributesOf(route)) changed.push(route);
+      if (isAgain || known === undefined || attributesOf(known) !== attributesOf(route)) {
+        changed.push(route);
+      }
     }
     this.#sent = next;
     this.#context = context;
     return [
-      ...[...Map.groupBy(withdrawn, ({ family }) => family).values()].flatMap((group) => encodeWithdrawals(group, old)),
-      ...[...Map.groupBy(changed, attributesOf).values()].flatMap((group) => encodeAnnouncements(group, context)),
+      ...[...Map.groupBy(withdrawn, ({ family }) => family).values()].flatMap((group) =>
+        encodeWithdrawals(group, old),
+      ),
+      ...[...Map.groupBy(changed, attributesOf).values()].flatMap((group) =>
+        encodeAnnouncements(group, context),
+      ),
     ];
   }
 }

@@ -1,10 +1,19 @@
-/** The frame around every BGP message, and the stream that messages arrive in. RFC 4271 sections 4.1 and 6.1. */
+/**
+ * The frame around every BGP message, and the stream that messages arrive in. RFC 4271 sections 4.1
+ * and 6.1.
+ */
 
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
-export const MessageType = { open: 1, update: 2, notification: 3, keepalive: 4, routeRefresh: 5 } as const;
+export const MessageType = {
+  open: 1,
+  update: 2,
+  notification: 3,
+  keepalive: 4,
+  routeRefresh: 5,
+} as const;
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
 
 export interface Message {
@@ -20,17 +29,30 @@ const MAX_LENGTH = 4096;
 /** Longest body. */
 export const MAX_BODY_LENGTH = MAX_LENGTH - HEADER_LENGTH;
 
-/** The whole message. @throws RangeError when the body is too long. */
+/**
+ * The whole message.
+ *
+ * @throws RangeError when the body is too long.
+ */
 export function encodeMessage(type: MessageType, body: Uint8Array = new Uint8Array()): Uint8Array {
   const writer = new ByteWriter(Math.min(HEADER_LENGTH + body.length, MAX_LENGTH));
-  return writer.bytes(new Uint8Array(MARKER_LENGTH).fill(0xff)).u16(HEADER_LENGTH + body.length).u8(type).bytes(body).finish();
+  return writer
+    .bytes(new Uint8Array(MARKER_LENGTH).fill(0xff))
+    .u16(HEADER_LENGTH + body.length)
+    .u8(type)
+    .bytes(body)
+    .finish();
 }
 
 /** Cuts a stream into messages. It keeps at most one incomplete message. */
 export class MessageStream {
   #rest = new Uint8Array();
 
-  /** The messages that are complete with these bytes. @throws BgpError after the last valid one, if the next header is invalid. */
+  /**
+   * The messages that are complete with these bytes.
+   *
+   * @throws BgpError after the last valid one, if the next header is invalid.
+   */
   *push(bytes: Uint8Array): Generator<Message> {
     const all = new Uint8Array(this.#rest.length + bytes.length);
     all.set(this.#rest);
@@ -48,11 +70,20 @@ export class MessageStream {
 
 function readHeader(bytes: Uint8Array): { readonly type: MessageType; readonly length: number } {
   const reader = new ByteReader(bytes, { clause: "RFC 4271 section 4.1" });
-  if (reader.bytes(MARKER_LENGTH).some((byte) => byte !== 0xff)) throw new BgpError("the router sent something that isn't BGP", Reason.notSynchronized);
+  if (reader.bytes(MARKER_LENGTH).some((byte) => byte !== 0xff)) {
+    throw new BgpError("the router sent something that isn't BGP", Reason.notSynchronized);
+  }
   const length = reader.u16();
-  if (length < HEADER_LENGTH || length > MAX_LENGTH) throw new BgpError(`the router sent a message of ${length} bytes`, Reason.badMessageLength);
+  if (length < HEADER_LENGTH || length > MAX_LENGTH) {
+    throw new BgpError(`the router sent a message of ${length} bytes`, Reason.badMessageLength);
+  }
   const number = reader.u8();
   const type = Object.values(MessageType).find((known) => known === number);
-  if (type === undefined) throw new BgpError(`the router sent a message of unknown type ${number}`, Reason.badMessageType);
+  if (type === undefined) {
+    throw new BgpError(
+      `the router sent a message of unknown type ${number}`,
+      Reason.badMessageType,
+    );
+  }
   return { type, length };
 }

@@ -2,7 +2,10 @@
 
 import { ByteReader } from "../wire/byte-reader.ts";
 
-/** A reason as two numbers. Other data that can follow them in a message is left out, because routers only log it. */
+/**
+ * A reason as two numbers. Other data that can follow them in a message is left out, because
+ * routers only log it.
+ */
 export interface Notification {
   readonly code: number;
   readonly subcode: number;
@@ -38,7 +41,8 @@ const WORDS: Readonly<Record<string, string>> = {
   "1/3": "bad message type",
   "2": "error in the OPEN message",
   "2/1": "unsupported version",
-  "2/2": "wrong ASN: check myASN, localASN and peerASN, and the neighbor's remote ASN on the router",
+  "2/2":
+    "wrong ASN: check myASN, localASN and peerASN, and the neighbor's remote ASN on the router",
   "2/3": "bad BGP identifier: check routerID, which must be unique",
   "2/4": "unsupported optional parameter",
   "2/6": "unacceptable hold time",
@@ -76,13 +80,25 @@ export function describeNotification({ code, subcode, text }: Notification): str
   return `${words} (${code}/${subcode})${text === undefined ? "" : `, with the message ${JSON.stringify(text)}`}`;
 }
 
-/** Decodes the body of a message. @throws DecodeError when it's shorter than two bytes. */
+/**
+ * Decodes the body of a message.
+ *
+ * @throws DecodeError when it's shorter than two bytes.
+ */
 export function decodeNotification(body: Uint8Array): Notification {
   const reader = new ByteReader(body, { clause: "RFC 4271 section 4.5" });
   const reason = { code: reader.u8(), subcode: reader.u8() };
-  const hasText = reason.code === Reason.shutdown.code && WITH_TEXT.includes(reason.subcode) && reader.remaining > 0;
+  const hasText =
+    reason.code === Reason.shutdown.code &&
+    WITH_TEXT.includes(reason.subcode) &&
+    reader.remaining > 0;
   const length = hasText ? reader.u8() : 0;
-  return length === 0 || length > reader.remaining ? reason : { ...reason, text: new TextDecoder().decode(reader.bytes(length)).replaceAll(/\p{C}/gu, " ") };
+  return length === 0 || length > reader.remaining
+    ? reason
+    : {
+        ...reason,
+        text: new TextDecoder().decode(reader.bytes(length)).replaceAll(/\p{C}/gu, " "),
+      };
 }
 
 /** The body of a message. */

@@ -1,8 +1,11 @@
-/** OPEN messages: who the speaker is, and what it supports. RFC 4271 section 4.2, RFC 5492, and the RFC of each capability. */
+/**
+ * OPEN messages: who the speaker is, and what it supports. RFC 4271 section 4.2, RFC 5492, and the
+ * RFC of each capability.
+ */
 
+import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
 export interface OpenMessage {
@@ -34,7 +37,13 @@ const VERSION = 4;
 export const AS_TRANS = 23_456;
 const MAX_TWO_OCTET_ASN = 0xffff;
 const CAPABILITIES_PARAMETER = 2;
-const Capability = { multiprotocol: 1, routeRefresh: 2, extendedNextHop: 5, gracefulRestart: 64, fourOctetAsn: 65 } as const;
+const Capability = {
+  multiprotocol: 1,
+  routeRefresh: 2,
+  extendedNextHop: 5,
+  gracefulRestart: 64,
+  fourOctetAsn: 65,
+} as const;
 /** Numbers of address families, and of the routes for ordinary traffic. */
 export const AFI: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 2 };
 export const SAFI_UNICAST = 1;
@@ -59,40 +68,84 @@ export function encodeOpen(open: OpenMessage): Uint8Array {
     .finish();
 }
 
-function encodeCapabilities({ asn, families, extendedNextHop, gracefulRestart }: OpenMessage): Uint8Array {
+function encodeCapabilities({
+  asn,
+  families,
+  extendedNextHop,
+  gracefulRestart,
+}: OpenMessage): Uint8Array {
   const writer = new ByteWriter(MAX_CAPABILITIES_LENGTH);
-  for (const family of families) writer.u8(Capability.multiprotocol).u8(4).u16(AFI[family]).u8(0).u8(SAFI_UNICAST);
+  for (const family of families) {
+    writer.u8(Capability.multiprotocol).u8(4).u16(AFI[family]).u8(0).u8(SAFI_UNICAST);
+  }
   writer.u8(Capability.routeRefresh).u8(0).u8(Capability.fourOctetAsn).u8(4).u32(asn);
-  if (extendedNextHop) writer.u8(Capability.extendedNextHop).u8(6).u16(AFI.IPv4).u16(SAFI_UNICAST).u16(AFI.IPv6);
+  if (extendedNextHop) {
+    writer.u8(Capability.extendedNextHop).u8(6).u16(AFI.IPv4).u16(SAFI_UNICAST).u16(AFI.IPv6);
+  }
   if (gracefulRestart !== undefined) {
     const flags = gracefulRestart.isRestarting ? RESTART_FLAG : 0;
-    writer.u8(Capability.gracefulRestart).u8(2 + 4 * families.length).u16(flags | gracefulRestart.seconds);
+    writer
+      .u8(Capability.gracefulRestart)
+      .u8(2 + 4 * families.length)
+      .u16(flags | gracefulRestart.seconds);
     // The kernel forwards without the speaker, so the routes are always valid.
-    for (const family of families) writer.u16(AFI[family]).u8(SAFI_UNICAST).u8(FORWARDING_PRESERVED);
+    for (const family of families) {
+      writer.u16(AFI[family]).u8(SAFI_UNICAST).u8(FORWARDING_PRESERVED);
+    }
   }
   return writer.finish();
 }
 
-/** Decodes the body of a message, checked in the order of RFC 4271 section 6.2. @throws BgpError or DecodeError */
+/**
+ * Decodes the body of a message, checked in the order of RFC 4271 section 6.2.
+ *
+ * @throws BgpError or DecodeError
+ */
 export function decodeOpen(body: Uint8Array): OpenMessage {
   const reader = new ByteReader(body, { clause: "RFC 4271 section 4.2" });
   const version = reader.u8();
-  if (version !== VERSION) throw new BgpError(`the router speaks BGP version ${version}`, Reason.unsupportedVersion);
+  if (version !== VERSION) {
+    throw new BgpError(`the router speaks BGP version ${version}`, Reason.unsupportedVersion);
+  }
   const asn = reader.u16();
   const holdTimeSeconds = reader.u16();
-  if (holdTimeSeconds === 1 || holdTimeSeconds === 2) throw new BgpError(`the router wants a hold time of ${holdTimeSeconds} s`, Reason.unacceptableHoldTime);
+  if (holdTimeSeconds === 1 || holdTimeSeconds === 2) {
+    throw new BgpError(
+      `the router wants a hold time of ${holdTimeSeconds} s`,
+      Reason.unacceptableHoldTime,
+    );
+  }
   const identifier = reader.u32();
-  if (identifier === 0) throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
+  if (identifier === 0) {
+    throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
+  }
   const parameters = reader.within(reader.u8());
-  const found: Found = { families: undefined, fourOctetAsn: undefined, extendedNextHop: false, gracefulRestart: undefined };
+  const found: Found = {
+    families: undefined,
+    fourOctetAsn: undefined,
+    extendedNextHop: false,
+    gracefulRestart: undefined,
+  };
   while (parameters.remaining > 0) {
     const type = parameters.u8();
     const value = parameters.within(parameters.u8());
-    if (type !== CAPABILITIES_PARAMETER) throw new BgpError(`the router's OPEN has the unknown parameter ${type}`, Reason.unsupportedParameter);
+    if (type !== CAPABILITIES_PARAMETER) {
+      throw new BgpError(
+        `the router's OPEN has the unknown parameter ${type}`,
+        Reason.unsupportedParameter,
+      );
+    }
     while (value.remaining > 0) readCapability(value.u8(), value.within(value.u8()), found);
   }
   // Without the multiprotocol capability, a peer accepts IPv4 only. RFC 4760 section 8.
-  return { ...found, asn: found.fourOctetAsn ?? asn, holdTimeSeconds, identifier, families: found.families ?? ["IPv4"], fourOctetAsn: found.fourOctetAsn !== undefined };
+  return {
+    ...found,
+    asn: found.fourOctetAsn ?? asn,
+    holdTimeSeconds,
+    identifier,
+    families: found.families ?? ["IPv4"],
+    fourOctetAsn: found.fourOctetAsn !== undefined,
+  };
 }
 
 interface Found {
@@ -108,15 +161,23 @@ function readCapability(code: number, value: ByteReader, found: Found): void {
     const afi = value.u16();
     value.skip(1);
     const isUnicast = value.u8() === SAFI_UNICAST;
-    found.families = [...found.families ?? [], ...(["IPv4", "IPv6"] as const).filter((family) => isUnicast && AFI[family] === afi)];
-  } else if (code === Capability.fourOctetAsn) found.fourOctetAsn = value.u32();
-  else if (code === Capability.extendedNextHop) {
+    found.families = [
+      ...(found.families ?? []),
+      ...(["IPv4", "IPv6"] as const).filter((family) => isUnicast && AFI[family] === afi),
+    ];
+  } else if (code === Capability.fourOctetAsn) {
+    found.fourOctetAsn = value.u32();
+  } else if (code === Capability.extendedNextHop) {
     while (value.remaining > 0) {
       const [afi, safi, nextHopAfi] = [value.u16(), value.u16(), value.u16()];
-      found.extendedNextHop ||= afi === AFI.IPv4 && safi === SAFI_UNICAST && nextHopAfi === AFI.IPv6;
+      found.extendedNextHop ||=
+        afi === AFI.IPv4 && safi === SAFI_UNICAST && nextHopAfi === AFI.IPv6;
     }
   } else if (code === Capability.gracefulRestart) {
     const flags = value.u16();
-    found.gracefulRestart = { isRestarting: (flags & RESTART_FLAG) !== 0, seconds: flags & MAX_RESTART_SECONDS };
+    found.gracefulRestart = {
+      isRestarting: (flags & RESTART_FLAG) !== 0,
+      seconds: flags & MAX_RESTART_SECONDS,
+    };
   }
 }

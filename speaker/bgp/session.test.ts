@@ -1,21 +1,47 @@
 import { describe, expect, it } from "vitest";
 import { parseCidr, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { decodeNotification, encodeNotification } from "./notification-message.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
-import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { BgpSession, type SessionOutput, type SessionSettings } from "./session.ts";
 
 const settings: SessionSettings = {
-  asn: 64_512, peerAsn: 64_513, identifier: 0x0a00_0002, holdTimeSeconds: 90, keepaliveTimeSeconds: 30, connectTimeSeconds: 5, families: ["IPv4"], gracefulRestart: false,
+  asn: 64_512,
+  peerAsn: 64_513,
+  identifier: 0x0a00_0002,
+  holdTimeSeconds: 90,
+  keepaliveTimeSeconds: 30,
+  connectTimeSeconds: 5,
+  families: ["IPv4"],
+  gracefulRestart: false,
 };
-const routerOpen: OpenMessage = { asn: 64_513, holdTimeSeconds: 180, identifier: 0x0a00_0001, families: ["IPv4", "IPv6"], fourOctetAsn: true, extendedNextHop: false, gracefulRestart: undefined };
-const local = { family: "IPv4", addresses: { IPv4: parseIpAddress("10.0.0.2"), IPv6: parseIpAddress("fd00::2") } } as const;
+const routerOpen: OpenMessage = {
+  asn: 64_513,
+  holdTimeSeconds: 180,
+  identifier: 0x0a00_0001,
+  families: ["IPv4", "IPv6"],
+  fourOctetAsn: true,
+  extendedNextHop: false,
+  gracefulRestart: undefined,
+};
+const local = {
+  family: "IPv4",
+  addresses: { IPv4: parseIpAddress("10.0.0.2"), IPv6: parseIpAddress("fd00::2") },
+} as const;
 const noJitter = { next: (): number => 1 };
 
 function route(cidr: string, attributes: Partial<Route> = {}): Route {
   const { family, first } = parseCidr(cidr);
-  return { family, value: first, length: Number(cidr.split("/")[1]), localPref: 0, asPathPrepend: 0, communities: [], ...attributes };
+  return {
+    family,
+    value: first,
+    length: Number(cidr.split("/")[1]),
+    localPref: 0,
+    asPathPrepend: 0,
+    communities: [],
+    ...attributes,
+  };
 }
 
 function routesOf(routes: readonly Route[]): Routes {
@@ -32,9 +58,15 @@ class Scene {
     this.session = new BgpSession({ ...settings, ...changes }, noJitter, routesOf(routes));
   }
 
-  handle(input: Parameters<BgpSession["handle"]>[0]): { readonly messages: Message[]; readonly kinds: string[] } {
+  handle(input: Parameters<BgpSession["handle"]>[0]): {
+    readonly messages: Message[];
+    readonly kinds: string[];
+  } {
     const outputs = this.session.handle(input, this.now);
-    return { messages: outputs.flatMap((output) => this.#messagesOf(output)), kinds: outputs.map(({ kind }) => kind).filter((kind) => kind !== "changed") };
+    return {
+      messages: outputs.flatMap((output) => this.#messagesOf(output)),
+      kinds: outputs.map(({ kind }) => kind).filter((kind) => kind !== "changed"),
+    };
   }
 
   /** Lets time pass until the session's next timer. */
@@ -55,7 +87,9 @@ class Scene {
   }
 
   #messagesOf(output: SessionOutput): Message[] {
-    return output.kind === "send" ? [...this.#stream.push(output.bytes)].map(({ type, body }) => ({ type, body: body.slice() })) : [];
+    return output.kind === "send"
+      ? [...this.#stream.push(output.bytes)].map(({ type, body }) => ({ type, body: body.slice() }))
+      : [];
   }
 }
 
@@ -73,20 +107,33 @@ describe("a BGP session", () => {
     const scene = new Scene({}, [route("192.0.2.1/32")]);
     expect(scene.timeout().kinds).toEqual(["connect"]);
     const [open] = scene.handle({ kind: "connected", local }).messages;
-    expect(decodeOpen(open?.body ?? new Uint8Array())).toMatchObject({ asn: 64_512, holdTimeSeconds: 90, families: ["IPv4"], gracefulRestart: undefined });
-    expect(scene.receive(MessageType.open, encodeOpen(routerOpen)).messages.map(({ type }) => type)).toEqual([MessageType.keepalive]);
+    expect(decodeOpen(open?.body ?? new Uint8Array())).toMatchObject({
+      asn: 64_512,
+      holdTimeSeconds: 90,
+      families: ["IPv4"],
+      gracefulRestart: undefined,
+    });
+    expect(
+      scene.receive(MessageType.open, encodeOpen(routerOpen)).messages.map(({ type }) => type),
+    ).toEqual([MessageType.keepalive]);
     const [update, endOfRib] = hex(scene.receive(MessageType.keepalive).messages);
     // ORIGIN IGP, AS_PATH 64512, NEXT_HOP 10.0.0.2, and the prefix.
     expect(update).toBe(packed("0000 0014 40010100 4002060201 0000fc00 4003040a000002 20c0000201"));
     expect(endOfRib).toBe("00000000");
-    expect(scene.session.status).toMatchObject({ state: "Established", problem: undefined, prefixesSent: 1 });
+    expect(scene.session.status).toMatchObject({
+      state: "Established",
+      problem: undefined,
+      prefixesSent: 1,
+    });
   });
 
   it("sends only what has changed", () => {
     const scene = new Scene({}, [route("192.0.2.1/32"), route("192.0.2.2/32")]);
     scene.establish();
     const routes = routesOf([route("192.0.2.2/32"), route("192.0.2.3/32")]);
-    const [withdrawal, announcement, ...rest] = hex(scene.handle({ kind: "routes", routes }).messages);
+    const [withdrawal, announcement, ...rest] = hex(
+      scene.handle({ kind: "routes", routes }).messages,
+    );
     expect(withdrawal).toBe(packed("0005 20c0000201 0000"));
     expect(announcement?.endsWith("20c0000203")).toBe(true);
     expect(rest).toEqual([]);
@@ -95,7 +142,9 @@ describe("a BGP session", () => {
 
   it("gives internal peers an empty path and a preference, and never to external ones", () => {
     const preferred = [route("192.0.2.1/32", { localPref: 200, asPathPrepend: 2 })];
-    const [internal = ""] = hex(new Scene({ peerAsn: "internal" }, preferred).establish({ asn: 64_512 }));
+    const [internal = ""] = hex(
+      new Scene({ peerAsn: "internal" }, preferred).establish({ asn: 64_512 }),
+    );
     expect(internal).toContain("400200");
     expect(internal).toContain("400504000000c8");
     const [external = ""] = hex(new Scene({}, preferred).establish());
@@ -104,7 +153,16 @@ describe("a BGP session", () => {
   });
 
   it("sends communities, and large ones", () => {
-    const [update = ""] = hex(new Scene({}, [route("192.0.2.1/32", { communities: [{ kind: "standard", numbers: [64512, 7] }, { kind: "large", numbers: [1, 2, 3] }] })]).establish());
+    const [update = ""] = hex(
+      new Scene({}, [
+        route("192.0.2.1/32", {
+          communities: [
+            { kind: "standard", numbers: [64512, 7] },
+            { kind: "large", numbers: [1, 2, 3] },
+          ],
+        }),
+      ]).establish(),
+    );
     expect(update).toContain(packed("c00804 fc000007"));
     expect(update).toContain(packed("c0200c 000000010000000200000003"));
   });
@@ -120,14 +178,19 @@ describe("a BGP session", () => {
   it("uses an IPv6 next hop for IPv4 routes if the router can read it", () => {
     const scene = new Scene({ families: ["IPv4", "IPv6"] }, [route("192.0.2.1/32")]);
     scene.timeout();
-    scene.handle({ kind: "connected", local: { family: "IPv6", addresses: { IPv6: parseIpAddress("fe80::2") } } });
+    scene.handle({
+      kind: "connected",
+      local: { family: "IPv6", addresses: { IPv6: parseIpAddress("fe80::2") } },
+    });
     scene.receive(MessageType.open, encodeOpen({ ...routerOpen, extendedNextHop: true }));
     const [update = ""] = hex(scene.receive(MessageType.keepalive).messages);
     expect(update).toContain(packed(`0001 01 10 fe80 ${"0".repeat(27)} 2 00 20c0000201`));
   });
 
   it("packs 10,000 routes into few messages", () => {
-    const routes = Array.from({ length: 10_000 }, (_, index) => route(`10.1.${index >> 8}.${index & 255}/32`));
+    const routes = Array.from({ length: 10_000 }, (_, index) =>
+      route(`10.1.${index >> 8}.${index & 255}/32`),
+    );
     const messages = new Scene({}, routes).establish();
     expect(messages.length).toBeLessThan(15);
   });
@@ -135,7 +198,11 @@ describe("a BGP session", () => {
   it("sends all routes again when the router asks for them", () => {
     const scene = new Scene({}, [route("192.0.2.1/32")]);
     scene.establish();
-    for (let count = 0; count < 3_000; count++) expect(scene.receive(MessageType.routeRefresh, Uint8Array.of(0, 1, 0, 1)).messages).toEqual([]);
+    for (let count = 0; count < 3_000; count++) {
+      expect(scene.receive(MessageType.routeRefresh, Uint8Array.of(0, 1, 0, 1)).messages).toEqual(
+        [],
+      );
+    }
     expect(hex(scene.timeout().messages)).toHaveLength(1);
     expect(scene.now).toBe(1_000);
   });
@@ -153,10 +220,18 @@ describe("a BGP session", () => {
   });
 
   it("announces its routes again with the new addresses of the node, and withdraws those without a next hop", () => {
-    const scene = new Scene({ families: ["IPv4", "IPv6"] }, [route("192.0.2.1/32"), route("fd01::1/128")]);
+    const scene = new Scene({ families: ["IPv4", "IPv6"] }, [
+      route("192.0.2.1/32"),
+      route("fd01::1/128"),
+    ]);
     scene.establish();
     expect(scene.handle({ kind: "moved", local: { ...local } }).messages).toEqual([]);
-    const [withdrawal, announcement, ...rest] = hex(scene.handle({ kind: "moved", local: { family: "IPv4", addresses: { IPv4: parseIpAddress("10.0.0.3") } } }).messages);
+    const [withdrawal, announcement, ...rest] = hex(
+      scene.handle({
+        kind: "moved",
+        local: { family: "IPv4", addresses: { IPv4: parseIpAddress("10.0.0.3") } },
+      }).messages,
+    );
     expect(withdrawal).toContain(`80fd01${"0".repeat(27)}1`);
     expect(announcement).toContain(packed("4003040a000003 20c0000201"));
     expect(rest).toEqual([]);
@@ -174,7 +249,10 @@ describe("the timers of a BGP session", () => {
     const scene = new Scene();
     scene.timeout();
     scene.handle({ kind: "disconnected", reason: "connection refused" });
-    expect(scene.session.status).toMatchObject({ state: "Idle", problem: "Can't connect: connection refused." });
+    expect(scene.session.status).toMatchObject({
+      state: "Idle",
+      problem: "Can't connect: connection refused.",
+    });
     expect(scene.timeout().kinds).toEqual(["connect"]);
     expect(scene.now).toBe(5000);
   });
@@ -201,8 +279,16 @@ describe("the timers of a BGP session", () => {
   });
 
   it.each([
-    ["Connect", 0, "No answer. Check the address, the password, and the TTL security of the router."],
-    ["OpenSent", 1, "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor."],
+    [
+      "Connect",
+      0,
+      "No answer. Check the address, the password, and the TTL security of the router.",
+    ],
+    [
+      "OpenSent",
+      1,
+      "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor.",
+    ],
     ["OpenConfirm", 2, "The router doesn't receive this node's messages. Check its TTL security."],
   ])("says what a router that stays silent in state %s may mean", (state, steps, problem) => {
     const scene = new Scene({ holdTimeSeconds: 90 });
@@ -218,31 +304,70 @@ describe("the timers of a BGP session", () => {
 
 describe("the end of a BGP session", () => {
   it.each([
-    [64_513, 64_999, "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64513."],
-    ["internal", 64_999, "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64512, like ours."],
-    ["external", 64_512, "This node ended the session: the router's ASN is 64512, but the BGPPeer expects a different one than ours."],
+    [
+      64_513,
+      64_999,
+      "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64513.",
+    ],
+    [
+      "internal",
+      64_999,
+      "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64512, like ours.",
+    ],
+    [
+      "external",
+      64_512,
+      "This node ended the session: the router's ASN is 64512, but the BGPPeer expects a different one than ours.",
+    ],
   ] as const)("refuses a router with the wrong ASN (%s)", (peerAsn, asn, problem) => {
     const scene = new Scene({ peerAsn });
     scene.timeout();
     scene.handle({ kind: "connected", local });
     const { messages } = scene.receive(MessageType.open, encodeOpen({ ...routerOpen, asn }));
-    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({ code: 2, subcode: 2 });
+    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({
+      code: 2,
+      subcode: 2,
+    });
     expect(scene.session.status.problem).toBe(problem);
   });
 
   it.each([
-    ["no marker", "00".repeat(19), 1, "This node ended the session: the router sent something that isn't BGP."],
-    ["an impossible length", `${"ff".repeat(16)} 0012 04`, 2, "This node ended the session: the router sent a message of 18 bytes."],
-    ["an unknown type", `${"ff".repeat(16)} 0013 09`, 3, "This node ended the session: the router sent a message of unknown type 9."],
-  ])("ends after a message with %s, and the next attempt works", (_what, text, subcode, problem) => {
-    const scene = new Scene();
-    scene.establish();
-    const { messages } = scene.handle({ kind: "received", bytes: Buffer.from(packed(text), "hex") });
-    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toEqual({ code: 1, subcode });
-    expect(scene.session.status).toMatchObject({ state: "Idle", problem });
-    scene.establish();
-    expect(scene.session.status).toMatchObject({ state: "Established", problem: undefined });
-  });
+    [
+      "no marker",
+      "00".repeat(19),
+      1,
+      "This node ended the session: the router sent something that isn't BGP.",
+    ],
+    [
+      "an impossible length",
+      `${"ff".repeat(16)} 0012 04`,
+      2,
+      "This node ended the session: the router sent a message of 18 bytes.",
+    ],
+    [
+      "an unknown type",
+      `${"ff".repeat(16)} 0013 09`,
+      3,
+      "This node ended the session: the router sent a message of unknown type 9.",
+    ],
+  ])(
+    "ends after a message with %s, and the next attempt works",
+    (_what, text, subcode, problem) => {
+      const scene = new Scene();
+      scene.establish();
+      const { messages } = scene.handle({
+        kind: "received",
+        bytes: Buffer.from(packed(text), "hex"),
+      });
+      expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toEqual({
+        code: 1,
+        subcode,
+      });
+      expect(scene.session.status).toMatchObject({ state: "Idle", problem });
+      scene.establish();
+      expect(scene.session.status).toMatchObject({ state: "Established", problem: undefined });
+    },
+  );
 
   it("continues after a message with invalid routes, because this node uses no routes of the router", () => {
     const scene = new Scene();
@@ -254,8 +379,12 @@ describe("the end of a BGP session", () => {
   it("says why the router ended it", () => {
     const scene = new Scene();
     scene.establish();
-    expect(scene.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 3 })).kinds).toEqual(["close"]);
-    expect(scene.session.status.problem).toBe("The router ended the session: neighbor removed from the configuration (6/3).");
+    expect(
+      scene.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 3 })).kinds,
+    ).toEqual(["close"]);
+    expect(scene.session.status.problem).toBe(
+      "The router ended the session: neighbor removed from the configuration (6/3).",
+    );
   });
 
   it("repeats what the router's administrator wrote", () => {
@@ -263,7 +392,9 @@ describe("the end of a BGP session", () => {
     scene.establish();
     const text = new TextEncoder().encode("Maintenance\nuntil 14:00");
     scene.receive(MessageType.notification, Uint8Array.of(6, 2, text.length, ...text));
-    expect(scene.session.status.problem).toBe('The router ended the session: session shut down by an administrator (6/2), with the message "Maintenance until 14:00".');
+    expect(scene.session.status.problem).toBe(
+      'The router ended the session: session shut down by an administrator (6/2), with the message "Maintenance until 14:00".',
+    );
   });
 
   it("waits longer and longer if sessions end soon after they were established", () => {
@@ -315,7 +446,9 @@ describe("the end of a BGP session", () => {
     for (const keepsRoutes of [false, true]) {
       const scene = new Scene({ gracefulRestart: true }, [route("192.0.2.1/32")]);
       scene.establish();
-      expect(scene.handle({ kind: "stop", keepsRoutes }).kinds).toEqual(keepsRoutes ? ["close"] : ["send", "close"]);
+      expect(scene.handle({ kind: "stop", keepsRoutes }).kinds).toEqual(
+        keepsRoutes ? ["close"] : ["send", "close"],
+      );
       expect(scene.session.nextTimeout()).toBeUndefined();
     }
   });
@@ -324,15 +457,26 @@ describe("the end of a BGP session", () => {
     const scene = new Scene();
     scene.establish();
     const { messages, kinds } = scene.handle({ kind: "bfdDown" });
-    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({ code: 6, subcode: 10 });
+    expect(decodeNotification(messages[0]?.body ?? new Uint8Array())).toMatchObject({
+      code: 6,
+      subcode: 10,
+    });
     expect(kinds).toEqual(["send", "close"]);
     expect(scene.timeout().kinds).toEqual(["connect"]);
   });
 
   it("doesn't announce a family that the router doesn't accept, and says so", () => {
-    const scene = new Scene({ families: ["IPv4", "IPv6"] }, [route("192.0.2.1/32"), route("fd01::1/128")]);
+    const scene = new Scene({ families: ["IPv4", "IPv6"] }, [
+      route("192.0.2.1/32"),
+      route("fd01::1/128"),
+    ]);
     scene.establish({ families: ["IPv4"] });
-    expect(scene.session.status).toMatchObject({ state: "Established", prefixesSent: 1, problem: "The router doesn't accept IPv6 routes. Activate this address family for the neighbor." });
+    expect(scene.session.status).toMatchObject({
+      state: "Established",
+      prefixesSent: 1,
+      problem:
+        "The router doesn't accept IPv6 routes. Activate this address family for the neighbor.",
+    });
   });
 
   it("doesn't announce IPv4 routes to a router that only accepts others", () => {
@@ -340,8 +484,20 @@ describe("the end of a BGP session", () => {
     scene.timeout();
     scene.handle({ kind: "connected", local });
     // Ethernet VPN (AFI 25, SAFI 70) instead of ordinary IPv4 routes.
-    scene.receive(MessageType.open, Buffer.from(Buffer.from(encodeOpen({ ...routerOpen, families: ["IPv4"] })).toString("hex").replace("010400010001", "010400190046"), "hex"));
+    scene.receive(
+      MessageType.open,
+      Buffer.from(
+        Buffer.from(encodeOpen({ ...routerOpen, families: ["IPv4"] }))
+          .toString("hex")
+          .replace("010400010001", "010400190046"),
+        "hex",
+      ),
+    );
     scene.receive(MessageType.keepalive);
-    expect(scene.session.status).toMatchObject({ state: "Established", prefixesSent: 0, problem: expect.stringMatching(/^The router doesn't accept IPv4 routes\. /) });
+    expect(scene.session.status).toMatchObject({
+      state: "Established",
+      prefixesSent: 0,
+      problem: expect.stringMatching(/^The router doesn't accept IPv4 routes\. /),
+    });
   });
 });

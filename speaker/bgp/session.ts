@@ -1,29 +1,38 @@
 /**
- * One BGP session, from the first connection to the last: a machine that reacts to what its TCP connection and its timers
- * bring. RFC 4271 section 8, without the parts for accepting connections: Herald always connects to the router.
+ * One BGP session, from the first connection to the last: a machine that reacts to what its TCP
+ * connection and its timers bring. RFC 4271 section 8, without the parts for accepting connections:
+ * Herald always connects to the router.
  *
- * | State | Herald has | It waits for |
- * |---|---|---|
- * | Idle | no connection | the next attempt |
- * | Connect | asked for a TCP connection | the connection |
- * | OpenSent | sent an OPEN | the peer's OPEN |
- * | OpenConfirm | accepted the peer's OPEN | the peer's KEEPALIVE |
- * | Established | sent its routes | changes, and a message of the peer within the hold time |
+ * | State       | Herald has                 | It waits for                                            |
+ * | ----------- | -------------------------- | ------------------------------------------------------- |
+ * | Idle        | no connection              | the next attempt                                        |
+ * | Connect     | asked for a TCP connection | the connection                                          |
+ * | OpenSent    | sent an OPEN               | the peer's OPEN                                         |
+ * | OpenConfirm | accepted the peer's OPEN   | the peer's KEEPALIVE                                    |
+ * | Established | sent its routes            | changes, and a message of the peer within the hold time |
  *
- * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. After a session that ended soon, this time is longer,
- * and doubles with each one in a row, because each one changes the routes of the whole network.
+ * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. After a session
+ * that ended soon, this time is longer, and doubles with each one in a row, because each one
+ * changes the routes of the whole network.
  */
 
 import type { PeerAsn } from "../../lib/config/bgp-peer.ts";
 import { isSameConfig } from "../../lib/config/config.ts";
-import { DecodeError } from "../wire/decode-error.ts";
 import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
+import type { Routes } from "../../lib/placement/route.ts";
 import { type Instant, isDue, type Machine, type Random } from "../machine.ts";
+import { DecodeError } from "../wire/decode-error.ts";
 import { AdjRibOut } from "./adj-rib-out.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
-import { BgpError, decodeNotification, describeNotification, encodeNotification, type Notification, Reason } from "./notification-message.ts";
+import {
+  BgpError,
+  decodeNotification,
+  describeNotification,
+  encodeNotification,
+  type Notification,
+  Reason,
+} from "./notification-message.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
-import type { Routes } from "../../lib/placement/route.ts";
 import { encodeEndOfRib, type UpdateContext } from "./update-message.ts";
 
 export interface SessionSettings {
@@ -60,13 +69,19 @@ export type SessionInput =
   | { readonly kind: "moved"; readonly local: LocalEnd }
   /** All routes that the peer should have from now on. */
   | { readonly kind: "routes"; readonly routes: Routes }
-  /** Other timers. The session continues, and only the next one has the new hold time, because both ends agree on it at the start. */
+  /**
+   * Other timers. The session continues, and only the next one has the new hold time, because both
+   * ends agree on it at the start.
+   */
   | { readonly kind: "timers"; readonly settings: SessionSettings }
   /** Handling an earlier input threw this error. */
   | { readonly kind: "failed"; readonly error: unknown }
   /** BFD reports that the path to the peer is down. */
   | { readonly kind: "bfdDown" }
-  /** The session ends for good. With `keepsRoutes`, a peer with graceful restart keeps our routes for a while. */
+  /**
+   * The session ends for good. With `keepsRoutes`, a peer with graceful restart keeps our routes
+   * for a while.
+   */
   | { readonly kind: "stop"; readonly keepsRoutes: boolean }
   | { readonly kind: "timeout" };
 
@@ -81,7 +96,10 @@ export type SessionState = "Idle" | "Connect" | "OpenSent" | "OpenConfirm" | "Es
 
 export interface SessionStatus {
   readonly state: SessionState;
-  /** The last error, or what keeps an established session from announcing everything. A sentence for the user. */
+  /**
+   * The last error, or what keeps an established session from announcing everything. A sentence for
+   * the user.
+   */
   readonly problem: string | undefined;
   /** Number of prefixes that the peer has from us. */
   readonly prefixesSent: number;
@@ -102,7 +120,10 @@ const MAX_RETRY_MS = 120_000;
 const REFRESH_MS = 1_000;
 /** Keepalives within one hold time. RFC 4271 section 10. */
 const KEEPALIVES_PER_HOLD = 3;
-/** Timers are shortened at random, so that nodes that started together spread their messages. RFC 4271 section 10. */
+/**
+ * Timers are shortened at random, so that nodes that started together spread their messages. RFC
+ * 4271 section 10.
+ */
 const MIN_JITTER = 0.75;
 
 const NO_MESSAGES: Readonly<Record<MessageType, number>> = { 1: 0, 2: 0, 3: 0, 4: 0, 5: 0 };
@@ -111,7 +132,8 @@ const NO_MESSAGES: Readonly<Record<MessageType, number>> = { 1: 0, 2: 0, 3: 0, 4
 const SILENCE: Readonly<Record<SessionState, string>> = {
   Idle: "",
   Connect: "No answer. Check the address, the password, and the TTL security of the router.",
-  OpenSent: "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor.",
+  OpenSent:
+    "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor.",
   OpenConfirm: "The router doesn't receive this node's messages. Check its TTL security.",
   Established: "",
 };
@@ -133,12 +155,21 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #establishedAt: Instant | undefined;
   /** Number of sessions in a row that weren't stable. */
   #unstable = 0;
-  readonly #deadlines: { attempt?: Instant; answer?: Instant; hold?: Instant; keepalive?: Instant; refresh?: Instant } = { attempt: 0 };
+  readonly #deadlines: {
+    attempt?: Instant;
+    answer?: Instant;
+    hold?: Instant;
+    keepalive?: Instant;
+    refresh?: Instant;
+  } = { attempt: 0 };
   readonly #sent = { ...NO_MESSAGES };
   readonly #received = { ...NO_MESSAGES };
   #outputs: SessionOutput[] = [];
 
-  /** @param routes those to announce at first. A peer with graceful restart deletes all others as soon as it has them. */
+  /**
+   * @param routes those to announce at first. A peer with graceful restart deletes all others as
+   *   soon as it has them.
+   */
   constructor(settings: SessionSettings, random: Random, routes: Routes) {
     this.#settings = settings;
     this.#random = random;
@@ -146,7 +177,13 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   get status(): SessionStatus {
-    return { state: this.#state, problem: this.#problem, prefixesSent: this.#rib?.size ?? 0, sent: { ...this.#sent }, received: { ...this.#received } };
+    return {
+      state: this.#state,
+      problem: this.#problem,
+      prefixesSent: this.#rib?.size ?? 0,
+      sent: { ...this.#sent },
+      received: { ...this.#received },
+    };
   }
 
   nextTimeout(): Instant | undefined {
@@ -162,8 +199,11 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       if (error instanceof BgpError) {
         this.#refusal = `This node ended the session: ${error.message}.`;
         this.#end(this.#refusal, now, error.notification);
-      } else if (error instanceof DecodeError) this.#end(`The router sent an invalid message: ${error.message}.`, now, Reason.invalidOpen);
-      else throw error;
+      } else if (error instanceof DecodeError) {
+        this.#end(`The router sent an invalid message: ${error.message}.`, now, Reason.invalidOpen);
+      } else {
+        throw error;
+      }
     }
     return this.#outputs;
   }
@@ -176,9 +216,14 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         this.#enter("OpenSent");
         break;
       case "disconnected":
-        if (this.#state === "Connect") this.#end(`Can't connect: ${input.reason}.`, now);
-        // After an error, routers refuse the next connections without a reason. The first one remains the useful one.
-        else if (this.#state !== "Idle") this.#end(this.#refusal ?? `The connection ended: ${input.reason}.`, now);
+        if (this.#state === "Connect") {
+          this.#end(`Can't connect: ${input.reason}.`, now);
+        }
+        // After an error, routers refuse the next connections without a reason. The first one
+        // remains the useful one.
+        else if (this.#state !== "Idle") {
+          this.#end(this.#refusal ?? `The connection ended: ${input.reason}.`, now);
+        }
         break;
       case "received":
         for (const message of this.#stream.push(input.bytes)) {
@@ -196,8 +241,14 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         if (this.#state === "Established") this.#announce();
         break;
       case "timers":
-        if (this.#deadlines.attempt !== undefined && input.settings.connectTimeSeconds < this.#settings.connectTimeSeconds) {
-          this.#deadlines.attempt = Math.min(this.#deadlines.attempt, now + input.settings.connectTimeSeconds * 1000);
+        if (
+          this.#deadlines.attempt !== undefined &&
+          input.settings.connectTimeSeconds < this.#settings.connectTimeSeconds
+        ) {
+          this.#deadlines.attempt = Math.min(
+            this.#deadlines.attempt,
+            now + input.settings.connectTimeSeconds * 1000,
+          );
         }
         this.#settings = input.settings;
         break;
@@ -206,7 +257,9 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         this.#end(this.#refusal, now, Reason.unspecific);
         break;
       case "bfdDown":
-        if (this.#state !== "Idle") this.#end("BFD reports that the path to the router is down.", now, Reason.bfdDown);
+        if (this.#state !== "Idle") {
+          this.#end("BFD reports that the path to the router is down.", now, Reason.bfdDown);
+        }
         break;
       case "stop":
         this.#end(undefined, now, input.keepsRoutes ? undefined : Reason.shutdown);
@@ -225,9 +278,15 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       this.#deadlines.answer = now + ANSWER_MS;
       this.#outputs.push({ kind: "connect" });
       this.#enter("Connect");
-    } else if (isDue(answer, now)) this.#end(SILENCE[this.#state], now, Reason.holdTimerExpired);
-    else if (isDue(hold, now)) this.#end(`The router sent nothing for ${this.#holdTimeSeconds} s.`, now, Reason.holdTimerExpired);
-    else if (isDue(keepalive, now)) {
+    } else if (isDue(answer, now)) {
+      this.#end(SILENCE[this.#state], now, Reason.holdTimerExpired);
+    } else if (isDue(hold, now)) {
+      this.#end(
+        `The router sent nothing for ${this.#holdTimeSeconds} s.`,
+        now,
+        Reason.holdTimerExpired,
+      );
+    } else if (isDue(keepalive, now)) {
       this.#send(MessageType.keepalive);
       this.#startKeepaliveTimer(now);
     } else if (isDue(refresh, now)) {
@@ -243,11 +302,18 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       this.#end(this.#refusal, now);
       return;
     }
-    if (this.#state === "OpenSent" && type === MessageType.open) this.#accept(decodeOpen(body), now);
-    else if (this.#state === "OpenConfirm" && type === MessageType.keepalive) this.#establish(now);
-    else if (this.#state !== "Established" || type === MessageType.open) {
-      throw new BgpError(`the router sent a message of type ${type} in state ${this.#state}`, Reason.unexpectedMessage);
-    } else if (type === MessageType.routeRefresh) this.#deadlines.refresh ??= now + REFRESH_MS;
+    if (this.#state === "OpenSent" && type === MessageType.open) {
+      this.#accept(decodeOpen(body), now);
+    } else if (this.#state === "OpenConfirm" && type === MessageType.keepalive) {
+      this.#establish(now);
+    } else if (this.#state !== "Established" || type === MessageType.open) {
+      throw new BgpError(
+        `the router sent a message of type ${type} in state ${this.#state}`,
+        Reason.unexpectedMessage,
+      );
+    } else if (type === MessageType.routeRefresh) {
+      this.#deadlines.refresh ??= now + REFRESH_MS;
+    }
     if (this.#holdTimeSeconds > 0) this.#deadlines.hold = now + this.#holdTimeSeconds * 1000;
   }
 
@@ -255,11 +321,27 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #accept(open: OpenMessage, now: Instant): void {
     const { asn, peerAsn, identifier } = this.#settings;
     const isInternal = open.asn === asn;
-    if (peerAsn === "internal" ? !isInternal : peerAsn === "external" ? isInternal : open.asn !== peerAsn) {
-      const expected = peerAsn === "internal" ? `${asn}, like ours` : peerAsn === "external" ? "a different one than ours" : peerAsn;
-      throw new BgpError(`the router's ASN is ${open.asn}, but the BGPPeer expects ${expected}`, Reason.wrongAsn);
+    if (
+      peerAsn === "internal"
+        ? !isInternal
+        : peerAsn === "external"
+          ? isInternal
+          : open.asn !== peerAsn
+    ) {
+      const expected =
+        peerAsn === "internal"
+          ? `${asn}, like ours`
+          : peerAsn === "external"
+            ? "a different one than ours"
+            : peerAsn;
+      throw new BgpError(
+        `the router's ASN is ${open.asn}, but the BGPPeer expects ${expected}`,
+        Reason.wrongAsn,
+      );
     }
-    if (isInternal && open.identifier === identifier) throw new BgpError("the router has the same router ID as this node", Reason.badIdentifier);
+    if (isInternal && open.identifier === identifier) {
+      throw new BgpError("the router has the same router ID as this node", Reason.badIdentifier);
+    }
     this.#peer = open;
     this.#holdTimeSeconds = Math.min(this.#settings.holdTimeSeconds, open.holdTimeSeconds);
     this.#send(MessageType.keepalive);
@@ -273,7 +355,9 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     this.#refusal = undefined;
     this.#enter("Established");
     this.#announceAll();
-    for (const family of this.#settings.families) if (this.#accepts(family)) this.#send(MessageType.update, encodeEndOfRib(family));
+    for (const family of this.#settings.families) {
+      if (this.#accepts(family)) this.#send(MessageType.update, encodeEndOfRib(family));
+    }
   }
 
   /** Sends all routes, whatever the peer has already. */
@@ -289,30 +373,41 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   #announce(context?: UpdateContext): void {
-    for (const body of this.#rib?.replace(this.#routes, context) ?? []) this.#send(MessageType.update, body);
+    for (const body of this.#rib?.replace(this.#routes, context) ?? []) {
+      this.#send(MessageType.update, body);
+    }
     this.#problem = this.#missingRoutes();
     this.#outputs.push({ kind: "changed" });
   }
 
   /** Why routes of a family aren't announced. */
   #missingRoutes(): string | undefined {
-    const hasRoutes = (family: IpFamily): boolean => [...this.#routes.values()].some((route) => route.family === family);
-    const missing = this.#settings.families.find((family) => this.#nextHop(family) === undefined && hasRoutes(family));
+    const hasRoutes = (family: IpFamily): boolean =>
+      [...this.#routes.values()].some((route) => route.family === family);
+    const missing = this.#settings.families.find(
+      (family) => this.#nextHop(family) === undefined && hasRoutes(family),
+    );
     if (missing === undefined) return undefined;
-    if (!this.#accepts(missing)) return `The router doesn't accept ${missing} routes. Activate this address family for the neighbor.`;
+    if (!this.#accepts(missing)) {
+      return `The router doesn't accept ${missing} routes. Activate this address family for the neighbor.`;
+    }
     return `${missing} routes aren't announced, because the interface to the router has no ${missing} address.`;
   }
 
   /** Whether both ends accept routes of this family. */
   #accepts(family: IpFamily): boolean {
-    return this.#settings.families.includes(family) && this.#peer?.families.includes(family) === true;
+    return (
+      this.#settings.families.includes(family) && this.#peer?.families.includes(family) === true
+    );
   }
 
   /** The next hop for routes of this family. Undefined if they can't be announced. */
   #nextHop(family: IpFamily): IpAddress | undefined {
     if (!this.#accepts(family)) return undefined;
     const { family: ownFamily, addresses } = this.#local;
-    return ownFamily === "IPv6" && this.#peer?.extendedNextHop === true ? addresses.IPv6 : addresses[family];
+    return ownFamily === "IPv6" && this.#peer?.extendedNextHop === true
+      ? addresses.IPv6
+      : addresses[family];
   }
 
   #ownOpen(): OpenMessage {
@@ -324,12 +419,17 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       families,
       fourOctetAsn: true,
       extendedNextHop: this.#local.family === "IPv6" && families.includes("IPv4"),
-      gracefulRestart: gracefulRestart ? { isRestarting: this.#establishedAt === undefined, seconds: RESTART_SECONDS } : undefined,
+      gracefulRestart: gracefulRestart
+        ? { isRestarting: this.#establishedAt === undefined, seconds: RESTART_SECONDS }
+        : undefined,
     };
   }
 
   #startKeepaliveTimer(now: Instant): void {
-    const seconds = Math.min(this.#settings.keepaliveTimeSeconds, this.#holdTimeSeconds / KEEPALIVES_PER_HOLD);
+    const seconds = Math.min(
+      this.#settings.keepaliveTimeSeconds,
+      this.#holdTimeSeconds / KEEPALIVES_PER_HOLD,
+    );
     if (seconds > 0) this.#deadlines.keepalive = now + this.#shorten(seconds * 1000);
   }
 
@@ -341,12 +441,16 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       retryMs = Math.max(retryMs, Math.min(retryMs * 2 ** this.#unstable, MAX_RETRY_MS));
     }
     const isConnected = this.#state !== "Idle" && this.#state !== "Connect";
-    if (isConnected && notification !== undefined) this.#send(MessageType.notification, encodeNotification(notification));
+    if (isConnected && notification !== undefined) {
+      this.#send(MessageType.notification, encodeNotification(notification));
+    }
     if (this.#state !== "Idle") this.#outputs.push({ kind: "close" });
     this.#stream = new MessageStream();
     this.#peer = undefined;
     this.#rib = undefined;
-    for (const name of ["answer", "hold", "keepalive", "refresh"] as const) delete this.#deadlines[name];
+    for (const name of ["answer", "hold", "keepalive", "refresh"] as const) {
+      delete this.#deadlines[name];
+    }
     this.#deadlines.attempt = now + this.#shorten(retryMs);
     this.#problem = problem;
     this.#enter("Idle");

@@ -1,14 +1,15 @@
 /**
- * UPDATE messages: routes that begin or end. RFC 4271 section 4.3, RFC 4760 for IPv6, RFC 8950 for IPv4 routes with an IPv6
- * next hop. Herald doesn't use the routes of its peers, so it never reads these messages.
+ * UPDATE messages: routes that begin or end. RFC 4271 section 4.3, RFC 4760 for IPv6, RFC 8950 for
+ * IPv4 routes with an IPv6 next hop. Herald doesn't use the routes of its peers, so it never reads
+ * these messages.
  */
 
 import type { BgpCommunity } from "../../lib/config/community.ts";
-import { ByteWriter } from "../wire/byte-writer.ts";
 import { ipAddressToBytes, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
+import type { Prefix, Route } from "../../lib/placement/route.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
 import { MAX_BODY_LENGTH } from "./message-stream.ts";
 import { AFI, AS_TRANS, SAFI_UNICAST } from "./open-message.ts";
-import type { Prefix, Route } from "../../lib/placement/route.ts";
 
 /** What is the same for all routes of one session. */
 export interface UpdateContext {
@@ -18,13 +19,30 @@ export interface UpdateContext {
   readonly isInternal: boolean;
   /** The peer reads four octets for each number in the AS_PATH. */
   readonly fourOctetAsn: boolean;
-  /** The next hop for the routes of each family. IPv4 routes can have an IPv6 next hop. Undefined: this family isn't announced. */
+  /**
+   * The next hop for the routes of each family. IPv4 routes can have an IPv6 next hop. Undefined:
+   * this family isn't announced.
+   */
   readonly nextHops: Readonly<Record<IpFamily, IpAddress | undefined>>;
 }
 
-const Attribute = { origin: 1, asPath: 2, nextHop: 3, localPref: 5, mpReach: 14, mpUnreach: 15, extendedCommunities: 16, as4Path: 17 } as const;
+const Attribute = {
+  origin: 1,
+  asPath: 2,
+  nextHop: 3,
+  localPref: 5,
+  mpReach: 14,
+  mpUnreach: 15,
+  extendedCommunities: 16,
+  as4Path: 17,
+} as const;
 /** The attribute for each kind of community, and its 32-bit numbers. */
-const COMMUNITIES: Readonly<Record<BgpCommunity["kind"], { readonly type: number; readonly encode: (parts: readonly number[]) => readonly number[] }>> = {
+const COMMUNITIES: Readonly<
+  Record<
+    BgpCommunity["kind"],
+    { readonly type: number; readonly encode: (parts: readonly number[]) => readonly number[] }
+  >
+> = {
   standard: { type: 8, encode: ([high = 0, low = 0]) => [high * 0x1_0000 + low] },
   large: { type: 32, encode: (parts) => parts },
 };
@@ -44,8 +62,14 @@ const BYTES_PER_POD = 125_000_000;
 /** What routers assume for a route that has no preference of its own. */
 const DEFAULT_LOCAL_PREF = 100;
 
-/** The bodies of the messages that announce these routes. All of them have the same family and attributes. */
-export function encodeAnnouncements(routes: readonly Route[], context: UpdateContext): Uint8Array[] {
+/**
+ * The bodies of the messages that announce these routes. All of them have the same family and
+ * attributes.
+ */
+export function encodeAnnouncements(
+  routes: readonly Route[],
+  context: UpdateContext,
+): Uint8Array[] {
   const [first] = routes;
   const nextHop = first === undefined ? undefined : context.nextHops[first.family];
   if (first === undefined || nextHop === undefined) return [];
@@ -55,8 +79,15 @@ export function encodeAnnouncements(routes: readonly Route[], context: UpdateCon
     const attributes = concat([common, attribute(WELL_KNOWN, Attribute.nextHop, address)]);
     return pack(routes, attributes.length + 4).map((prefixes) => update({ attributes, prefixes }));
   }
-  const head = new ByteWriter(5 + address.length).u16(AFI[first.family]).u8(SAFI_UNICAST).u8(address.length).bytes(address).u8(0).finish();
-  // This attribute comes first, so that the peer finds the prefixes even if it can't read another one. RFC 7606 section 5.1.
+  const head = new ByteWriter(5 + address.length)
+    .u16(AFI[first.family])
+    .u8(SAFI_UNICAST)
+    .u8(address.length)
+    .bytes(address)
+    .u8(0)
+    .finish();
+  // This attribute comes first, so that the peer finds the prefixes even if it can't read another
+  // one. RFC 7606 section 5.1.
   return pack(routes, common.length + head.length + 8).map((prefixes) => {
     const reach = attribute(OPTIONAL, Attribute.mpReach, concat([head, prefixes]));
     return update({ attributes: concat([reach, common]) });
@@ -64,38 +95,76 @@ export function encodeAnnouncements(routes: readonly Route[], context: UpdateCon
 }
 
 /** The bodies of the messages that withdraw these prefixes, which have the same family. */
-export function encodeWithdrawals(prefixes: readonly Prefix[], context: UpdateContext): Uint8Array[] {
+export function encodeWithdrawals(
+  prefixes: readonly Prefix[],
+  context: UpdateContext,
+): Uint8Array[] {
   const [first] = prefixes;
   if (first === undefined) return [];
-  if (context.nextHops[first.family]?.family === "IPv4") return pack(prefixes, 4).map((withdrawn) => update({ withdrawn }));
+  if (context.nextHops[first.family]?.family === "IPv4") {
+    return pack(prefixes, 4).map((withdrawn) => update({ withdrawn }));
+  }
   const head = Uint8Array.of(0, AFI[first.family], SAFI_UNICAST);
-  return pack(prefixes, head.length + 8).map((packed) => update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, concat([head, packed])) }));
+  return pack(prefixes, head.length + 8).map((packed) =>
+    update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, concat([head, packed])) }),
+  );
 }
 
 /** The body of the message that says that all routes of a family were sent. RFC 4724 section 2. */
 export function encodeEndOfRib(family: IpFamily): Uint8Array {
-  return family === "IPv4" ? update({}) : update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, Uint8Array.of(0, AFI[family], SAFI_UNICAST)) });
+  return family === "IPv4"
+    ? update({})
+    : update({
+        attributes: attribute(
+          OPTIONAL,
+          Attribute.mpUnreach,
+          Uint8Array.of(0, AFI[family], SAFI_UNICAST),
+        ),
+      });
 }
 
-function encodeCommonAttributes({ localPref, asPathPrepend, communities, pods }: Route, { asn, isInternal, fourOctetAsn }: UpdateContext): Uint8Array {
-  // Only external peers see our number: an internal one would take it for a loop. RFC 4271 section 5.1.2.
+function encodeCommonAttributes(
+  { localPref, asPathPrepend, communities, pods }: Route,
+  { asn, isInternal, fourOctetAsn }: UpdateContext,
+): Uint8Array {
+  // Only external peers see our number: an internal one would take it for a loop. RFC 4271 section
+  // 5.1.2.
   const path = isInternal ? [] : Array.from({ length: 1 + asPathPrepend }, () => asn);
   const attributes = [
     attribute(WELL_KNOWN, Attribute.origin, Uint8Array.of(ORIGIN_IGP)),
     attribute(WELL_KNOWN, Attribute.asPath, encodeAsPath(path, fourOctetAsn)),
   ];
-  if (isInternal) attributes.push(attribute(WELL_KNOWN, Attribute.localPref, numbers([localPref === 0 ? DEFAULT_LOCAL_PREF : localPref])));
+  if (isInternal) {
+    attributes.push(
+      attribute(
+        WELL_KNOWN,
+        Attribute.localPref,
+        numbers([localPref === 0 ? DEFAULT_LOCAL_PREF : localPref]),
+      ),
+    );
+  }
   // The peer passes this on to routers that know longer numbers. RFC 6793 section 4.2.2.
-  if (!fourOctetAsn && path.some((number) => number > MAX_TWO_OCTET_ASN)) attributes.push(attribute(OPTIONAL_TRANSITIVE, Attribute.as4Path, encodeAsPath(path, true)));
+  if (!fourOctetAsn && path.some((number) => number > MAX_TWO_OCTET_ASN)) {
+    attributes.push(attribute(OPTIONAL_TRANSITIVE, Attribute.as4Path, encodeAsPath(path, true)));
+  }
   for (const [kind, { type, encode }] of Object.entries(COMMUNITIES)) {
-    const values = communities.filter((community) => community.kind === kind).flatMap((community) => encode(community.numbers));
+    const values = communities
+      .filter((community) => community.kind === kind)
+      .flatMap((community) => encode(community.numbers));
     if (values.length > 0) attributes.push(attribute(OPTIONAL_TRANSITIVE, type, numbers(values)));
   }
-  if (pods !== undefined) attributes.push(attribute(OPTIONAL_TRANSITIVE, Attribute.extendedCommunities, encodeBandwidth(asn, pods)));
+  if (pods !== undefined) {
+    attributes.push(
+      attribute(OPTIONAL_TRANSITIVE, Attribute.extendedCommunities, encodeBandwidth(asn, pods)),
+    );
+  }
   return concat(attributes);
 }
 
-/** The bandwidth of the link to this node (draft-ietf-idr-link-bandwidth). Routers only compare it with that of other nodes. */
+/**
+ * The bandwidth of the link to this node (draft-ietf-idr-link-bandwidth). Routers only compare it
+ * with that of other nodes.
+ */
 function encodeBandwidth(asn: number, pods: number): Uint8Array {
   const community = new DataView(new ArrayBuffer(8));
   community.setUint16(0, LINK_BANDWIDTH);
@@ -116,8 +185,14 @@ function encodeAsPath(path: readonly number[], fourOctetAsn: boolean): Uint8Arra
 
 function attribute(flags: number, type: number, value: Uint8Array): Uint8Array {
   const writer = new ByteWriter(4 + value.length);
-  if (value.length > MAX_SHORT_LENGTH) writer.u8(flags | EXTENDED_LENGTH).u8(type).u16(value.length);
-  else writer.u8(flags).u8(type).u8(value.length);
+  if (value.length > MAX_SHORT_LENGTH) {
+    writer
+      .u8(flags | EXTENDED_LENGTH)
+      .u8(type)
+      .u16(value.length);
+  } else {
+    writer.u8(flags).u8(type).u8(value.length);
+  }
   return writer.bytes(value).finish();
 }
 
@@ -125,10 +200,19 @@ const NOTHING: Uint8Array = new Uint8Array();
 
 function update({ withdrawn = NOTHING, attributes = NOTHING, prefixes = NOTHING }): Uint8Array {
   const writer = new ByteWriter(MAX_BODY_LENGTH);
-  return writer.u16(withdrawn.length).bytes(withdrawn).u16(attributes.length).bytes(attributes).bytes(prefixes).finish();
+  return writer
+    .u16(withdrawn.length)
+    .bytes(withdrawn)
+    .u16(attributes.length)
+    .bytes(attributes)
+    .bytes(prefixes)
+    .finish();
 }
 
-/** The prefixes in as few parts as possible. Each part leaves room for `used` other bytes of the message. */
+/**
+ * The prefixes in as few parts as possible. Each part leaves room for `used` other bytes of the
+ * message.
+ */
 function pack(prefixes: readonly Prefix[], used: number): Uint8Array[] {
   const capacity = MAX_BODY_LENGTH - used;
   const parts: Uint8Array[] = [];
@@ -141,7 +225,8 @@ function pack(prefixes: readonly Prefix[], used: number): Uint8Array[] {
       writer = new ByteWriter(capacity);
     }
     writer.u8(prefix.length);
-    // With 10,000 prefixes, an array for each part of an address would take longer than all the rest.
+    // With 10,000 prefixes, an array for each part of an address would take longer than all the
+    // rest.
     for (let index = 0; index < octets; index++) writer.u8(address[index] ?? 0);
   }
   return [...parts, writer.finish()];

@@ -1,10 +1,15 @@
 import { beforeEach, describe, expect, test } from "vitest";
-
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import type { Instant } from "../machine.ts";
-import { ANNOUNCE_SCHEDULE_MS, ANNOUNCEMENT_LIMIT, Announcer, gratuitousArp, unsolicitedAdvertisement } from "./announcer.ts";
-import type { AnnouncerInput } from "./announcer.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
+import {
+  ANNOUNCE_SCHEDULE_MS,
+  ANNOUNCEMENT_LIMIT,
+  Announcer,
+  type AnnouncerInput,
+  gratuitousArp,
+  unsolicitedAdvertisement,
+} from "./announcer.ts";
 import { ArpOperation, decodeArpPacket } from "./arp-packet.ts";
 import { decodeNeighborMessage } from "./ndp-packet.ts";
 
@@ -17,12 +22,20 @@ let announcer: Announcer;
 let sent: { readonly at: Instant; readonly interfaceIndex: number; readonly address: string }[];
 
 function handle(input: AnnouncerInput, now: Instant): void {
-  for (const { interfaceIndex, address } of announcer.handle(input, now)) sent.push({ at: now, interfaceIndex, address });
+  for (const { interfaceIndex, address } of announcer.handle(input, now)) {
+    sent.push({ at: now, interfaceIndex, address });
+  }
 }
 
 /** Lets time pass, waking the machine as it asks. */
 function runUntil(end: Instant): void {
-  for (let next = announcer.nextTimeout(); next !== undefined && next <= end; next = announcer.nextTimeout()) handle({ kind: "timeout" }, next);
+  for (
+    let next = announcer.nextTimeout();
+    next !== undefined && next <= end;
+    next = announcer.nextTimeout()
+  ) {
+    handle({ kind: "timeout" }, next);
+  }
 }
 
 beforeEach(() => {
@@ -42,7 +55,10 @@ describe("announcer", () => {
   test("says it for IPv6 as an unsolicited advertisement with Override, from the address itself to all nodes", () => {
     announcer = new Announcer(unsolicitedAdvertisement);
     handle({ kind: "interfaceUp", interfaceIndex: ETH0, mac: MAC }, 0);
-    const [output] = announcer.handle({ kind: "gained", address: "fd00::80", interfaceIndexes: [ETH0] }, 0);
+    const [output] = announcer.handle(
+      { kind: "gained", address: "fd00::80", interfaceIndexes: [ETH0] },
+      0,
+    );
     if (output === undefined) throw new Error("nothing said");
     expect(decodeNeighborMessage(output.bytes)).toEqual({
       kind: "advertisement",
@@ -59,11 +75,22 @@ describe("announcer", () => {
   });
 
   test("says it as a request for itself, to everybody", () => {
-    const [output] = announcer.handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
+    const [output] = announcer.handle(
+      { kind: "gained", address: VIP, interfaceIndexes: [ETH0] },
+      0,
+    );
     if (output === undefined) throw new Error("nothing sent");
     const packet = decodeArpPacket(output.bytes);
-    expect(packet).toMatchObject({ ethernetDestination: BROADCAST_MAC, ethernetSource: MAC, operation: ArpOperation.request, senderHardwareAddress: MAC, targetHardwareAddress: ZERO_MAC });
-    expect([packet.senderProtocolAddress, packet.targetProtocolAddress].map(formatIpAddress)).toEqual([VIP, VIP]);
+    expect(packet).toMatchObject({
+      ethernetDestination: BROADCAST_MAC,
+      ethernetSource: MAC,
+      operation: ArpOperation.request,
+      senderHardwareAddress: MAC,
+      targetHardwareAddress: ZERO_MAC,
+    });
+    expect(
+      [packet.senderProtocolAddress, packet.targetProtocolAddress].map(formatIpAddress),
+    ).toEqual([VIP, VIP]);
   });
 
   test("is silent at once when the address is lost", () => {
@@ -79,7 +106,8 @@ describe("announcer", () => {
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 40);
     runUntil(200_000);
-    const on = (index: number): Instant[] => sent.filter(({ interfaceIndex }) => interfaceIndex === index).map(({ at }) => at);
+    const on = (index: number): Instant[] =>
+      sent.filter(({ interfaceIndex }) => interfaceIndex === index).map(({ at }) => at);
     expect(on(ETH0)).toEqual(ANNOUNCE_SCHEDULE_MS);
     expect(on(ETH1)).toEqual(ANNOUNCE_SCHEDULE_MS.map((ms) => 40 + ms));
   });
@@ -90,7 +118,9 @@ describe("announcer", () => {
     sent = [];
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 40);
     runUntil(200_000);
-    expect(sent.map(({ at, interfaceIndex }) => [at, interfaceIndex])).toEqual(ANNOUNCE_SCHEDULE_MS.slice(1).map((at) => [at, ETH0]));
+    expect(sent.map(({ at, interfaceIndex }) => [at, interfaceIndex])).toEqual(
+      ANNOUNCE_SCHEDULE_MS.slice(1).map((at) => [at, ETH0]),
+    );
   });
 
   test("starts again on an interface with a new MAC", () => {
@@ -98,7 +128,10 @@ describe("announcer", () => {
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 0);
     sent = [];
     handle({ kind: "interfaceUp", interfaceIndex: ETH0, mac: MAC }, 40);
-    handle({ kind: "interfaceUp", interfaceIndex: ETH1, mac: parseMacAddress("02:00:00:00:00:0b") }, 40);
+    handle(
+      { kind: "interfaceUp", interfaceIndex: ETH1, mac: parseMacAddress("02:00:00:00:00:0b") },
+      40,
+    );
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 40);
     expect(sent.map(({ interfaceIndex }) => interfaceIndex)).toEqual([ETH1]);
   });

@@ -1,37 +1,47 @@
 /**
- * Announces the MAC of an address to the whole network. For IPv4, it sends gratuitous ARP (RFC 5227 §3, "ARP announcement"),
- * with the address as both sender and target. Requests and replies alternate, because some devices accept only one of them. For IPv6, it sends unsolicited neighbor advertisements
- * with Override (RFC 4861 §7.2.6) to all nodes. There is one machine per family, and only the frames differ.
+ * Announces the MAC of an address to the whole network. For IPv4, it sends gratuitous ARP (RFC 5227
+ * §3, "ARP announcement"), with the address as both sender and target. Requests and replies
+ * alternate, because some devices accept only one of them. For IPv6, it sends unsolicited neighbor
+ * advertisements with Override (RFC 4861 §7.2.6) to all nodes. There is one machine per family, and
+ * only the frames differ.
  *
- * Each interface has a schedule for each of its addresses, which ends after 30 s. If a switch wasn't ready when the address
- * moved, it receives one of the later announcements. Each interface has a limit of frames per second, because switches with
- * storm control drop frames above theirs. Further announcements wait.
+ * Each interface has a schedule for each of its addresses, which ends after 30 s. If a switch
+ * wasn't ready when the address moved, it receives one of the later announcements. Each interface
+ * has a limit of frames per second, because switches with storm control drop frames above theirs.
+ * Further announcements wait.
  */
 
-import type { Instant, Machine } from "../machine.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
-import { BROADCAST_MAC, ZERO_MAC } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
-import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
-import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
 import { Deadlines } from "../deadlines.ts";
-import { FrameBudget } from "./frame-budget.ts";
-import type { FrameLimit } from "./frame-budget.ts";
+import type { Instant, Machine } from "../machine.ts";
+import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
+import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
+import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
+import { FrameBudget, type FrameLimit } from "./frame-budget.ts";
 import { encodeNeighborMessage } from "./ndp-packet.ts";
 
 /** When an address is announced, in milliseconds after it was gained. */
-export const ANNOUNCE_SCHEDULE_MS: readonly number[] = [0, 50, 500, 1500, 3000, 6000, 12_000, 30_000];
+export const ANNOUNCE_SCHEDULE_MS: readonly number[] = [
+  0, 50, 500, 1500, 3000, 6000, 12_000, 30_000,
+];
 /** Announcements of one family that leave one interface. */
 export const ANNOUNCEMENT_LIMIT: FrameLimit = { perSecond: 500, burst: 10 };
 
 export type AnnouncerInput =
   /**
-   * This node has the address on exactly these interfaces. The schedule starts on interfaces that are up and didn't have it
-   * yet. Canonical text, of the machine's family.
+   * This node has the address on exactly these interfaces. The schedule starts on interfaces that
+   * are up and didn't have it yet. Canonical text, of the machine's family.
    */
-  | { readonly kind: "gained"; readonly address: string; readonly interfaceIndexes: readonly number[] }
+  | {
+      readonly kind: "gained";
+      readonly address: string;
+      readonly interfaceIndexes: readonly number[];
+    }
   | { readonly kind: "lost"; readonly address: string }
-  /** Nothing is announced there until the next "gained". If the interface had the same MAC before, its schedule continues. */
+  /**
+   * Nothing is announced there until the next "gained". If the interface had the same MAC before,
+   * its schedule continues.
+   */
   | { readonly kind: "interfaceUp"; readonly interfaceIndex: number; readonly mac: MacAddress }
   | { readonly kind: "interfaceDown"; readonly interfaceIndex: number }
   | { readonly kind: "timeout" };
@@ -56,7 +66,10 @@ interface Sender {
   readonly budget: FrameBudget;
 }
 
-/** The frame that announces the MAC of the address to the whole network. `step` counts the announcements of the address. */
+/**
+ * The frame that announces the MAC of the address to the whole network. `step` counts the
+ * announcements of the address.
+ */
 export type Announcement = (address: string, mac: MacAddress, step: number) => Uint8Array;
 
 export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
@@ -80,7 +93,9 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
         for (const sender of this.#senders.values()) forget(sender, input.address);
         break;
       case "interfaceUp":
-        if (this.#senders.get(input.interfaceIndex)?.mac !== input.mac) this.#senders.set(input.interfaceIndex, newSender(input.mac));
+        if (this.#senders.get(input.interfaceIndex)?.mac !== input.mac) {
+          this.#senders.set(input.interfaceIndex, newSender(input.mac));
+        }
         break;
       case "interfaceDown":
         this.#senders.delete(input.interfaceIndex);
@@ -89,7 +104,11 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
         break;
     }
     return [...this.#senders].flatMap(([interfaceIndex, sender]) =>
-      takeDue(sender, now).map(({ address, step }) => ({ interfaceIndex, bytes: this.#announcement(address, sender.mac, step), address })),
+      takeDue(sender, now).map(({ address, step }) => ({
+        interfaceIndex,
+        bytes: this.#announcement(address, sender.mac, step),
+        address,
+      })),
     );
   }
 
@@ -104,7 +123,12 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
 }
 
 function newSender(mac: MacAddress): Sender {
-  return { mac, announced: new Map(), deadlines: new Deadlines(), budget: new FrameBudget(ANNOUNCEMENT_LIMIT) };
+  return {
+    mac,
+    announced: new Map(),
+    deadlines: new Deadlines(),
+    budget: new FrameBudget(ANNOUNCEMENT_LIMIT),
+  };
 }
 
 function begin(sender: Sender, address: string, now: Instant): void {
@@ -118,7 +142,10 @@ function forget(sender: Sender, address: string): void {
 }
 
 /** The addresses to announce now. Those above the limit stay due. */
-function takeDue(sender: Sender, now: Instant): { readonly address: string; readonly step: number }[] {
+function takeDue(
+  sender: Sender,
+  now: Instant,
+): { readonly address: string; readonly step: number }[] {
   const due: { readonly address: string; readonly step: number }[] = [];
   while ((sender.deadlines.next() ?? Infinity) <= now && sender.budget.take(now)) {
     const address = sender.deadlines.takeDue(now) ?? "";
@@ -127,8 +154,11 @@ function takeDue(sender: Sender, now: Instant): { readonly address: string; read
     due.push({ address, step: announced.step });
     announced.step += 1;
     const offset = ANNOUNCE_SCHEDULE_MS[announced.step];
-    // After a late wake-up, missed steps become one, because the next one is at least a millisecond away.
-    if (offset !== undefined) sender.deadlines.set(address, Math.max(announced.gainedAt + offset, now + 1));
+    // After a late wake-up, missed steps become one, because the next one is at least a millisecond
+    // away.
+    if (offset !== undefined) {
+      sender.deadlines.set(address, Math.max(announced.gainedAt + offset, now + 1));
+    }
   }
   return due;
 }

@@ -1,16 +1,21 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
+import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
 import { loadVectors } from "../../test/vectors/load.ts";
 import { DecodeError } from "../wire/decode-error.ts";
-import { formatIpAddress } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
 import { macAddressFromBytes } from "../wire/mac-address.ts";
-import { ARP_FRAME_LENGTH, ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { ArpPacket } from "./arp-packet.ts";
+import {
+  ARP_FRAME_LENGTH,
+  ArpOperation,
+  type ArpPacket,
+  decodeArpPacket,
+  encodeArpPacket,
+} from "./arp-packet.ts";
 
 const mac = fc.uint8Array({ minLength: 6, maxLength: 6 }).map(macAddressFromBytes);
-const ipv4 = fc.bigInt({ min: 0n, max: 0xffffffffn }).map((value): IpAddress => ({ family: "IPv4", value }));
+const ipv4 = fc
+  .bigInt({ min: 0n, max: 0xffffffffn })
+  .map((value): IpAddress => ({ family: "IPv4", value }));
 const packet: fc.Arbitrary<ArpPacket> = fc.record({
   ethernetDestination: mac,
   ethernetSource: mac,
@@ -22,7 +27,11 @@ const packet: fc.Arbitrary<ArpPacket> = fc.record({
 });
 
 function readable(value: ArpPacket): unknown {
-  return { ...value, senderProtocolAddress: formatIpAddress(value.senderProtocolAddress), targetProtocolAddress: formatIpAddress(value.targetProtocolAddress) };
+  return {
+    ...value,
+    senderProtocolAddress: formatIpAddress(value.senderProtocolAddress),
+    targetProtocolAddress: formatIpAddress(value.targetProtocolAddress),
+  };
 }
 
 describe("ARP vectors", () => {
@@ -63,11 +72,18 @@ describe("ARP packet", () => {
   });
 
   test("any bytes are a packet or a DecodeError", () => {
-    const nearly = fc.tuple(packet, fc.nat({ max: ARP_FRAME_LENGTH }), fc.nat({ max: ARP_FRAME_LENGTH - 1 }), fc.nat({ max: 255 })).map(([value, length, at, byte]) => {
-      const bytes = encodeArpPacket(value).slice();
-      bytes[at] = byte;
-      return bytes.subarray(0, Math.max(length, 20));
-    });
+    const nearly = fc
+      .tuple(
+        packet,
+        fc.nat({ max: ARP_FRAME_LENGTH }),
+        fc.nat({ max: ARP_FRAME_LENGTH - 1 }),
+        fc.nat({ max: 255 }),
+      )
+      .map(([value, length, at, byte]) => {
+        const bytes = encodeArpPacket(value).slice();
+        bytes[at] = byte;
+        return bytes.subarray(0, Math.max(length, 20));
+      });
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 100 }), nearly), (bytes) => {
         try {
@@ -83,6 +99,8 @@ describe("ARP packet", () => {
   test("carries no IPv6 address", () => {
     const [value] = fc.sample(packet, 1);
     if (value === undefined) throw new Error("no sample");
-    expect(() => encodeArpPacket({ ...value, senderProtocolAddress: { family: "IPv6", value: 1n } })).toThrow(RangeError);
+    expect(() =>
+      encodeArpPacket({ ...value, senderProtocolAddress: { family: "IPv6", value: 1n } }),
+    ).toThrow(RangeError);
   });
 });

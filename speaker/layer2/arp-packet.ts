@@ -1,11 +1,17 @@
-/** Encodes and decodes ARP for IPv4 over Ethernet, including the Ethernet header. RFC 826, and RFC 894 for the frame. */
+/**
+ * Encodes and decodes ARP for IPv4 over Ethernet, including the Ethernet header. RFC 826, and RFC
+ * 894 for the frame.
+ */
 
-import { ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { type IpAddress, ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
+import {
+  MAC_LENGTH,
+  type MacAddress,
+  macAddressFromBytes,
+  macAddressToBytes,
+} from "../wire/mac-address.ts";
 
 export const ArpOperation = { request: 1, reply: 2 } as const;
 export type ArpOperation = (typeof ArpOperation)[keyof typeof ArpOperation];
@@ -27,12 +33,17 @@ const VLAN_ETHER_TYPES: readonly number[] = [0x8100, 0x88a8];
 const HARDWARE_ETHERNET = 1;
 const PROTOCOL_IPV4 = 0x0800;
 const IPV4_LENGTH = 4;
-/** Bytes of the Ethernet header and the packet, without the padding that a sender's hardware adds up to 60. */
+/**
+ * Bytes of the Ethernet header and the packet, without the padding that a sender's hardware adds up
+ * to 60.
+ */
 export const ARP_FRAME_LENGTH = 42;
 
 /**
- * Decodes an Ethernet frame with an ARP packet, and ignores the padding after it. Shape: at least 42 bytes. The checks are
- * in the order of RFC 826's "Packet Reception". A frame with a VLAN tag is rejected, because it belongs to another network.
+ * Decodes an Ethernet frame with an ARP packet, and ignores the padding after it. Shape: at least
+ * 42 bytes. The checks are in the order of RFC 826's "Packet Reception". A frame with a VLAN tag is
+ * rejected, because it belongs to another network.
+ *
  * @throws DecodeError when a rule is broken. The clause names the rule.
  */
 export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
@@ -40,19 +51,46 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
   const ethernetDestination = macAddressFromBytes(reader.bytes(MAC_LENGTH));
   const ethernetSource = macAddressFromBytes(reader.bytes(MAC_LENGTH));
   const etherType = reader.u16();
-  if (VLAN_ETHER_TYPES.includes(etherType)) throw reader.error("frame has a VLAN tag", "IEEE 802.1Q 9.6");
-  if (etherType !== ETHER_TYPE_ARP) throw reader.error(`EtherType 0x${etherType.toString(16)} is not ARP`, "RFC 826 Packet format");
+  if (VLAN_ETHER_TYPES.includes(etherType)) {
+    throw reader.error("frame has a VLAN tag", "IEEE 802.1Q 9.6");
+  }
+  if (etherType !== ETHER_TYPE_ARP) {
+    throw reader.error(`EtherType 0x${etherType.toString(16)} is not ARP`, "RFC 826 Packet format");
+  }
   const hardwareType = reader.u16();
-  if (hardwareType !== HARDWARE_ETHERNET) throw reader.error(`hardware type ${hardwareType} is not Ethernet`, "RFC 826 Packet Reception, ar$hrd");
+  if (hardwareType !== HARDWARE_ETHERNET) {
+    throw reader.error(
+      `hardware type ${hardwareType} is not Ethernet`,
+      "RFC 826 Packet Reception, ar$hrd",
+    );
+  }
   const protocolType = reader.u16();
-  if (protocolType !== PROTOCOL_IPV4) throw reader.error(`protocol type 0x${protocolType.toString(16)} is not IPv4`, "RFC 826 Packet Reception, ar$pro");
+  if (protocolType !== PROTOCOL_IPV4) {
+    throw reader.error(
+      `protocol type 0x${protocolType.toString(16)} is not IPv4`,
+      "RFC 826 Packet Reception, ar$pro",
+    );
+  }
   const hardwareLength = reader.u8();
-  if (hardwareLength !== MAC_LENGTH) throw reader.error(`hardware address length ${hardwareLength} is not 6`, "RFC 826 Packet Reception, ar$hln");
+  if (hardwareLength !== MAC_LENGTH) {
+    throw reader.error(
+      `hardware address length ${hardwareLength} is not 6`,
+      "RFC 826 Packet Reception, ar$hln",
+    );
+  }
   const protocolLength = reader.u8();
-  if (protocolLength !== IPV4_LENGTH) throw reader.error(`protocol address length ${protocolLength} is not 4`, "RFC 826 Packet Reception, ar$pln");
+  if (protocolLength !== IPV4_LENGTH) {
+    throw reader.error(
+      `protocol address length ${protocolLength} is not 4`,
+      "RFC 826 Packet Reception, ar$pln",
+    );
+  }
   const operation = reader.u16();
   if (operation !== ArpOperation.request && operation !== ArpOperation.reply) {
-    throw reader.error(`operation ${operation} is neither request nor reply`, "RFC 826 Packet Reception, ar$op");
+    throw reader.error(
+      `operation ${operation} is neither request nor reply`,
+      "RFC 826 Packet Reception, ar$op",
+    );
   }
   return {
     ethernetDestination,
@@ -65,7 +103,11 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
   };
 }
 
-/** Encodes a frame. Shape: 42 bytes, unpadded: the interface pads. @throws RangeError when a protocol address is not IPv4. */
+/**
+ * Encodes a frame. Shape: 42 bytes, unpadded: the interface pads.
+ *
+ * @throws RangeError when a protocol address is not IPv4.
+ */
 export function encodeArpPacket(packet: ArpPacket): Uint8Array {
   return new ByteWriter(ARP_FRAME_LENGTH)
     .bytes(macAddressToBytes(packet.ethernetDestination))

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-
 import { FrameBudget } from "./frame-budget.ts";
 
 test("allows a burst, then a steady rate, and no more than the limit in any second", () => {
@@ -7,7 +6,9 @@ test("allows a burst, then a steady rate, and no more than the limit in any seco
   const sent: number[] = [];
   for (let now = 0; now <= 5000; now += 10) while (budget.take(now)) sent.push(now);
   expect(sent.slice(0, 8)).toEqual([0, 0, 0, 0, 0, 200, 400, 600]);
-  for (const start of sent) expect(sent.filter((at) => at >= start && at < start + 1000).length).toBeLessThanOrEqual(10);
+  for (const start of sent) {
+    expect(sent.filter((at) => at >= start && at < start + 1000).length).toBeLessThanOrEqual(10);
+  }
 });
 
 test("tells when the next frame may leave", () => {

@@ -7,7 +7,10 @@ export interface FrameLimit {
   readonly burst: number;
 }
 
-/** The cost of a frame, minus a rounding error. Otherwise, a wake-up exactly at the refill could find 0.9999 and wait again. */
+/**
+ * The cost of a frame, minus a rounding error. Otherwise, a wake-up exactly at the refill could
+ * find 0.9999 and wait again.
+ */
 const ONE_FRAME = 1 - 1e-6;
 
 export class FrameBudget {

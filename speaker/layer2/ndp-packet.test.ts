@@ -1,26 +1,48 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { loadVectors } from "../../test/vectors/load.ts";
 import { DecodeError } from "../wire/decode-error.ts";
-import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
 import { isMulticast } from "../wire/ipv6-multicast.ts";
 import { macAddressFromBytes } from "../wire/mac-address.ts";
-import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import type { NeighborAdvertisement, NeighborMessage } from "./ndp-packet.ts";
+import {
+  decodeNeighborMessage,
+  encodeNeighborMessage,
+  type NeighborAdvertisement,
+  type NeighborMessage,
+} from "./ndp-packet.ts";
 
 const mac = fc.uint8Array({ minLength: 6, maxLength: 6 }).map(macAddressFromBytes);
 /** Any but the multicast ones and the unspecified one. */
-const ipv6 = fc.bigInt({ min: 1n, max: (0xffn << 120n) - 1n }).map((value): IpAddress => ({ family: "IPv6", value }));
-const headers = { ethernetDestination: mac, ethernetSource: mac, source: ipv6, destination: ipv6, target: ipv6, linkLayerAddress: fc.option(mac, { nil: undefined }) };
+const ipv6 = fc
+  .bigInt({ min: 1n, max: (0xffn << 120n) - 1n })
+  .map((value): IpAddress => ({ family: "IPv6", value }));
+const headers = {
+  ethernetDestination: mac,
+  ethernetSource: mac,
+  source: ipv6,
+  destination: ipv6,
+  target: ipv6,
+  linkLayerAddress: fc.option(mac, { nil: undefined }),
+};
 const message: fc.Arbitrary<NeighborMessage> = fc.oneof(
   fc.record({ kind: fc.constant("solicitation" as const), ...headers }),
-  fc.record({ kind: fc.constant("advertisement" as const), fromRouter: fc.boolean(), solicited: fc.boolean(), override: fc.boolean(), ...headers }),
+  fc.record({
+    kind: fc.constant("advertisement" as const),
+    fromRouter: fc.boolean(),
+    solicited: fc.boolean(),
+    override: fc.boolean(),
+    ...headers,
+  }),
 );
 
 function readable(value: NeighborMessage): unknown {
-  return { ...value, source: formatIpAddress(value.source), destination: formatIpAddress(value.destination), target: formatIpAddress(value.target) };
+  return {
+    ...value,
+    source: formatIpAddress(value.source),
+    destination: formatIpAddress(value.destination),
+    target: formatIpAddress(value.target),
+  };
 }
 
 describe("NDP vectors", () => {
@@ -48,7 +70,9 @@ describe("NDP vectors", () => {
     }
     const value = decodeNeighborMessage(frame);
     expect(readable(value)).toEqual(decoded);
-    if (!more.has(name)) expect(encodeNeighborMessage(value)).toEqual(frame.subarray(0, frame.length - padding));
+    if (!more.has(name)) {
+      expect(encodeNeighborMessage(value)).toEqual(frame.subarray(0, frame.length - padding));
+    }
   });
 });
 
@@ -56,7 +80,9 @@ describe("NDP message", () => {
   test("survives the way through its bytes, whatever padding follows", () => {
     fc.assert(
       fc.property(message, fc.uint8Array({ maxLength: 64 }), (value, padding) => {
-        expect(decodeNeighborMessage(Uint8Array.of(...encodeNeighborMessage(value), ...padding))).toEqual(value);
+        expect(
+          decodeNeighborMessage(Uint8Array.of(...encodeNeighborMessage(value), ...padding)),
+        ).toEqual(value);
       }),
     );
   });
@@ -74,11 +100,13 @@ describe("NDP message", () => {
   });
 
   test("any bytes are a message that lives through encoding, or a DecodeError", () => {
-    const nearly = fc.tuple(message, fc.nat({ max: 150 }), fc.nat({ max: 85 }), fc.nat({ max: 255 })).map(([value, length, at, byte]) => {
-      const frame = encodeNeighborMessage(value).slice();
-      if (at < frame.length) frame[at] = byte;
-      return frame.subarray(0, Math.max(length, 60));
-    });
+    const nearly = fc
+      .tuple(message, fc.nat({ max: 150 }), fc.nat({ max: 85 }), fc.nat({ max: 255 }))
+      .map(([value, length, at, byte]) => {
+        const frame = encodeNeighborMessage(value).slice();
+        if (at < frame.length) frame[at] = byte;
+        return frame.subarray(0, Math.max(length, 60));
+      });
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 150 }), nearly), (frame) => {
         try {
@@ -104,7 +132,11 @@ describe("NDP message", () => {
       solicited: true,
       override: true,
     };
-    expect(() => encodeNeighborMessage({ ...value, target: parseIpAddress("192.0.2.1") })).toThrow(RangeError);
-    expect(() => encodeNeighborMessage({ ...value, source: parseIpAddress("192.0.2.1") })).toThrow(RangeError);
+    expect(() => encodeNeighborMessage({ ...value, target: parseIpAddress("192.0.2.1") })).toThrow(
+      RangeError,
+    );
+    expect(() => encodeNeighborMessage({ ...value, source: parseIpAddress("192.0.2.1") })).toThrow(
+      RangeError,
+    );
   });
 });

@@ -1,16 +1,20 @@
 /**
- * Encodes and decodes neighbor solicitations and advertisements over Ethernet, including all headers. RFC 4861 §4.3, §4.4
- * and §4.6; RFC 8200 §3 for the header, RFC 4443 §2.3 for the checksum, RFC 2464 §3 for the frame.
+ * Encodes and decodes neighbor solicitations and advertisements over Ethernet, including all
+ * headers. RFC 4861 §4.3, §4.4 and §4.6; RFC 8200 §3 for the header, RFC 4443 §2.3 for the
+ * checksum, RFC 2464 §3 for the frame.
  */
 
+import { type IpAddress, ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
-import { ipAddressFromBytes, ipAddressToBytes } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
 import { internetChecksum } from "../wire/internet-checksum.ts";
 import { isMulticast, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
-import { MAC_LENGTH, macAddressFromBytes, macAddressToBytes } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
+import {
+  MAC_LENGTH,
+  type MacAddress,
+  macAddressFromBytes,
+  macAddressToBytes,
+} from "../wire/mac-address.ts";
 
 interface NeighborHeaders {
   readonly ethernetDestination: MacAddress;
@@ -20,7 +24,10 @@ interface NeighborHeaders {
   readonly destination: IpAddress;
   /** The requested or announced address. */
   readonly target: IpAddress;
-  /** The MAC address in the option for it: the source's in a solicitation, the target's in an advertisement. Other options are ignored. */
+  /**
+   * The MAC address in the option for it: the source's in a solicitation, the target's in an
+   * advertisement. Other options are ignored.
+   */
   readonly linkLayerAddress?: MacAddress | undefined;
 }
 
@@ -49,7 +56,10 @@ const ETHERNET_HEADER_LENGTH = 14;
 const IPV6_HEADER_LENGTH = 40;
 const IP_VERSION = 6;
 const NEXT_HEADER_ICMPV6 = 58;
-/** Each router reduces it by one, so a packet with the full value comes from this network. RFC 4861 §7.1. */
+/**
+ * Each router reduces it by one, so a packet with the full value comes from this network. RFC 4861
+ * §7.1.
+ */
 const HOP_LIMIT = 255;
 const ICMP_SOLICITATION = 135;
 const ICMP_ADVERTISEMENT = 136;
@@ -68,9 +78,11 @@ const OPTION_HEADER_LENGTH = 2;
 const PACKET_CLAUSE = "RFC 8200 3";
 
 /**
- * Decodes an Ethernet frame with a neighbor solicitation or advertisement, and ignores the padding after it. Makes all
- * checks of RFC 4861 §7.1.1 and §7.1.2. Extension headers are rejected, because these messages don't have any, and fragments
- * are forbidden (RFC 6980 §5). A frame with a VLAN tag belongs to another network.
+ * Decodes an Ethernet frame with a neighbor solicitation or advertisement, and ignores the padding
+ * after it. Makes all checks of RFC 4861 §7.1.1 and §7.1.2. Extension headers are rejected, because
+ * these messages don't have any, and fragments are forbidden (RFC 6980 §5). A frame with a VLAN tag
+ * belongs to another network.
+ *
  * @throws DecodeError when a rule is broken. The clause names the rule.
  */
 export function decodeNeighborMessage(bytes: Uint8Array): NeighborMessage {
@@ -78,13 +90,19 @@ export function decodeNeighborMessage(bytes: Uint8Array): NeighborMessage {
   const ethernetDestination = macAddressFromBytes(reader.bytes(MAC_LENGTH));
   const ethernetSource = macAddressFromBytes(reader.bytes(MAC_LENGTH));
   const etherType = reader.u16();
-  if (VLAN_ETHER_TYPES.includes(etherType)) throw reader.error("frame has a VLAN tag", "IEEE 802.1Q 9.6");
-  if (etherType !== ETHER_TYPE_IPV6) throw reader.error(`EtherType 0x${etherType.toString(16)} is not IPv6`, "RFC 2464 3");
+  if (VLAN_ETHER_TYPES.includes(etherType)) {
+    throw reader.error("frame has a VLAN tag", "IEEE 802.1Q 9.6");
+  }
+  if (etherType !== ETHER_TYPE_IPV6) {
+    throw reader.error(`EtherType 0x${etherType.toString(16)} is not IPv6`, "RFC 2464 3");
+  }
   const version = reader.u32() >>> 28;
   if (version !== IP_VERSION) throw reader.error(`version ${version} is not 6`);
   const length = reader.u16();
   const nextHeader = reader.u8();
-  if (nextHeader !== NEXT_HEADER_ICMPV6) throw reader.error(`next header ${nextHeader} is not ICMPv6`, "RFC 4443 2.1");
+  if (nextHeader !== NEXT_HEADER_ICMPV6) {
+    throw reader.error(`next header ${nextHeader} is not ICMPv6`, "RFC 4443 2.1");
+  }
   const hopLimit = reader.u8();
   const source = ipAddressFromBytes(reader.bytes(ADDRESS_LENGTH));
   const destination = ipAddressFromBytes(reader.bytes(ADDRESS_LENGTH));
@@ -96,35 +114,75 @@ export function decodeNeighborMessage(bytes: Uint8Array): NeighborMessage {
   return { ethernetDestination, ethernetSource, source, destination, ...message };
 }
 
-type Message = Pick<NeighborSolicitation, "kind" | "target" | "linkLayerAddress"> | Pick<NeighborAdvertisement, "kind" | "target" | "linkLayerAddress" | "fromRouter" | "solicited" | "override">;
+type Message =
+  | Pick<NeighborSolicitation, "kind" | "target" | "linkLayerAddress">
+  | Pick<
+      NeighborAdvertisement,
+      "kind" | "target" | "linkLayerAddress" | "fromRouter" | "solicited" | "override"
+    >;
 
-function decodeMessage(reader: ByteReader, packet: { readonly source: IpAddress; readonly destination: IpAddress; readonly hopLimit: number }): Message {
+function decodeMessage(
+  reader: ByteReader,
+  packet: {
+    readonly source: IpAddress;
+    readonly destination: IpAddress;
+    readonly hopLimit: number;
+  },
+): Message {
   const type = reader.u8();
-  if (type !== ICMP_SOLICITATION && type !== ICMP_ADVERTISEMENT) throw reader.error(`ICMP type ${type} is neither solicitation nor advertisement`, "RFC 4861 4");
+  if (type !== ICMP_SOLICITATION && type !== ICMP_ADVERTISEMENT) {
+    throw reader.error(`ICMP type ${type} is neither solicitation nor advertisement`, "RFC 4861 4");
+  }
   const clause = type === ICMP_SOLICITATION ? "RFC 4861 7.1.1" : "RFC 4861 7.1.2";
-  if (packet.hopLimit !== HOP_LIMIT) throw reader.error(`hop limit ${packet.hopLimit} is not 255`, clause);
+  if (packet.hopLimit !== HOP_LIMIT) {
+    throw reader.error(`hop limit ${packet.hopLimit} is not 255`, clause);
+  }
   const code = reader.u8();
   if (code !== 0) throw reader.error(`code ${code} is not 0`, clause);
-  if (reader.remaining < MESSAGE_LENGTH - 2) throw reader.error(`message of ${reader.remaining + 2} bytes is shorter than 24`, clause);
+  if (reader.remaining < MESSAGE_LENGTH - 2) {
+    throw reader.error(`message of ${reader.remaining + 2} bytes is shorter than 24`, clause);
+  }
   reader.skip(2);
   const flags = reader.u32();
   const target = ipAddressFromBytes(reader.bytes(ADDRESS_LENGTH));
   if (isMulticast(target)) throw reader.error("target is a multicast address", clause);
-  const linkLayerAddress = readLinkLayerAddress(reader, { type: LINK_LAYER_ADDRESS[type === ICMP_SOLICITATION ? "solicitation" : "advertisement"], clause });
+  const linkLayerAddress = readLinkLayerAddress(reader, {
+    type: LINK_LAYER_ADDRESS[type === ICMP_SOLICITATION ? "solicitation" : "advertisement"],
+    clause,
+  });
   if (type === ICMP_ADVERTISEMENT) {
     const solicited = (flags & SOLICITED_FLAG) !== 0;
-    if (solicited && isMulticast(packet.destination)) throw reader.error("says to all that it was solicited", clause);
-    return { kind: "advertisement", fromRouter: (flags & ROUTER_FLAG) !== 0, solicited, override: (flags & OVERRIDE_FLAG) !== 0, target, linkLayerAddress };
+    if (solicited && isMulticast(packet.destination)) {
+      throw reader.error("says to all that it was solicited", clause);
+    }
+    return {
+      kind: "advertisement",
+      fromRouter: (flags & ROUTER_FLAG) !== 0,
+      solicited,
+      override: (flags & OVERRIDE_FLAG) !== 0,
+      target,
+      linkLayerAddress,
+    };
   }
   if (packet.source.value === 0n) {
-    if (packet.destination.value !== solicitedNodeGroup(target).value) throw reader.error("probe is not for the target's solicited-node group", clause);
-    if (linkLayerAddress !== undefined) throw reader.error("probe has a source link-layer address", clause);
+    if (packet.destination.value !== solicitedNodeGroup(target).value) {
+      throw reader.error("probe is not for the target's solicited-node group", clause);
+    }
+    if (linkLayerAddress !== undefined) {
+      throw reader.error("probe has a source link-layer address", clause);
+    }
   }
   return { kind: "solicitation", target, linkLayerAddress };
 }
 
-/** Reads all options, and returns the address in those of the type. One of another length isn't for Ethernet. */
-function readLinkLayerAddress(reader: ByteReader, { type, clause }: { readonly type: number; readonly clause: string }): MacAddress | undefined {
+/**
+ * Reads all options, and returns the address in those of the type. One of another length isn't for
+ * Ethernet.
+ */
+function readLinkLayerAddress(
+  reader: ByteReader,
+  { type, clause }: { readonly type: number; readonly clause: string },
+): MacAddress | undefined {
   let address: MacAddress | undefined;
   while (reader.remaining > 0) {
     const optionType = reader.u8();
@@ -132,7 +190,12 @@ function readLinkLayerAddress(reader: ByteReader, { type, clause }: { readonly t
     const units = reader.u8();
     if (units === 0) throw reader.error("option of length 0", clause);
     const length = units * OPTION_UNIT - OPTION_HEADER_LENGTH;
-    if (length > reader.remaining) throw reader.error(`option of ${length} bytes where ${reader.remaining} are left`, "RFC 4861 4.6");
+    if (length > reader.remaining) {
+      throw reader.error(
+        `option of ${length} bytes where ${reader.remaining} are left`,
+        "RFC 4861 4.6",
+      );
+    }
     const value = reader.bytes(length);
     if (optionType === type && length === MAC_LENGTH) address = macAddressFromBytes(value);
   }
@@ -140,8 +203,9 @@ function readLinkLayerAddress(reader: ByteReader, { type, clause }: { readonly t
 }
 
 /**
- * Encodes a frame without padding. With one link-layer address, it has 86 bytes, which needs none. Sets hop limit, checksum,
- * and reserved fields. Traffic class and flow label are 0.
+ * Encodes a frame without padding. With one link-layer address, it has 86 bytes, which needs none.
+ * Sets hop limit, checksum, and reserved fields. Traffic class and flow label are 0.
+ *
  * @throws RangeError when an address isn't IPv6
  */
 export function encodeNeighborMessage(message: NeighborMessage): Uint8Array {
@@ -164,7 +228,9 @@ export function encodeNeighborMessage(message: NeighborMessage): Uint8Array {
     .u16(0)
     .u32(flagsOf(message))
     .bytes(ipv6Bytes(message.target));
-  if (linkLayerAddress !== undefined) writer.u8(LINK_LAYER_ADDRESS[message.kind]).u8(1).bytes(macAddressToBytes(linkLayerAddress));
+  if (linkLayerAddress !== undefined) {
+    writer.u8(LINK_LAYER_ADDRESS[message.kind]).u8(1).bytes(macAddressToBytes(linkLayerAddress));
+  }
   const frame = writer.finish();
   const packet = frame.subarray(ETHERNET_HEADER_LENGTH + IPV6_HEADER_LENGTH);
   const sum = checksum(packet, message.source, message.destination);
@@ -174,15 +240,29 @@ export function encodeNeighborMessage(message: NeighborMessage): Uint8Array {
 
 function flagsOf(message: NeighborMessage): number {
   if (message.kind === "solicitation") return 0;
-  return (message.fromRouter ? ROUTER_FLAG : 0) + (message.solicited ? SOLICITED_FLAG : 0) + (message.override ? OVERRIDE_FLAG : 0);
+  return (
+    (message.fromRouter ? ROUTER_FLAG : 0) +
+    (message.solicited ? SOLICITED_FLAG : 0) +
+    (message.override ? OVERRIDE_FLAG : 0)
+  );
 }
 
 function ipv6Bytes(address: IpAddress): Uint8Array {
-  if (address.family !== "IPv6") throw new RangeError("neighbor discovery carries IPv6 addresses only");
+  if (address.family !== "IPv6") {
+    throw new RangeError("neighbor discovery carries IPv6 addresses only");
+  }
   return ipAddressToBytes(address);
 }
 
-/** The checksum over the message and the pseudo-header. It's 0 for a message with a correct checksum. RFC 8200 §8.1. */
+/**
+ * The checksum over the message and the pseudo-header. It's 0 for a message with a correct
+ * checksum. RFC 8200 §8.1.
+ */
 function checksum(message: Uint8Array, source: IpAddress, destination: IpAddress): number {
-  return internetChecksum(message.length + NEXT_HEADER_ICMPV6, ipAddressToBytes(source), ipAddressToBytes(destination), message);
+  return internetChecksum(
+    message.length + NEXT_HEADER_ICMPV6,
+    ipAddressToBytes(source),
+    ipAddressToBytes(destination),
+    message,
+  );
 }

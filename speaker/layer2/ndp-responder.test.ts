@@ -1,11 +1,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import type { NeighborMessage, NeighborSolicitation } from "./ndp-packet.ts";
+import {
+  decodeNeighborMessage,
+  encodeNeighborMessage,
+  type NeighborMessage,
+  type NeighborSolicitation,
+} from "./ndp-packet.ts";
 import { answerNeighbor } from "./ndp-responder.ts";
 import type { Answer, Receiver } from "./responder.ts";
 
@@ -26,7 +29,10 @@ const plain: NeighborSolicitation = {
   target: parseIpAddress(VIP),
   linkLayerAddress: ASKER,
 };
-const probe: Partial<NeighborSolicitation> = { source: parseIpAddress("::"), linkLayerAddress: undefined };
+const probe: Partial<NeighborSolicitation> = {
+  source: parseIpAddress("::"),
+  linkLayerAddress: undefined,
+};
 
 const macFor: Receiver["macFor"] = (address) => (address === VIP ? OWN : undefined);
 
@@ -34,7 +40,10 @@ function handle(message: NeighborMessage, receiver: Partial<Receiver> = {}): Ans
   return answerNeighbor(encodeNeighborMessage(message), { mac: OWN, macFor, ...receiver });
 }
 
-function answerTo(change: Partial<NeighborSolicitation>, receiver: Partial<Receiver> = {}): NeighborMessage {
+function answerTo(
+  change: Partial<NeighborSolicitation>,
+  receiver: Partial<Receiver> = {},
+): NeighborMessage {
   const output = handle({ ...plain, ...change }, receiver);
   if (output.kind !== "frame") throw new Error(`no answer: ${JSON.stringify(output)}`);
   return decodeNeighborMessage(output.bytes);
@@ -58,12 +67,25 @@ describe("NDP responder", () => {
   });
 
   test("answers a probe to all nodes, without the solicited flag", () => {
-    const expected = { ethernetDestination: "33:33:00:00:00:01", source: parseIpAddress(VIP), destination: parseIpAddress("ff02::1"), solicited: false, override: true, fromRouter: false };
+    const expected = {
+      ethernetDestination: "33:33:00:00:00:01",
+      source: parseIpAddress(VIP),
+      destination: parseIpAddress("ff02::1"),
+      solicited: false,
+      override: true,
+      fromRouter: false,
+    };
     expect(answerTo(probe)).toMatchObject({ ...expected, linkLayerAddress: OWN });
   });
 
   test("answers a question sent to it alone, as a neighbor's kernel asks whether it is still there", () => {
-    expect(answerTo({ ethernetDestination: OWN, destination: parseIpAddress(VIP), linkLayerAddress: undefined })).toMatchObject({ ethernetDestination: ASKER });
+    expect(
+      answerTo({
+        ethernetDestination: OWN,
+        destination: parseIpAddress(VIP),
+        linkLayerAddress: undefined,
+      }),
+    ).toMatchObject({ ethernetDestination: ASKER });
   });
 
   test.each([
@@ -75,14 +97,51 @@ describe("NDP responder", () => {
   });
 
   test.each<[string, NeighborMessage, Partial<Receiver>, object]>([
-    ["for another station", { ...plain, ethernetDestination: OTHER_OWN }, {}, { reason: "notForUs" }],
+    [
+      "for another station",
+      { ...plain, ethernetDestination: OTHER_OWN },
+      {},
+      { reason: "notForUs" },
+    ],
     ["by broadcast", { ...plain, ethernetDestination: BROADCAST_MAC }, {}, { reason: "notForUs" }],
-    ["that is an advertisement", { ...plain, kind: "advertisement", destination: parseIpAddress(VIP), fromRouter: false, solicited: true, override: true }, {}, { reason: "notRequest" }],
-    ["for an address of the same group that is not ours", { ...plain, target: parseIpAddress(NEIGHBOR) }, {}, { reason: "notOwner" }],
-    ["on an interface where it is not announced", plain, { macFor: () => "elsewhere" }, { reason: "notOnInterface", address: VIP }],
-    ["from another that has the address", { ...plain, source: parseIpAddress(VIP) }, {}, { reason: "announcement", address: VIP }],
+    [
+      "that is an advertisement",
+      {
+        ...plain,
+        kind: "advertisement",
+        destination: parseIpAddress(VIP),
+        fromRouter: false,
+        solicited: true,
+        override: true,
+      },
+      {},
+      { reason: "notRequest" },
+    ],
+    [
+      "for an address of the same group that is not ours",
+      { ...plain, target: parseIpAddress(NEIGHBOR) },
+      {},
+      { reason: "notOwner" },
+    ],
+    [
+      "on an interface where it is not announced",
+      plain,
+      { macFor: () => "elsewhere" },
+      { reason: "notOnInterface", address: VIP },
+    ],
+    [
+      "from another that has the address",
+      { ...plain, source: parseIpAddress(VIP) },
+      {},
+      { reason: "announcement", address: VIP },
+    ],
     ["that is our own come back", { ...plain, ethernetSource: OWN }, {}, { reason: "ownFrame" }],
-    ["from no station", { ...plain, ethernetSource: BROADCAST_MAC, linkLayerAddress: undefined }, {}, { reason: "malformed", address: VIP }],
+    [
+      "from no station",
+      { ...plain, ethernetSource: BROADCAST_MAC, linkLayerAddress: undefined },
+      {},
+      { reason: "malformed", address: VIP },
+    ],
   ])("does not answer a frame %s", (_name, message, receiver, expected) => {
     expect(handle(message, receiver)).toEqual({ kind: "dropped", ...expected });
   });
@@ -90,25 +149,50 @@ describe("NDP responder", () => {
   test("does not answer what RFC 4861 wants dropped", () => {
     const bytes = encodeNeighborMessage(plain).slice();
     bytes[21] = 254;
-    expect(answerNeighbor(bytes, { mac: OWN, macFor })).toEqual({ kind: "dropped", reason: "malformed" });
+    expect(answerNeighbor(bytes, { mac: OWN, macFor })).toEqual({
+      kind: "dropped",
+      reason: "malformed",
+    });
   });
 
   test("names the other node that it stands in for, without replacing what that node said", () => {
-    expect(answerTo({}, { macFor: () => OTHER_OWN })).toMatchObject({ ethernetSource: OWN, override: false, linkLayerAddress: OTHER_OWN });
+    expect(answerTo({}, { macFor: () => OTHER_OWN })).toMatchObject({
+      ethernetSource: OWN,
+      override: false,
+      linkLayerAddress: OTHER_OWN,
+    });
   });
 
   test("any bytes are read without an error, and an answer only ever names an address of this node and our MAC", () => {
     const address = fc.constantFrom(VIP, NEIGHBOR, "::", "fd00::1").map(parseIpAddress);
-    const mac = fc.constantFrom(OWN, OTHER_OWN, ASKER, BROADCAST_MAC, ZERO_MAC, plain.ethernetDestination);
+    const mac = fc.constantFrom(
+      OWN,
+      OTHER_OWN,
+      ASKER,
+      BROADCAST_MAC,
+      ZERO_MAC,
+      plain.ethernetDestination,
+    );
     const frame = fc
-      .record({ ethernetDestination: mac, ethernetSource: mac, source: address, target: address, linkLayerAddress: fc.option(mac, { nil: undefined }) })
+      .record({
+        ethernetDestination: mac,
+        ethernetSource: mac,
+        source: address,
+        target: address,
+        linkLayerAddress: fc.option(mac, { nil: undefined }),
+      })
       .map((change) => encodeNeighborMessage({ ...plain, ...change }));
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 120 }), frame), (bytes) => {
         const output = answerNeighbor(bytes, { mac: OWN, macFor });
         if (output.kind !== "frame") return;
         const answer = decodeNeighborMessage(output.bytes);
-        expect([answer.kind, formatIpAddress(answer.source), formatIpAddress(answer.target), answer.ethernetSource]).toEqual(["advertisement", VIP, VIP, OWN]);
+        expect([
+          answer.kind,
+          formatIpAddress(answer.source),
+          formatIpAddress(answer.target),
+          answer.ethernetSource,
+        ]).toEqual(["advertisement", VIP, VIP, OWN]);
         expect(answer.linkLayerAddress).toBe(OWN);
       }),
     );

@@ -1,23 +1,27 @@
 /**
- * Answers neighbor solicitations for the addresses that this node announces. RFC 4861 §7.2.3 and §7.2.4; RFC 4862 §5.4 and
- * RFC 7527 for probes.
+ * Answers neighbor solicitations for the addresses that this node announces. RFC 4861 §7.2.3 and
+ * §7.2.4; RFC 4862 §5.4 and RFC 7527 for probes.
  *
- * The answer leaves through the same interface as the solicitation, with that interface's MAC. Its source is the address
- * itself, and its flags are S and O but not R, as if the kernel had the address. It goes only to the sender. A probe for duplicates (source "::")
- * has no sender, so the answer goes to all nodes, without S. It shows the other host that the address is in use.
+ * The answer leaves through the same interface as the solicitation, with that interface's MAC. Its
+ * source is the address itself, and its flags are S and O but not R, as if the kernel had the
+ * address. It goes only to the sender. A probe for duplicates (source "::") has no sender, so the
+ * answer goes to all nodes, without S. It shows the other host that the address is in use.
  *
- * A nonce in a probe makes no difference, because this node sends no probes, and recognizes its own frames by the MAC. A
- * solicitation with the same source and target is ignored. The MAC in the solicitation is used for the answer if it belongs
- * to one host, and isn't stored.
+ * A nonce in a probe makes no difference, because this node sends no probes, and recognizes its own
+ * frames by the MAC. A solicitation with the same source and target is ignored. The MAC in the
+ * solicitation is used for the answer if it belongs to one host, and isn't stored.
  */
 
-import { DecodeError } from "../wire/decode-error.ts";
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
 import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
-import { macAddressToBytes, ZERO_MAC } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
-import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import type { NeighborMessage, NeighborSolicitation } from "./ndp-packet.ts";
+import { type MacAddress, macAddressToBytes, ZERO_MAC } from "../wire/mac-address.ts";
+import {
+  decodeNeighborMessage,
+  encodeNeighborMessage,
+  type NeighborMessage,
+  type NeighborSolicitation,
+} from "./ndp-packet.ts";
 import type { Answer, Receiver } from "./responder.ts";
 
 const MULTICAST_PREFIX = "33:33:";
@@ -33,7 +37,9 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
   }
   if (solicitation.kind !== "solicitation") return { kind: "dropped", reason: "notRequest" };
   const { ethernetDestination, ethernetSource, source, target } = solicitation;
-  if (ethernetDestination !== mac && !ethernetDestination.startsWith(MULTICAST_PREFIX)) return { kind: "dropped", reason: "notForUs" };
+  if (ethernetDestination !== mac && !ethernetDestination.startsWith(MULTICAST_PREFIX)) {
+    return { kind: "dropped", reason: "notForUs" };
+  }
   if (ethernetSource === mac) return { kind: "dropped", reason: "ownFrame" };
   const address = formatIpAddress(target);
   const answered = macFor(address);
@@ -60,7 +66,10 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
 }
 
 /** The sender's MAC from the message, or from the frame. Undefined if neither belongs to one host. */
-function macOfAsker({ linkLayerAddress, ethernetSource }: NeighborSolicitation): MacAddress | undefined {
+function macOfAsker({
+  linkLayerAddress,
+  ethernetSource,
+}: NeighborSolicitation): MacAddress | undefined {
   return [linkLayerAddress, ethernetSource].find((mac) => mac !== undefined && isStation(mac));
 }
 

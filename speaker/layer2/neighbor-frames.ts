@@ -1,10 +1,12 @@
-/** Encodes questions to neighbors, and decodes the answers: ARP for IPv4, neighbor discovery for IPv6. */
+/**
+ * Encodes questions to neighbors, and decodes the answers: ARP for IPv4, neighbor discovery for
+ * IPv6.
+ */
 
-import { DecodeError } from "../wire/decode-error.ts";
 import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
 import { isLinkLocal, multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
-import { BROADCAST_MAC, ZERO_MAC } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
+import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import { isStation } from "./ndp-responder.ts";
@@ -32,8 +34,8 @@ export interface NeighborAnswer {
 }
 
 /**
- * No machine has this address (RFC 2544 reserves it for benchmarks). A router that answers for it answers for everything (proxy
- * ARP), so its other answers say nothing either.
+ * No machine has this address (RFC 2544 reserves it for benchmarks). A router that answers for it
+ * answers for everything (proxy ARP), so its other answers say nothing either.
  */
 export const CONTROL_ADDRESS = "198.18.77.77";
 
@@ -48,15 +50,20 @@ export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
 }
 
 /** This host's address in the target's subnet. */
-export function ownAddressFor(subnets: readonly Subnet[], target: IpAddress): IpAddress | undefined {
-  return subnets.find(({ own, mask }) => own.family === target.family && (own.value & mask) === (target.value & mask))?.own;
+export function ownAddressFor(
+  subnets: readonly Subnet[],
+  target: IpAddress,
+): IpAddress | undefined {
+  return subnets.find(
+    ({ own, mask }) => own.family === target.family && (own.value & mask) === (target.value & mask),
+  )?.own;
 }
 
 /**
- * The question. Its sender is an address of this host, if possible in the target's subnet. Switches that answer for known hosts (ARP
- * suppression) don't pass on a probe, whose sender is 0.0.0.0.
- * Neighbor discovery uses the link-local address, because a probe could make a starting host give up its address (RFC 4862
- * §5.4.3). Undefined if an interface has no IPv6 address.
+ * The question. Its sender is an address of this host, if possible in the target's subnet. Switches
+ * that answer for known hosts (ARP suppression) don't pass on a probe, whose sender is 0.0.0.0.
+ * Neighbor discovery uses the link-local address, because a probe could make a starting host give
+ * up its address (RFC 4862 §5.4.3). Undefined if an interface has no IPv6 address.
  */
 export function encodeQuestion(question: Question): Uint8Array | undefined {
   const { target, mac, subnets, to } = question;
@@ -67,7 +74,8 @@ export function encodeQuestion(question: Question): Uint8Array | undefined {
       ethernetSource: mac,
       operation: ArpOperation.request,
       senderHardwareAddress: mac,
-      senderProtocolAddress: own ?? subnets.find((subnet) => subnet.own.family === "IPv4")?.own ?? UNSPECIFIED,
+      senderProtocolAddress:
+        own ?? subnets.find((subnet) => subnet.own.family === "IPv4")?.own ?? UNSPECIFIED,
       targetHardwareAddress: ZERO_MAC,
       targetProtocolAddress: target,
     });
@@ -89,7 +97,13 @@ export function encodeQuestion(question: Question): Uint8Array | undefined {
 /** The answer in a frame, if it's a valid one. The frame can contain anything. */
 export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighborAnswer | undefined {
   // Most frames are questions, which don't need to be decoded here.
-  if (isIpv6 ? bytes[ICMP_TYPE_OFFSET] !== NEIGHBOR_ADVERTISEMENT : bytes[ARP_OPERATION_LOW_BYTE] !== ArpOperation.reply) return undefined;
+  if (
+    isIpv6
+      ? bytes[ICMP_TYPE_OFFSET] !== NEIGHBOR_ADVERTISEMENT
+      : bytes[ARP_OPERATION_LOW_BYTE] !== ArpOperation.reply
+  ) {
+    return undefined;
+  }
   try {
     return isIpv6 ? advertisementIn(bytes) : replyIn(bytes);
   } catch (error) {
@@ -99,15 +113,27 @@ export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighborAnswer
 }
 
 function replyIn(bytes: Uint8Array): NeighborAnswer | undefined {
-  const { operation, ethernetDestination, senderProtocolAddress: target, senderHardwareAddress: mac } = decodeArpPacket(bytes);
+  const {
+    operation,
+    ethernetDestination,
+    senderProtocolAddress: target,
+    senderHardwareAddress: mac,
+  } = decodeArpPacket(bytes);
   const isSomebody = mac !== BROADCAST_MAC && mac !== ZERO_MAC;
-  return operation === ArpOperation.reply && isSomebody ? { ethernetDestination, target, mac } : undefined;
+  return operation === ArpOperation.reply && isSomebody
+    ? { ethernetDestination, target, mac }
+    : undefined;
 }
 
-/** Only solicited answers count. Without a MAC of its own, the answer comes from the announced address (RFC 4861 §4.4). */
+/**
+ * Only solicited answers count. Without a MAC of its own, the answer comes from the announced
+ * address (RFC 4861 §4.4).
+ */
 function advertisementIn(bytes: Uint8Array): NeighborAnswer | undefined {
   const message = decodeNeighborMessage(bytes);
   if (message.kind !== "advertisement" || !message.solicited) return undefined;
   const mac = message.linkLayerAddress ?? message.ethernetSource;
-  return isStation(mac) ? { ethernetDestination: message.ethernetDestination, target: message.target, mac } : undefined;
+  return isStation(mac)
+    ? { ethernetDestination: message.ethernetDestination, target: message.target, mac }
+    : undefined;
 }

@@ -1,10 +1,20 @@
 import { expect, test } from "vitest";
-
 import { parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import { networkInterfaces, MAX_ANNOUNCING_INTERFACES } from "./network-interface.ts";
-import type { LinkState } from "./network-interface.ts";
+import {
+  type LinkState,
+  MAX_ANNOUNCING_INTERFACES,
+  networkInterfaces,
+} from "./network-interface.ts";
 
-const good: LinkState = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: parseMacAddress("02:00:00:00:00:0a") };
+const good: LinkState = {
+  index: 2,
+  name: "eth0",
+  up: true,
+  carrier: true,
+  broadcast: true,
+  noArp: false,
+  mac: parseMacAddress("02:00:00:00:00:0a"),
+};
 const { mac: _mac, ...withoutMac } = good;
 
 test.each<[string | undefined, LinkState]>([
@@ -24,7 +34,11 @@ test.each<[string | undefined, LinkState]>([
 });
 
 test("no more interfaces announce than there may be sockets", () => {
-  const links = Array.from({ length: MAX_ANNOUNCING_INTERFACES + 1 }, (_, index) => ({ ...good, index: index + 1, name: `eth${index}` }));
+  const links = Array.from({ length: MAX_ANNOUNCING_INTERFACES + 1 }, (_, index) => ({
+    ...good,
+    index: index + 1,
+    name: `eth${index}`,
+  }));
   const facts = networkInterfaces(links, []);
   expect(facts.filter(({ usable }) => usable)).toHaveLength(MAX_ANNOUNCING_INTERFACES);
   expect(facts.at(-1)?.reason).toBe("tooMany");

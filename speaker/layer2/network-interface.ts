@@ -2,8 +2,7 @@
 
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../wire/ipv6-multicast.ts";
-import { ZERO_MAC } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
+import { type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 
 /** An address of this node, as canonical text. */
 export interface OwnAddress {
@@ -17,17 +16,37 @@ export interface NetworkInterface {
   readonly index: number;
   /** Lower case with colons. */
   readonly mac: string;
-  /** Its IPv6 link-local address as canonical text. Without one, the interface can't announce IPv6 addresses. */
+  /**
+   * Its IPv6 link-local address as canonical text. Without one, the interface can't announce IPv6
+   * addresses.
+   */
   readonly linkLocal?: string;
   readonly addresses?: readonly OwnAddress[];
-  /** Up, with carrier, supports broadcast and ARP, isn't part of a bond or bridge, and isn't excluded. */
+  /**
+   * Up, with carrier, supports broadcast and ARP, isn't part of a bond or bridge, and isn't
+   * excluded.
+   */
   readonly usable: boolean;
-  /** It has the address at which the other speakers reach this node, so its packets come from outside the node. */
+  /**
+   * It has the address at which the other speakers reach this node, so its packets come from
+   * outside the node.
+   */
   readonly isNodeInterface?: true;
-  /** An earlier interface leads to the same segment. Addresses for all interfaces are announced only on that one. */
+  /**
+   * An earlier interface leads to the same segment. Addresses for all interfaces are announced only
+   * on that one.
+   */
   readonly isSecondary?: true;
   /** Why it isn't usable. Absent if it is. */
-  readonly reason?: "down" | "noCarrier" | "enslaved" | "noArp" | "noBroadcast" | "excluded" | "noMac" | "tooMany";
+  readonly reason?:
+    | "down"
+    | "noCarrier"
+    | "enslaved"
+    | "noArp"
+    | "noBroadcast"
+    | "excluded"
+    | "noMac"
+    | "tooMany";
 }
 
 /** The properties of an interface, with the kernel's names. */
@@ -43,26 +62,46 @@ export interface LinkState {
   readonly addresses?: readonly OwnAddress[];
 }
 
-/** Maximum number of interfaces that announce, because each needs up to two sockets. The ones with the lowest index are used. */
+/**
+ * Maximum number of interfaces that announce, because each needs up to two sockets. The ones with
+ * the lowest index are used.
+ */
 export const MAX_ANNOUNCING_INTERFACES = 1_000;
 
 /**
- * The properties of each link, in order, with the first reason that prevents announcements. An exclusion by the operator
- * comes first, so that the reason doesn't change with the state of the link.
+ * The properties of each link, in order, with the first reason that prevents announcements. An
+ * exclusion by the operator comes first, so that the reason doesn't change with the state of the
+ * link.
  */
-export function networkInterfaces(links: readonly LinkState[], exclude: readonly Pick<RegExp, "test">[]): NetworkInterface[] {
+export function networkInterfaces(
+  links: readonly LinkState[],
+  exclude: readonly Pick<RegExp, "test">[],
+): NetworkInterface[] {
   let usable = 0;
   return links.map((link) => {
-    const reason = unusableReason(link, exclude) ?? (usable >= MAX_ANNOUNCING_INTERFACES ? "tooMany" : undefined);
+    const reason =
+      unusableReason(link, exclude) ??
+      (usable >= MAX_ANNOUNCING_INTERFACES ? "tooMany" : undefined);
     if (reason === undefined) usable += 1;
     const { name, index, mac = ZERO_MAC, addresses } = link;
-    const linkLocal = addresses?.find(({ address }) => isLinkLocal(parseIpAddress(address)))?.address;
-    const known = { name, index, mac, ...(addresses === undefined ? {} : { addresses }), ...(linkLocal === undefined ? {} : { linkLocal }) };
+    const linkLocal = addresses?.find(({ address }) =>
+      isLinkLocal(parseIpAddress(address)),
+    )?.address;
+    const known = {
+      name,
+      index,
+      mac,
+      ...(addresses === undefined ? {} : { addresses }),
+      ...(linkLocal === undefined ? {} : { linkLocal }),
+    };
     return reason === undefined ? { ...known, usable: true } : { ...known, usable: false, reason };
   });
 }
 
-function unusableReason(link: LinkState, exclude: readonly Pick<RegExp, "test">[]): NetworkInterface["reason"] {
+function unusableReason(
+  link: LinkState,
+  exclude: readonly Pick<RegExp, "test">[],
+): NetworkInterface["reason"] {
   if (exclude.some((pattern) => pattern.test(link.name))) return "excluded";
   if (link.master !== undefined) return "enslaved";
   if (link.noArp) return "noArp";
@@ -74,6 +113,9 @@ function unusableReason(link: LinkState, exclude: readonly Pick<RegExp, "test">[
 }
 
 /** Whether two lists say the same. */
-export function sameNetworkInterfaces(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
+export function sameNetworkInterfaces(
+  a: readonly NetworkInterface[],
+  b: readonly NetworkInterface[],
+): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }

@@ -1,13 +1,17 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { BROADCAST_MAC, parseMacAddress } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
+import { BROADCAST_MAC, type MacAddress, parseMacAddress } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { NetworkInterface } from "./network-interface.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import { BROADCAST_AFTER, GATEWAY_INTERVAL_MS, MIN_GATEWAY_INTERVAL_MS, NetworkWatch, REPORT_INTERVAL_MS } from "./network-watch.ts";
+import type { NetworkInterface } from "./network-interface.ts";
+import {
+  BROADCAST_AFTER,
+  GATEWAY_INTERVAL_MS,
+  MIN_GATEWAY_INTERVAL_MS,
+  NetworkWatch,
+  REPORT_INTERVAL_MS,
+} from "./network-watch.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const SECOND_MAC = parseMacAddress("02:00:00:00:00:0b");
@@ -15,7 +19,17 @@ const GATEWAY_MAC = parseMacAddress("02:00:00:00:00:fe");
 const GATEWAY = "10.9.0.254";
 const ETH0 = 2;
 const ETH1 = 3;
-const eth0: NetworkInterface = { name: "eth0", index: ETH0, mac: MAC, usable: true, isNodeInterface: true, addresses: [{ address: "10.9.0.1", prefixLength: 24 }, { address: "fe80::a", prefixLength: 64 }] };
+const eth0: NetworkInterface = {
+  name: "eth0",
+  index: ETH0,
+  mac: MAC,
+  usable: true,
+  isNodeInterface: true,
+  addresses: [
+    { address: "10.9.0.1", prefixLength: 24 },
+    { address: "fe80::a", prefixLength: 64 },
+  ],
+};
 const eth1: NetworkInterface = { name: "eth1", index: ETH1, mac: SECOND_MAC, usable: true };
 
 let watch: NetworkWatch;
@@ -40,7 +54,8 @@ function answer(mac: MacAddress): Uint8Array {
 /** Where the questions go that are sent now. */
 function asked(now: number): string[] {
   return watch.askGateway(now).map(({ interfaceIndex, bytes }) => {
-    const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } = decodeArpPacket(bytes);
+    const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =
+      decodeArpPacket(bytes);
     return `${interfaceIndex} ${formatIpAddress(senderProtocolAddress)} asks ${ethernetDestination} for ${formatIpAddress(targetProtocolAddress)}`;
   });
 }
@@ -52,7 +67,9 @@ describe("the gateway", () => {
     const toAll = `2 10.9.0.1 asks ${BROADCAST_MAC} for ${GATEWAY}`;
     expect(asked(0)).toEqual([toAll]);
     watch.frame(ETH0, answer(GATEWAY_MAC), 1);
-    for (let count = 1; count <= BROADCAST_AFTER; count++) expect(asked(1000 * count)).toEqual([`2 10.9.0.1 asks ${GATEWAY_MAC} for ${GATEWAY}`]);
+    for (let count = 1; count <= BROADCAST_AFTER; count++) {
+      expect(asked(1000 * count)).toEqual([`2 10.9.0.1 asks ${GATEWAY_MAC} for ${GATEWAY}`]);
+    }
     expect(asked(50_000)).toEqual([toAll]);
   });
 
@@ -71,17 +88,37 @@ describe("the gateway", () => {
 
   test("is asked by neighbor discovery if it has an IPv6 address", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: "fe80::fe" });
-    const destinations = (now: number): MacAddress[] => watch.askGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
+    const destinations = (now: number): MacAddress[] =>
+      watch.askGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
     expect(destinations(0)).toEqual(["33:33:ff:00:00:fe"]);
     const [source, destination] = [parseIpAddress("fe80::fe"), parseIpAddress("fe80::a")];
-    watch.frame(ETH0, encodeNeighborMessage({ kind: "advertisement", ethernetDestination: MAC, ethernetSource: GATEWAY_MAC, source, destination, target: source, fromRouter: true, solicited: true, override: true, linkLayerAddress: GATEWAY_MAC }), 1);
+    watch.frame(
+      ETH0,
+      encodeNeighborMessage({
+        kind: "advertisement",
+        ethernetDestination: MAC,
+        ethernetSource: GATEWAY_MAC,
+        source,
+        destination,
+        target: source,
+        fromRouter: true,
+        solicited: true,
+        override: true,
+        linkLayerAddress: GATEWAY_MAC,
+      }),
+      1,
+    );
     expect(destinations(1000)).toEqual([GATEWAY_MAC]);
   });
 });
 
 describe("a frame of another host", () => {
   test("is reported, but not each one", () => {
-    expect([0, REPORT_INTERVAL_MS - 1, REPORT_INTERVAL_MS].map((now) => watch.frame(ETH0, answer(GATEWAY_MAC), now))).toEqual([true, false, true]);
+    expect(
+      [0, REPORT_INTERVAL_MS - 1, REPORT_INTERVAL_MS].map((now) =>
+        watch.frame(ETH0, answer(GATEWAY_MAC), now),
+      ),
+    ).toEqual([true, false, true]);
   });
 
   test("counts only on the interface with the node's address, if there is one", () => {
@@ -91,12 +128,17 @@ describe("a frame of another host", () => {
   });
 
   test("isn't one that this host sent on any of its interfaces", () => {
-    expect([MAC, SECOND_MAC].map((mac) => watch.frame(ETH0, answer(mac), 0))).toEqual([false, false]);
+    expect([MAC, SECOND_MAC].map((mac) => watch.frame(ETH0, answer(mac), 0))).toEqual([
+      false,
+      false,
+    ]);
   });
 
   test("can contain anything", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
     watch.askGateway(0);
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void watch.frame(ETH0, bytes, 0)));
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void watch.frame(ETH0, bytes, 0)),
+    );
   });
 });

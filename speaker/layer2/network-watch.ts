@@ -1,15 +1,14 @@
 /**
- * Shows whether the network delivers anything to this node. Reports frames of other hosts, and asks the default gateway by
- * ARP (RFC 826) or neighbor discovery (RFC 4861), because a quiet network may have no other frames.
+ * Shows whether the network delivers anything to this node. Reports frames of other hosts, and asks
+ * the default gateway by ARP (RFC 826) or neighbor discovery (RFC 4861), because a quiet network
+ * may have no other frames.
  */
 
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { Instant } from "../machine.ts";
-import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
-import { macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
-import type { NetworkInterface } from "./network-interface.ts";
+import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
 import { decodeAnswer, encodeQuestion, subnetOf } from "./neighbor-frames.ts";
+import type { NetworkInterface } from "./network-interface.ts";
 
 /** The next hop of the default route. `address`: canonical text. */
 export interface SegmentGateway {
@@ -27,9 +26,15 @@ export interface QuestionFrame {
 export const REPORT_INTERVAL_MS = 20;
 /** Time between two questions to the gateway when no node is silent. */
 export const GATEWAY_INTERVAL_MS = 1_000;
-/** Least time between two questions. By default, switches with ARP inspection close a port that sends more than 15 ARP frames per second. */
+/**
+ * Least time between two questions. By default, switches with ARP inspection close a port that
+ * sends more than 15 ARP frames per second.
+ */
 export const MIN_GATEWAY_INTERVAL_MS = 100;
-/** A question goes to the MAC of the previous answer. After this number of questions without an answer, it goes to all hosts. */
+/**
+ * A question goes to the MAC of the previous answer. After this number of questions without an
+ * answer, it goes to all hosts.
+ */
 export const BROADCAST_AFTER = 5;
 
 /** Position of the sender's MAC in an Ethernet frame. */
@@ -56,17 +61,37 @@ export class NetworkWatch {
 
   /** The default gateway, undefined when there is none. */
   setGateway(gateway: SegmentGateway | undefined): void {
-    if (gateway?.address === this.#gateway?.address && gateway?.interfaceIndex === this.#gateway?.interfaceIndex) return;
+    if (
+      gateway?.address === this.#gateway?.address &&
+      gateway?.interfaceIndex === this.#gateway?.interfaceIndex
+    ) {
+      return;
+    }
     this.#gateway = gateway;
     this.#gatewayMac = undefined;
     this.#askedAt = -Infinity;
   }
 
-  /** Reads a received frame, which can contain anything. True if it shows that the network works, and the last one was reported a while ago. */
+  /**
+   * Reads a received frame, which can contain anything. True if it shows that the network works,
+   * and the last one was reported a while ago.
+   */
   frame(interfaceIndex: number, bytes: Uint8Array, now: Instant): boolean {
-    if (this.#unanswered > 0 && interfaceIndex === this.#gateway?.interfaceIndex) this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
-    if (now - this.#reportedAt < REPORT_INTERVAL_MS || (this.#nodeInterface !== undefined && interfaceIndex !== this.#nodeInterface)) return false;
-    if (bytes.length < SOURCE.end || this.#ownMacs.has(macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end)))) return false;
+    if (this.#unanswered > 0 && interfaceIndex === this.#gateway?.interfaceIndex) {
+      this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
+    }
+    if (
+      now - this.#reportedAt < REPORT_INTERVAL_MS ||
+      (this.#nodeInterface !== undefined && interfaceIndex !== this.#nodeInterface)
+    ) {
+      return false;
+    }
+    if (
+      bytes.length < SOURCE.end ||
+      this.#ownMacs.has(macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end)))
+    ) {
+      return false;
+    }
     this.#reportedAt = now;
     return true;
   }
@@ -80,7 +105,9 @@ export class NetworkWatch {
     const bytes = encodeQuestion({
       target: parseIpAddress(this.#gateway.address),
       mac: parseMacAddress(from.mac),
-      subnets: (from.addresses ?? []).map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength)),
+      subnets: (from.addresses ?? []).map(({ address, prefixLength }) =>
+        subnetOf(parseIpAddress(address), prefixLength),
+      ),
       to: this.#unanswered < BROADCAST_AFTER ? this.#gatewayMac : undefined,
     });
     this.#unanswered += 1;

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-
 import type { NetworkInterface } from "./network-interface.ts";
 import { withSegments } from "./own-segments.ts";
 
@@ -7,7 +6,10 @@ const NODE = "10.9.0.1";
 
 /** An interface with these addresses, such as "10.9.0.1/24". */
 function fact(index: number, texts: readonly string[], usable = true): NetworkInterface {
-  const addresses = texts.map((text) => ({ address: text.split("/")[0] ?? "", prefixLength: Number(text.split("/")[1]) }));
+  const addresses = texts.map((text) => ({
+    address: text.split("/")[0] ?? "",
+    prefixLength: Number(text.split("/")[1]),
+  }));
   return { name: `eth${index}`, index, mac: `02:00:00:00:00:0${index}`, usable, addresses };
 }
 
@@ -18,15 +20,41 @@ test("marks the interface with the node's address", () => {
 });
 
 test.each([
-  ["two cards with addresses of one subnet: the node's own goes first", ["1 10.9.0.7/24", "2 10.9.0.1/24"], [1]],
-  ["two cards on another segment: the lower index goes first", ["1 10.9.0.1/24", "2 10.7.0.1/24", "3 10.7.0.2/24"], [3]],
+  [
+    "two cards with addresses of one subnet: the node's own goes first",
+    ["1 10.9.0.7/24", "2 10.9.0.1/24"],
+    [1],
+  ],
+  [
+    "two cards on another segment: the lower index goes first",
+    ["1 10.9.0.1/24", "2 10.7.0.1/24", "3 10.7.0.2/24"],
+    [3],
+  ],
   ["a macvlan with a single address", ["1 10.9.0.1/24", "2 10.9.0.250/32"], [2]],
-  ["cards on segments of their own, and one without an address", ["1 10.9.0.1/24", "2 10.7.0.1/24"], []],
-  ["link-local addresses, which are the same everywhere", ["1 10.9.0.1/24", "1 fe80::1/64", "2 fe80::2/64"], []],
+  [
+    "cards on segments of their own, and one without an address",
+    ["1 10.9.0.1/24", "2 10.7.0.1/24"],
+    [],
+  ],
+  [
+    "link-local addresses, which are the same everywhere",
+    ["1 10.9.0.1/24", "1 fe80::1/64", "2 fe80::2/64"],
+    [],
+  ],
   ["the same subnet of IPv6 only", ["1 10.9.0.1/24", "1 fd00::1/64", "3 fd00::3/64"], [3]],
 ])("finds who leads to the segment of another: %s", (_what, addresses, secondary) => {
-  const marked = withSegments([1, 2, 3].map((index) => fact(index, addresses.filter((text) => text.startsWith(`${index} `)).map((text) => text.slice(2)))), NODE);
-  expect(marked.filter(({ isSecondary }) => isSecondary).map(({ index }) => index)).toEqual(secondary);
+  const marked = withSegments(
+    [1, 2, 3].map((index) =>
+      fact(
+        index,
+        addresses.filter((text) => text.startsWith(`${index} `)).map((text) => text.slice(2)),
+      ),
+    ),
+    NODE,
+  );
+  expect(marked.filter(({ isSecondary }) => isSecondary).map(({ index }) => index)).toEqual(
+    secondary,
+  );
 });
 
 test("an interface that can't announce keeps no other from it", () => {

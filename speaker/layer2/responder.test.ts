@@ -1,12 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../wire/mac-address.ts";
-import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { ArpPacket } from "./arp-packet.ts";
-import { answerArp } from "./responder.ts";
-import type { Answer, Receiver } from "./responder.ts";
+import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
+import { type Answer, answerArp, type Receiver } from "./responder.ts";
 
 const OWN = parseMacAddress("02:00:00:00:00:0a");
 const OTHER_OWN = parseMacAddress("02:00:00:00:00:0b");
@@ -50,38 +47,76 @@ describe("responder", () => {
   });
 
   test("answers a probe, so that no other host takes the address", () => {
-    expect(ask({ senderProtocolAddress: parseIpAddress("0.0.0.0") })).toMatchObject({ kind: "frame" });
+    expect(ask({ senderProtocolAddress: parseIpAddress("0.0.0.0") })).toMatchObject({
+      kind: "frame",
+    });
   });
 
   test.each<[string, Partial<ArpPacket>, Partial<Receiver>, object]>([
     ["for another station", { ethernetDestination: OTHER_OWN }, {}, { reason: "notForUs" }],
-    ["by multicast", { ethernetDestination: parseMacAddress("01:00:5e:00:00:01") }, {}, { reason: "notForUs" }],
+    [
+      "by multicast",
+      { ethernetDestination: parseMacAddress("01:00:5e:00:00:01") },
+      {},
+      { reason: "notForUs" },
+    ],
     ["that is a reply", { operation: ArpOperation.reply }, {}, { reason: "notRequest" }],
-    ["for an address that is not ours", { targetProtocolAddress: parseIpAddress("192.0.2.81") }, {}, { reason: "notOwner", target: "192.0.2.81" }],
-    ["on an interface where it is not announced", {}, { macFor: () => "elsewhere" }, { reason: "notOnInterface", address: VIP }],
-    ["from another that announces it", { senderProtocolAddress: parseIpAddress(VIP) }, {}, { reason: "announcement", address: VIP }],
+    [
+      "for an address that is not ours",
+      { targetProtocolAddress: parseIpAddress("192.0.2.81") },
+      {},
+      { reason: "notOwner", target: "192.0.2.81" },
+    ],
+    [
+      "on an interface where it is not announced",
+      {},
+      { macFor: () => "elsewhere" },
+      { reason: "notOnInterface", address: VIP },
+    ],
+    [
+      "from another that announces it",
+      { senderProtocolAddress: parseIpAddress(VIP) },
+      {},
+      { reason: "announcement", address: VIP },
+    ],
     ["that is our own come back", { ethernetSource: OWN }, {}, { reason: "ownFrame" }],
   ])("does not answer a frame %s", (_name, change, receiver, expected) => {
-    expect(ask(change, receiver)).toEqual({ kind: "dropped", ...expected, sender: expect.anything() });
+    expect(ask(change, receiver)).toEqual({
+      kind: "dropped",
+      ...expected,
+      sender: expect.anything(),
+    });
   });
 
   test("names the other node that it stands in for, but sends from its own MAC", () => {
     const answer = ask({}, { macFor: () => OTHER_OWN });
-    expect(answer.kind === "frame" && decodeArpPacket(answer.bytes)).toMatchObject({ ethernetSource: OWN, senderHardwareAddress: OTHER_OWN });
+    expect(answer.kind === "frame" && decodeArpPacket(answer.bytes)).toMatchObject({
+      ethernetSource: OWN,
+      senderHardwareAddress: OTHER_OWN,
+    });
   });
 
   test("any bytes are read without an error, and an answer only ever names an address of this node and our MAC", () => {
     const target = fc.constantFrom(VIP, "192.0.2.81").map(parseIpAddress);
     const mac = fc.constantFrom(OWN, OTHER_OWN, ASKER, BROADCAST_MAC, ZERO_MAC);
     const frame = fc
-      .record({ ethernetDestination: mac, ethernetSource: mac, senderHardwareAddress: mac, targetProtocolAddress: target, senderProtocolAddress: target })
+      .record({
+        ethernetDestination: mac,
+        ethernetSource: mac,
+        senderHardwareAddress: mac,
+        targetProtocolAddress: target,
+        senderProtocolAddress: target,
+      })
       .map((change) => encodeArpPacket({ ...plain, ...change }));
     fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 80 }), frame), (bytes) => {
         const output = answerArp(bytes, { mac: OWN, macFor });
         if (output.kind !== "frame") return;
         const answer = decodeArpPacket(output.bytes);
-        expect([formatIpAddress(answer.senderProtocolAddress), answer.senderHardwareAddress]).toEqual([VIP, OWN]);
+        expect([
+          formatIpAddress(answer.senderProtocolAddress),
+          answer.senderHardwareAddress,
+        ]).toEqual([VIP, OWN]);
       }),
     );
   });

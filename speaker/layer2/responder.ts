@@ -1,38 +1,43 @@
 /**
  * Answers ARP requests for the addresses that this node announces. RFC 826 "Packet Reception", RFC 5227.
  *
- * The answer leaves through the same interface as the request, with that interface's MAC. The address is never configured on an
- * interface, so the kernel doesn't answer for it.
+ * The answer leaves through the same interface as the request, with that interface's MAC. The
+ * address is never configured on an interface, so the kernel doesn't answer for it.
  *
- * It doesn't store the sender's address as in RFC 826, because the kernel has its own table, and it doesn't answer by
- * broadcast. A probe (sender protocol address 0.0.0.0, RFC 5227 §2.1.1) is answered like any request, which shows the other
- * host that the address is in use. A request with the same sender and target address is an announcement (RFC 5227 §2.3), so
- * there is no answer.
+ * It doesn't store the sender's address as in RFC 826, because the kernel has its own table, and it
+ * doesn't answer by broadcast. A probe (sender protocol address 0.0.0.0, RFC 5227 §2.1.1) is
+ * answered like any request, which shows the other host that the address is in use. A request with
+ * the same sender and target address is an announcement (RFC 5227 §2.3), so there is no answer.
  */
 
-import { DecodeError } from "../wire/decode-error.ts";
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
-import { BROADCAST_MAC } from "../wire/mac-address.ts";
-import type { MacAddress } from "../wire/mac-address.ts";
-import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
-import type { ArpPacket } from "./arp-packet.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
+import { ArpOperation, type ArpPacket, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 
 /** The interface that received a frame. */
 export interface Receiver {
   readonly mac: MacAddress;
   /**
-   * The MAC address to answer with for an address (canonical text): that of the interface, or that of another node if this one
-   * stands in for it. "elsewhere": this node leads the address, but doesn't announce it here, or not yet. Undefined: it isn't ours.
+   * The MAC address to answer with for an address (canonical text): that of the interface, or that
+   * of another node if this one stands in for it. "elsewhere": this node leads the address, but
+   * doesn't announce it here, or not yet. Undefined: it isn't ours.
    */
   readonly macFor: (address: string) => MacAddress | "elsewhere" | undefined;
 }
 
 /** The reasons for not answering a frame. */
 export type DropReason =
-  /** Not an ARP packet for IPv4 over Ethernet, or not a valid neighbor solicitation or advertisement (RFC 4861). */
+  /**
+   * Not an ARP packet for IPv4 over Ethernet, or not a valid neighbor solicitation or advertisement
+   * (RFC 4861).
+   */
   | "malformed"
   | "notRequest"
-  /** Its Ethernet destination is neither broadcast (for NDP: an IPv6 multicast address) nor this interface. */
+  /**
+   * Its Ethernet destination is neither broadcast (for NDP: an IPv6 multicast address) nor this
+   * interface.
+   */
   | "notForUs"
   /** It came from this interface's own MAC, because of a loop or an echo. */
   | "ownFrame"
@@ -46,14 +51,30 @@ export type DropReason =
 /** `address` is set if it belongs to this node. The request then counts as received. */
 export type Answer = (
   | { readonly kind: "frame"; readonly bytes: Uint8Array; readonly address: string }
-  | { readonly kind: "dropped"; readonly reason: DropReason; readonly address?: string; /** For "notOwner": the address that the sender looks for. */ readonly target?: string }
-) & { /** The host that sent the packet. */ readonly sender?: { readonly address: string; readonly mac: MacAddress } };
+  | {
+      readonly kind: "dropped";
+      readonly reason: DropReason;
+      readonly address?: string;
+      /** For "notOwner": the address that the sender looks for. */ readonly target?: string;
+    }
+) & {
+  /** The host that sent the packet. */ readonly sender?: {
+    readonly address: string;
+    readonly mac: MacAddress;
+  };
+};
 
 /** The answer to a received frame, which can contain anything. */
 export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
   try {
     const packet = decodeArpPacket(bytes);
-    return { ...answerTo(packet, receiver), sender: { address: formatIpAddress(packet.senderProtocolAddress), mac: packet.senderHardwareAddress } };
+    return {
+      ...answerTo(packet, receiver),
+      sender: {
+        address: formatIpAddress(packet.senderProtocolAddress),
+        mac: packet.senderHardwareAddress,
+      },
+    };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return { kind: "dropped", reason: "malformed" };
@@ -62,16 +83,21 @@ export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
 
 function answerTo(request: ArpPacket, { mac, macFor }: Receiver): Answer {
   if (request.operation !== ArpOperation.request) return { kind: "dropped", reason: "notRequest" };
-  if (request.ethernetDestination !== BROADCAST_MAC && request.ethernetDestination !== mac) return { kind: "dropped", reason: "notForUs" };
+  if (request.ethernetDestination !== BROADCAST_MAC && request.ethernetDestination !== mac) {
+    return { kind: "dropped", reason: "notForUs" };
+  }
   if (request.ethernetSource === mac) return { kind: "dropped", reason: "ownFrame" };
   const address = formatIpAddress(request.targetProtocolAddress);
   const answered = macFor(address);
   if (answered === undefined) return { kind: "dropped", reason: "notOwner", target: address };
-  if (request.senderProtocolAddress.value === request.targetProtocolAddress.value) return { kind: "dropped", reason: "announcement", address };
+  if (request.senderProtocolAddress.value === request.targetProtocolAddress.value) {
+    return { kind: "dropped", reason: "announcement", address };
+  }
   if (answered === "elsewhere") return { kind: "dropped", reason: "notOnInterface", address };
   const reply = encodeArpPacket({
     ethernetDestination: request.senderHardwareAddress,
-    // Also when this node stands in for another one, so that switches don't look for the other node here.
+    // Also when this node stands in for another one, so that switches don't look for the other node
+    // here.
     ethernetSource: mac,
     operation: ArpOperation.reply,
     senderHardwareAddress: answered,

@@ -1,6 +1,6 @@
 /**
- * A file descriptor that one thread waits for in `poll`, and another thread makes readable. The waiting thread opens it
- * through libc. The other thread needs only its number.
+ * A file descriptor that one thread waits for in `poll`, and another thread makes readable. The
+ * waiting thread opens it through libc. The other thread needs only its number.
  */
 
 import { close, openEventDescriptor, read } from "./libc.ts";

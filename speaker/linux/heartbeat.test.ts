@@ -1,11 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-
 import { describe, expect, test } from "vitest";
-
-import { openEventFd } from "./event-fd.ts";
 import { readTextFileIfPresent } from "../../lib/runtime/files.ts";
+import { openEventFd } from "./event-fd.ts";
 import { Heartbeat } from "./heartbeat.ts";
 import { createPoller } from "./poll.ts";
 import { closeWakeFd, wake } from "./wake.ts";

@@ -1,6 +1,7 @@
 /**
- * Shared memory in which one thread shows that it is alive. The reader doesn't need an answer, so it can tell a stuck thread
- * from a busy one. It also contains the writer's eventfd, which the reader needs before the first message.
+ * Shared memory in which one thread shows that it is alive. The reader doesn't need an answer, so
+ * it can tell a stuck thread from a busy one. It also contains the writer's eventfd, which the
+ * reader needs before the first message.
  */
 
 const NO_FD = -1;

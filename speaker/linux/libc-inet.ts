@@ -13,8 +13,14 @@ import {
   SOCK_RAW,
   SOL_SOCKET,
 } from "./libc.ts";
-import { decodeSocketAddress, encodeSocketAddress, familyNumber, familyOf, SOCKADDR_IN6_LENGTH } from "./sockets/socket-address.ts";
-import type { IpEndpoint } from "./sockets/socket-address.ts";
+import {
+  decodeSocketAddress,
+  encodeSocketAddress,
+  familyNumber,
+  familyOf,
+  type IpEndpoint,
+  SOCKADDR_IN6_LENGTH,
+} from "./sockets/socket-address.ts";
 import { SysError } from "./sys-error.ts";
 
 const SOCK_STREAM = 1;
@@ -43,7 +49,11 @@ export interface Received extends IpEndpoint {
   readonly length: number;
 }
 
-/** Opens a socket of the address's family. Non-blocking. @throws SysError EPERM for "icmp" without CAP_NET_RAW, EMFILE */
+/**
+ * Opens a socket of the address's family. Non-blocking.
+ *
+ * @throws SysError EPERM for "icmp" without CAP_NET_RAW, EMFILE
+ */
 export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"): number {
   const isIpv6 = familyOf(address) === "IPv6";
   const type = kind === "udp" ? SOCK_DGRAM : kind === "tcp" ? SOCK_STREAM : SOCK_RAW;
@@ -51,7 +61,9 @@ export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"):
   const fd = checked("socket", libc().socket(familyNumber(address), type | SOCK_FLAGS, protocol));
   try {
     // "::" means IPv6 only, whatever the host's default.
-    if (isIpv6 && kind !== "icmp") setOption(fd, { level: IPPROTO_IPV6, name: IPV6_V6ONLY, value: yes });
+    if (isIpv6 && kind !== "icmp") {
+      setOption(fd, { level: IPPROTO_IPV6, name: IPV6_V6ONLY, value: yes });
+    }
     if (kind === "tcp") setOption(fd, { level: IPPROTO_TCP, name: TCP_NODELAY, value: yes });
   } catch (error) {
     close(fd);
@@ -61,18 +73,36 @@ export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"):
 }
 
 /** Sets any option of a socket. */
-export function setOption(fd: number, option: { readonly level: number; readonly name: number; readonly value: Int32Array | Uint8Array }): void {
-  checked("setsockopt", libc().setsockopt(fd, option.level, option.name, option.value, option.value.byteLength));
+export function setOption(
+  fd: number,
+  option: {
+    readonly level: number;
+    readonly name: number;
+    readonly value: Int32Array | Uint8Array;
+  },
+): void {
+  checked(
+    "setsockopt",
+    libc().setsockopt(fd, option.level, option.name, option.value, option.value.byteLength),
+  );
 }
 
 /**
- * Joins or leaves an IPv6 multicast group on an interface. Closing the socket also leaves the group. The kernel reports this
- * to the network (MLD, RFC 3810). `group`: 16 bytes.
- * @throws SysError ENODEV without the interface or IPv6 on it, EADDRINUSE when it has joined already, ENOBUFS when the
- * socket has no room, EADDRNOTAVAIL when it hasn't joined
+ * Joins or leaves an IPv6 multicast group on an interface. Closing the socket also leaves the
+ * group. The kernel reports this to the network (MLD, RFC 3810). `group`: 16 bytes.
+ *
+ * @throws SysError ENODEV without the interface or IPv6 on it, EADDRINUSE when it has joined
+ *   already, ENOBUFS when the socket has no room, EADDRNOTAVAIL when it hasn't joined
  */
-export function changeIpv6Group(fd: number, change: "join" | "leave", options: { readonly interfaceIndex: number; readonly group: Uint8Array }): void {
-  const request = new ByteWriter(IPV6_MREQ_LENGTH, hostByteOrder).bytes(options.group).u32(options.interfaceIndex).finish();
+export function changeIpv6Group(
+  fd: number,
+  change: "join" | "leave",
+  options: { readonly interfaceIndex: number; readonly group: Uint8Array },
+): void {
+  const request = new ByteWriter(IPV6_MREQ_LENGTH, hostByteOrder)
+    .bytes(options.group)
+    .u32(options.interfaceIndex)
+    .finish();
   const name = change === "join" ? IPV6_JOIN_GROUP : IPV6_LEAVE_GROUP;
   checked("setsockopt", libc().setsockopt(fd, IPPROTO_IPV6, name, request, request.length));
 }
@@ -100,7 +130,9 @@ function takeName(): IpEndpoint {
 }
 
 /**
- * Starts to connect. `connectionState` returns the result. @throws SysError (ENETUNREACH, ECONNREFUSED by a host that
+ * Starts to connect. `connectionState` returns the result.
+ *
+ * @throws SysError (ENETUNREACH, ECONNREFUSED by a host that
  * answered at once)
  */
 export function connectIp(fd: number, endpoint: IpEndpoint): void {
@@ -124,7 +156,9 @@ export function connectionState(fd: number): "pending" | "connected" {
 }
 
 /**
- * Sends one datagram without waiting. @throws SysError (EAFNOSUPPORT for an address of the other family, EMSGSIZE,
+ * Sends one datagram without waiting.
+ *
+ * @throws SysError (EAFNOSUPPORT for an address of the other family, EMSGSIZE,
  * ENETUNREACH, EAGAIN)
  */
 export function sendToIp(fd: number, bytes: Uint8Array, endpoint: IpEndpoint): void {

@@ -1,18 +1,20 @@
 /**
- * Calls libc with koffi. The functions take and return descriptors and bytes, and don't parse anything. No other file uses
- * koffi. `libc-inet.ts` has the C structures of IP sockets. Every function fails as SysError.
+ * Calls libc with koffi. The functions take and return descriptors and bytes, and don't parse
+ * anything. No other file uses koffi. `libc-inet.ts` has the C structures of IP sockets. Every
+ * function fails as SysError.
  *
- * Only for Linux on 64-bit machines, with glibc or musl. On other systems, you can load this file, but every call fails.
+ * Only for Linux on 64-bit machines, with glibc or musl. On other systems, you can load this file,
+ * but every call fails.
  */
 
 import koffi from "koffi";
-
-import { ByteWriter } from "../wire/byte-writer.ts";
 import type { ByteOrder } from "../wire/byte-reader.ts";
+import { ByteWriter } from "../wire/byte-writer.ts";
 import { SysError } from "./sys-error.ts";
 
 /** The byte order of the kernel's own structures, such as those of netlink. */
-export const hostByteOrder: ByteOrder = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? "little" : "big";
+export const hostByteOrder: ByteOrder =
+  new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? "little" : "big";
 
 const AF_NETLINK = 16;
 const AF_PACKET = 17;
@@ -39,7 +41,10 @@ const POLLOUT = 0x004;
 /** Maximum number of descriptors for one `poll`. */
 const MAX_POLL_DESCRIPTORS = 4096;
 
-/** One instruction of classic BPF, `struct sock_filter`: operation, jumps when true and false, operand. */
+/**
+ * One instruction of classic BPF, `struct sock_filter`: operation, jumps when true and false,
+ * operand.
+ */
 export interface BpfInstruction {
   readonly code: number;
   readonly jt: number;
@@ -76,7 +81,11 @@ interface Libc {
 
 let loaded: Libc | undefined;
 
-/** For files in speaker/linux/ that need further functions. @throws SysError ENOSYS when this isn't Linux */
+/**
+ * For files in speaker/linux/ that need further functions.
+ *
+ * @throws SysError ENOSYS when this isn't Linux
+ */
 export function libc(): Libc {
   loaded ??= load();
   return loaded;
@@ -84,21 +93,53 @@ export function libc(): Libc {
 
 function load(): Libc {
   if (process.platform !== "linux") {
-    throw new SysError({ code: "ENOSYS", syscall: "dlopen", detail: `packet sockets need Linux, this is ${process.platform}` });
+    throw new SysError({
+      code: "ENOSYS",
+      syscall: "dlopen",
+      detail: `packet sockets need Linux, this is ${process.platform}`,
+    });
   }
   // The running program already contains the symbols of its libc.
   const library = koffi.load(null);
-  const filter = koffi.struct("HeraldSockFilter", { code: "uint16_t", jt: "uint8_t", jf: "uint8_t", k: "uint32_t" });
-  const program = koffi.struct("HeraldSockFprog", { len: "uint16_t", filter: koffi.pointer(filter) });
+  const filter = koffi.struct("HeraldSockFilter", {
+    code: "uint16_t",
+    jt: "uint8_t",
+    jf: "uint8_t",
+    k: "uint32_t",
+  });
+  const program = koffi.struct("HeraldSockFprog", {
+    len: "uint16_t",
+    filter: koffi.pointer(filter),
+  });
   return {
     socket: library.func("socket", "int", ["int", "int", "int"]),
     bind: library.func("bind", "int", ["int", "void *", "uint32_t"]),
-    setFilter: library.func("setsockopt", "int", ["int", "int", "int", koffi.pointer(program), "uint32_t"]),
+    setFilter: library.func("setsockopt", "int", [
+      "int",
+      "int",
+      "int",
+      koffi.pointer(program),
+      "uint32_t",
+    ]),
     setInteger: library.func("setsockopt", "int", ["int", "int", "int", "int *", "uint32_t"]),
     recv: library.func("recv", "long", ["int", "void *", "size_t", "int"]),
     send: library.func("send", "long", ["int", "void *", "size_t", "int"]),
-    sendto: library.func("sendto", "long", ["int", "void *", "size_t", "int", "void *", "uint32_t"]),
-    recvfrom: library.func("recvfrom", "long", ["int", "void *", "size_t", "int", "void *", "void *"]),
+    sendto: library.func("sendto", "long", [
+      "int",
+      "void *",
+      "size_t",
+      "int",
+      "void *",
+      "uint32_t",
+    ]),
+    recvfrom: library.func("recvfrom", "long", [
+      "int",
+      "void *",
+      "size_t",
+      "int",
+      "void *",
+      "void *",
+    ]),
     recvmsg: library.func("recvmsg", "long", ["int", "void *", "int"]),
     connect: library.func("connect", "int", ["int", "void *", "uint32_t"]),
     getsockname: library.func("getsockname", "int", ["int", "void *", "void *"]),
@@ -124,20 +165,29 @@ export function lastErrno(): string {
 /** Name of an errno, or "E<number>" if it isn't listed here. */
 export function errnoName(errno: number): string {
   if (errnoNames.size === 0) {
-    for (const [name, value] of Object.entries(koffi.os.errno)) if (!errnoNames.has(value)) errnoNames.set(value, name);
+    for (const [name, value] of Object.entries(koffi.os.errno)) {
+      if (!errnoNames.has(value)) errnoNames.set(value, name);
+    }
   }
   // On Linux, EWOULDBLOCK is the same number. Always use this name, whichever koffi lists first.
   if (errno === koffi.os.errno["EAGAIN"]) return "EAGAIN";
   return errnoNames.get(errno) ?? `E${errno}`;
 }
 
-/** The result, unless it's an error. @throws SysError */
+/**
+ * The result, unless it's an error.
+ *
+ * @throws SysError
+ */
 export function checked(syscall: string, result: number): number {
   if (result < 0) throw new SysError({ code: lastErrno(), syscall });
   return result;
 }
 
-/** A packet socket with link-layer headers. It receives nothing until it's bound. Non-blocking. Needs CAP_NET_RAW. */
+/**
+ * A packet socket with link-layer headers. It receives nothing until it's bound. Non-blocking.
+ * Needs CAP_NET_RAW.
+ */
 export function openPacketDescriptor(): number {
   return checked("socket", libc().socket(AF_PACKET, SOCK_RAW | SOCK_FLAGS, 0));
 }
@@ -148,8 +198,14 @@ export function openRouteDescriptor(): number {
 }
 
 /** Binds a packet socket to one interface and one EtherType. From then on, it receives frames. */
-export function bindPacket(fd: number, options: { readonly interfaceIndex: number; readonly etherType: number }): void {
-  const networkOrder = hostByteOrder === "little" ? ((options.etherType & 0xff) << 8) | (options.etherType >> 8) : options.etherType;
+export function bindPacket(
+  fd: number,
+  options: { readonly interfaceIndex: number; readonly etherType: number },
+): void {
+  const networkOrder =
+    hostByteOrder === "little"
+      ? ((options.etherType & 0xff) << 8) | (options.etherType >> 8)
+      : options.etherType;
   const address = new ByteWriter(SOCKADDR_LL_LENGTH, hostByteOrder);
   address.u16(AF_PACKET).u16(networkOrder).u32(options.interfaceIndex).align(SOCKADDR_LL_LENGTH);
   checked("bind", libc().bind(fd, address.finish(), SOCKADDR_LL_LENGTH));
@@ -165,7 +221,16 @@ export function bindRoute(fd: number, groups: number): void {
 /** Makes the kernel drop messages for which the program returns 0. */
 export function attachFilter(fd: number, program: readonly BpfInstruction[]): void {
   // struct sock_fprog: a 16-bit count, then an aligned pointer.
-  checked("setsockopt", libc().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, [{ len: program.length, filter: program }], 16));
+  checked(
+    "setsockopt",
+    libc().setFilter(
+      fd,
+      SOL_SOCKET,
+      SO_ATTACH_FILTER,
+      [{ len: program.length, filter: program }],
+      16,
+    ),
+  );
 }
 
 /** Asks for a receive buffer of `bytes` (the kernel doubles it and caps it at net.core.rmem_max). */
@@ -173,7 +238,10 @@ export function setReceiveBuffer(fd: number, bytes: number): void {
   checked("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
 }
 
-/** Receives one message into `buffer`, cut to its length. Returns the length, or undefined if there is none. */
+/**
+ * Receives one message into `buffer`, cut to its length. Returns the length, or undefined if there
+ * is none.
+ */
 export function receive(fd: number, buffer: Uint8Array): number | undefined {
   const length = libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT);
   if (length >= 0) return length;
@@ -182,7 +250,10 @@ export function receive(fd: number, buffer: Uint8Array): number | undefined {
   throw new SysError({ code, syscall: "recv" });
 }
 
-/** Sends one message on a bound socket without waiting. If the queue is full, this fails with EAGAIN or ENOBUFS. */
+/**
+ * Sends one message on a bound socket without waiting. If the queue is full, this fails with EAGAIN
+ * or ENOBUFS.
+ */
 export function send(fd: number, bytes: Uint8Array): void {
   checked("send", libc().send(fd, bytes, bytes.length, MSG_DONTWAIT));
 }
@@ -191,26 +262,41 @@ export function send(fd: number, bytes: Uint8Array): void {
 export function sendToKernel(fd: number, bytes: Uint8Array): void {
   const address = new ByteWriter(SOCKADDR_NL_LENGTH, hostByteOrder);
   address.u16(AF_NETLINK).u16(0).u32(0).u32(0);
-  checked("sendto", libc().sendto(fd, bytes, bytes.length, MSG_DONTWAIT, address.finish(), SOCKADDR_NL_LENGTH));
+  checked(
+    "sendto",
+    libc().sendto(fd, bytes, bytes.length, MSG_DONTWAIT, address.finish(), SOCKADDR_NL_LENGTH),
+  );
 }
 
 /** Memory that never moves, for structures with pointers. It's never freed, so allocate it once. */
-export function allocateFixed(length: number): { readonly address: bigint; readonly memory: ArrayBuffer } {
+export function allocateFixed(length: number): {
+  readonly address: bigint;
+  readonly memory: ArrayBuffer;
+} {
   const pointer: unknown = koffi.alloc("uint8_t", length);
   return { address: koffi.address(pointer), memory: koffi.view(pointer, length) };
 }
 
-/** A set of descriptors to wait for. It's reused between waits, and created again when the set changes. */
+/**
+ * A set of descriptors to wait for. It's reused between waits, and created again when the set
+ * changes.
+ */
 export class PollSet {
   readonly #descriptors: readonly number[];
   readonly #words: Int32Array;
 
-  /** @param writable those that are ready when they can be written, and not when they can be read. @throws RangeError for more than MAX_POLL_DESCRIPTORS. */
+  /**
+   * @param writable those that are ready when they can be written, and not when they can be read.
+   * @throws RangeError for more than MAX_POLL_DESCRIPTORS.
+   */
   constructor(descriptors: readonly number[], writable: ReadonlySet<number> = new Set()) {
-    if (descriptors.length > MAX_POLL_DESCRIPTORS) throw new RangeError(`poll of ${descriptors.length} descriptors`);
+    if (descriptors.length > MAX_POLL_DESCRIPTORS) {
+      throw new RangeError(`poll of ${descriptors.length} descriptors`);
+    }
     this.#descriptors = descriptors;
     this.#words = new Int32Array((descriptors.length * POLLFD_LENGTH) / 4);
-    // The second word of a pollfd consists of two 16-bit halves, events first. On a big-endian host, this is the upper half.
+    // The second word of a pollfd consists of two 16-bit halves, events first. On a big-endian
+    // host, this is the upper half.
     descriptors.forEach((fd, index) => {
       const events = writable.has(fd) ? POLLOUT : POLLIN;
       this.#words[2 * index] = fd;
@@ -218,7 +304,10 @@ export class PollSet {
     });
   }
 
-  /** Waits until a descriptor is ready or has an error, or until `timeoutMs` has passed. Returns the ready descriptors. */
+  /**
+   * Waits until a descriptor is ready or has an error, or until `timeoutMs` has passed. Returns the
+   * ready descriptors.
+   */
   wait(timeoutMs: number): readonly number[] {
     const count = libc().poll(this.#words, this.#descriptors.length, timeoutMs);
     if (count < 0) {
@@ -253,14 +342,17 @@ export function close(fd: number): void {
   checked("close", libc().close(fd));
 }
 
-/** Moves the calling thread (threads started later inherit it) into the network namespace of an open descriptor. */
+/**
+ * Moves the calling thread (threads started later inherit it) into the network namespace of an open
+ * descriptor.
+ */
 export function enterNetworkNamespace(fd: number): void {
   checked("setns", libc().setns(fd, CLONE_NEWNET));
 }
 
 /**
- * Returns free memory of malloc to the kernel (malloc_trim(3)). After a burst of work, this takes some milliseconds. Has no
- * effect without glibc.
+ * Returns free memory of malloc to the kernel (malloc_trim(3)). After a burst of work, this takes
+ * some milliseconds. Has no effect without glibc.
  */
 export function trimHeap(): void {
   const library = koffi.load(null);

@@ -1,6 +1,6 @@
 /**
- * Turns off TurboFan, V8's slowest compiler. An idle speaker needs 5 MB less memory without it, and no more CPU time. Under load,
- * the code of the other compilers takes about a tenth more CPU time.
+ * Turns off TurboFan, V8's slowest compiler. An idle speaker needs 5 MB less memory without it, and
+ * no more CPU time. Under load, the code of the other compilers takes about a tenth more CPU time.
  */
 import { setFlagsFromString } from "node:v8";
 

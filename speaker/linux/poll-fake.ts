@@ -1,4 +1,7 @@
-/** The fake of `poll.ts`, which never waits. Tests set the descriptors that are ready, and the events during a wait. */
+/**
+ * The fake of `poll.ts`, which never waits. Tests set the descriptors that are ready, and the
+ * events during a wait.
+ */
 
 import type { Poller } from "./poll.ts";
 

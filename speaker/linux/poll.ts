@@ -8,8 +8,10 @@ export interface Poller {
   /** Removes a descriptor. Call it before you close the descriptor. */
   remove(fd: number): void;
   /**
-   * Waits until a descriptor is ready or has an error, or until `timeoutMs` has passed (a whole number, at least 0). Returns
-   * the ready descriptors. @throws SysError
+   * Waits until a descriptor is ready or has an error, or until `timeoutMs` has passed (a whole
+   * number, at least 0). Returns the ready descriptors.
+   *
+   * @throws SysError
    */
   wait(timeoutMs: number): readonly number[];
 }

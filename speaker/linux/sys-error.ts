@@ -1,16 +1,22 @@
 /** The error for a failed system call. */
 
 /**
- * A system call failed. `code` is the name of its errno ("EPERM"), or "E<number>" if it has none. `syscall` is the name of
- * the call.
+ * A system call failed. `code` is the name of its errno ("EPERM"), or "E<number>" if it has none.
+ * `syscall` is the name of the call.
  */
 export class SysError extends Error {
   override readonly name = "SysError";
   readonly code: string;
   readonly syscall: string;
 
-  constructor(options: { readonly code: string; readonly syscall: string; readonly detail?: string }) {
-    super(`${options.syscall}: ${options.code}${options.detail === undefined ? "" : ` (${options.detail})`}`);
+  constructor(options: {
+    readonly code: string;
+    readonly syscall: string;
+    readonly detail?: string;
+  }) {
+    super(
+      `${options.syscall}: ${options.code}${options.detail === undefined ? "" : ` (${options.detail})`}`,
+    );
     this.code = options.code;
     this.syscall = options.syscall;
   }

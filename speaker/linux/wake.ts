@@ -1,4 +1,7 @@
-/** Writes to an eventfd. It's separate from `event-fd.ts`, so that the main thread doesn't load libc. */
+/**
+ * Writes to an eventfd. It's separate from `event-fd.ts`, so that the main thread doesn't load
+ * libc.
+ */
 
 import { closeSync, writeSync } from "node:fs";
 

@@ -11,13 +11,23 @@ let wait: ForwardingWait;
 beforeEach(() => {
   forwarded = new Set([API_SERVER.address]);
   asked = [];
-  wait = new ForwardingWait({ isForwarded: ({ address, from }) => (asked.push(`${address} from ${from}`), forwarded.has(address)), apiServer: API_SERVER });
+  wait = new ForwardingWait({
+    isForwarded: ({ address, from }) => (
+      asked.push(`${address} from ${from}`),
+      forwarded.has(address)
+    ),
+    apiServer: API_SERVER,
+  });
 });
 
 test("an address whose traffic is forwarded doesn't wait", () => {
   forwarded.add("192.0.2.80");
   wait.begin("192.0.2.80", WEB, 0);
-  expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout(), asked.length]).toEqual([false, undefined, 1]);
+  expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout(), asked.length]).toEqual([
+    false,
+    undefined,
+    1,
+  ]);
 });
 
 test("an address waits until its traffic is forwarded", () => {
@@ -62,5 +72,9 @@ test("asks as a client that may use the Service, of the address's family", () =>
   const sample = { ...WEB, clients: ["10.0.0.0", "fd00::"] };
   for (const address of ["192.0.2.80", "fd00:1::80"]) wait.begin(address, sample, 0);
   wait.begin("192.0.2.81", WEB, 0);
-  expect(asked.filter((question) => !question.startsWith(API_SERVER.address))).toEqual(["192.0.2.80 from 10.0.0.0", "fd00:1::80 from fd00::", "192.0.2.81 from 192.0.2.1"]);
+  expect(asked.filter((question) => !question.startsWith(API_SERVER.address))).toEqual([
+    "192.0.2.80 from 10.0.0.0",
+    "fd00:1::80 from fd00::",
+    "192.0.2.81 from 192.0.2.1",
+  ]);
 });

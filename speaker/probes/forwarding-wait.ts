@@ -1,7 +1,8 @@
 /**
- * Decides when this node can announce an address that it has taken: when it forwards the Service's traffic. kube-proxy needs up to two
- * seconds for the rules of a new Service. If a client's first packet comes earlier, the kernel also misroutes everything that the client
- * sends after it on this connection. So the connection fails after many seconds.
+ * Decides when this node can announce an address that it has taken: when it forwards the Service's
+ * traffic. kube-proxy needs up to two seconds for the rules of a new Service. If a client's first
+ * packet comes earlier, the kernel also misroutes everything that the client sends after it on this
+ * connection. So the connection fails after many seconds.
  */
 
 import type { ClientSample } from "../../lib/placement/eligibility.ts";
@@ -12,7 +13,10 @@ import { type Instant, isDue } from "../machine.ts";
 export const ASK_EVERY_MS = 20;
 /** After this time, the address is announced anyway. */
 export const WAIT_AT_MOST_MS = 3_000;
-/** kube-proxy writes the rules of many Services at once. So after some negative answers, the other questions can wait. */
+/**
+ * kube-proxy writes the rules of many Services at once. So after some negative answers, the other
+ * questions can wait.
+ */
 const MOST_REFUSALS = 8;
 /** Addresses for documentation, which no client has (RFC 5737, RFC 3849). */
 const ANY_CLIENT = { IPv4: "192.0.2.1", IPv6: "2001:db8::1" } as const;
@@ -21,14 +25,18 @@ export interface ForwardingWaitSystem {
   /** Whether this node forwards such a connection. False if that can't be found out. */
   isForwarded(connection: ClientConnection): boolean;
   /**
-   * The API server's Service. This speaker uses it, so the node forwards it. If `isForwarded` denies that, then there is no kube-proxy
-   * here, and nothing to wait for. Undefined outside of a pod.
+   * The API server's Service. This speaker uses it, so the node forwards it. If `isForwarded`
+   * denies that, then there is no kube-proxy here, and nothing to wait for. Undefined outside of a
+   * pod.
    */
   readonly apiServer: { readonly address: string; readonly port: number } | undefined;
 }
 
 /** Kubernetes gives every pod the address of the API server's Service. */
-export function apiServerOf({ KUBERNETES_SERVICE_HOST: address, KUBERNETES_SERVICE_PORT: port }: Readonly<Record<string, string | undefined>>): ForwardingWaitSystem["apiServer"] {
+export function apiServerOf({
+  KUBERNETES_SERVICE_HOST: address,
+  KUBERNETES_SERVICE_PORT: port,
+}: Readonly<Record<string, string | undefined>>): ForwardingWaitSystem["apiServer"] {
   return address === undefined ? undefined : { address, port: Number(port) || 443 };
 }
 
@@ -93,13 +101,23 @@ export class ForwardingWait {
 
   #hasKubeProxy(): boolean {
     const { apiServer, isForwarded } = this.#system;
-    return apiServer !== undefined && isForwarded(connectionTo(apiServer.address, { protocol: "TCP", port: apiServer.port, clients: [] }));
+    return (
+      apiServer !== undefined &&
+      isForwarded(
+        connectionTo(apiServer.address, { protocol: "TCP", port: apiServer.port, clients: [] }),
+      )
+    );
   }
 }
 
 /** A connection to the address from a client that may use the Service. */
-function connectionTo(address: string, { protocol, port, clients }: ClientSample): ClientConnection {
+function connectionTo(
+  address: string,
+  { protocol, port, clients }: ClientSample,
+): ClientConnection {
   const isIpv6 = address.includes(":");
-  const from = clients.find((client) => client.includes(":") === isIpv6) ?? ANY_CLIENT[isIpv6 ? "IPv6" : "IPv4"];
+  const from =
+    clients.find((client) => client.includes(":") === isIpv6) ??
+    ANY_CLIENT[isIpv6 ? "IPv6" : "IPv4"];
   return { protocol, from, address, port };
 }

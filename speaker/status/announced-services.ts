@@ -1,6 +1,6 @@
 /**
- * Remembers the addresses that this node announces, as the packet thread reports them. When the announcement of a Service changes, it
- * writes the log, an event, and the status.
+ * Remembers the addresses that this node announces, as the packet thread reports them. When the
+ * announcement of a Service changes, it writes the log, an event, and the status.
  */
 import type { AddressTable } from "../../lib/placement/address-table.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -24,7 +24,10 @@ export interface AnnouncedServicesOptions {
   readonly statuses: LeaderStatuses;
 }
 
-/** The addresses of a Service move together. So this node announces a Service if it announces the first address. */
+/**
+ * The addresses of a Service move together. So this node announces a Service if it announces the
+ * first address.
+ */
 export class AnnouncedServices {
   readonly #options: AnnouncedServicesOptions;
   readonly #led = new Map<string, LedAddress>();
@@ -51,7 +54,11 @@ export class AnnouncedServices {
       case "leads": {
         const before = this.#led.get(fact.address);
         // If this node had the address already, only the interfaces have changed.
-        this.#led.set(fact.address, { sinceUnixMs: fact.sinceUnixMs, reason: before?.reason ?? fact.reason, interfaces: fact.interfaces });
+        this.#led.set(fact.address, {
+          sinceUnixMs: fact.sinceUnixMs,
+          reason: before?.reason ?? fact.reason,
+          interfaces: fact.interfaces,
+        });
         return this.review(table.servicesOf(fact.address));
       }
       case "lost":
@@ -62,7 +69,12 @@ export class AnnouncedServices {
         this.#led.delete(fact.address);
         for (const key of table.servicesOf(fact.address)) {
           if (table.addressesOf(key)[0] !== fact.address) continue;
-          log.warn("announceFailed", { msg: "This node leads this Service, but has no usable interface for it", key, reason: "noUsableInterface", interfaces: fact.wanted });
+          log.warn("announceFailed", {
+            msg: "This node leads this Service, but has no usable interface for it",
+            key,
+            reason: "noUsableInterface",
+            interfaces: fact.wanted,
+          });
           events.announceFailed(key, fact.wanted);
         }
         return this.review(table.servicesOf(fact.address));
@@ -77,20 +89,38 @@ export class AnnouncedServices {
       const address = first === undefined ? undefined : this.#led.get(first);
       if (address === undefined) {
         if (!this.#services.delete(key)) continue;
-        log.info("serviceNotAnnouncedAnyMore", { msg: "This node no longer announces this Service", key, protocol: "layer2" });
+        log.info("serviceNotAnnouncedAnyMore", {
+          msg: "This node no longer announces this Service",
+          key,
+          protocol: "layer2",
+        });
         statuses.review(key, undefined);
         continue;
       }
-      statuses.review(key, { address, isRestricted: table.announcementOf(key)?.interfaces !== "all" });
+      statuses.review(key, {
+        address,
+        isRestricted: table.announcementOf(key)?.interfaces !== "all",
+      });
       if (this.#services.has(key)) continue;
       this.#services.add(key);
-      log.info("serviceAnnounced", { msg: "This node now announces this Service", key, ips: table.addressesOf(key), protocol: "layer2" });
-      events.nodeAssigned(key, "layer2", causeOfMove(address.reason, clock.now() - this.#silentSince));
+      log.info("serviceAnnounced", {
+        msg: "This node now announces this Service",
+        key,
+        ips: table.addressesOf(key),
+        protocol: "layer2",
+      });
+      events.nodeAssigned(
+        key,
+        "layer2",
+        causeOfMove(address.reason, clock.now() - this.#silentSince),
+      );
     }
   }
 
   /** Every address that this node announces, once for each Service that has it. */
   announced(): AnnouncedService[] {
-    return [...this.#led.keys()].flatMap((ip) => this.#options.table.servicesOf(ip).map((service) => ({ service, ip })));
+    return [...this.#led.keys()].flatMap((ip) =>
+      this.#options.table.servicesOf(ip).map((service) => ({ service, ip })),
+    );
   }
 }

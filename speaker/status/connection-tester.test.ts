@@ -1,23 +1,37 @@
 import { expect, it } from "vitest";
-import { AddressTable } from "../../lib/placement/address-table.ts";
-import { nextHopKey } from "../../lib/placement/next-hops.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import { createSharedMetrics } from "../../lib/server/metrics.ts";
-import { type CustomResource, type EndpointSlice, serviceL2Statuses } from "../../lib/kube/objects.ts";
+import {
+  type CustomResource,
+  type EndpointSlice,
+  serviceL2Statuses,
+} from "../../lib/kube/objects.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { AddressTable } from "../../lib/placement/address-table.ts";
+import { nextHopKey } from "../../lib/placement/next-hops.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
-import { FakeSegment } from "../linux/sockets/packet-socket-fake.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { createSharedMetrics } from "../../lib/server/metrics.ts";
+import { FakeSegment } from "../linux/sockets/packet-socket-fake.ts";
 import { ConnectionTester } from "./connection-tester.ts";
 
 const namespace = "metallb-system";
 const NODES = ["node1", "node2", "node3", "node4"];
-const slice: EndpointSlice = { metadata: { namespace: "default", name: "web-1", labels: { "kubernetes.io/service-name": "web" } }, addressType: "IPv4" };
+const slice: EndpointSlice = {
+  metadata: {
+    namespace: "default",
+    name: "web-1",
+    labels: { "kubernetes.io/service-name": "web" },
+  },
+  addressType: "IPv4",
+};
 
-/** The speakers of these nodes. node1 leads the Service default/web, but nothing answers on the network. */
+/**
+ * The speakers of these nodes. node1 leads the Service default/web, but nothing answers on the
+ * network.
+ */
 class Scene {
   readonly client = new FakeKubeClient();
   readonly clock = new FakeClock();
@@ -29,24 +43,75 @@ class Scene {
   constructor(hasMembership: boolean, key = "default/web", address = "10.0.0.80") {
     const { client, clock } = this;
     const table = new AddressTable();
-    table.apply([[key, { kind: "announce", addresses: [address], candidates: NODES.map((node) => ({ node, score: 0 })), interfaces: "all", sample: { protocol: "TCP", port: 80, clients: [] } }]]);
+    table.apply([
+      [
+        key,
+        {
+          kind: "announce",
+          addresses: [address],
+          candidates: NODES.map((node) => ({ node, score: 0 })),
+          interfaces: "all",
+          sample: { protocol: "TCP", port: 80, clients: [] },
+        },
+      ],
+    ]);
     this.testers = NODES.map((node, index) => {
-      const common = { client, clock, random: seededRandom(index + 1), log: silentLogger, namespace };
-      const statuses: Informer<CustomResource> = new Informer({ ...common, type: serviceL2Statuses, onChange: (change) => tester.statusChanged(change) });
+      const common = {
+        client,
+        clock,
+        random: seededRandom(index + 1),
+        log: silentLogger,
+        namespace,
+      };
+      const statuses: Informer<CustomResource> = new Informer({
+        ...common,
+        type: serviceL2Statuses,
+        onChange: (change) => tester.statusChanged(change),
+      });
       const tester = new ConnectionTester({
-        ...common, hasMembership, node, table, statuses,
+        ...common,
+        hasMembership,
+        node,
+        table,
+        statuses,
         registry: createSharedMetrics().registry,
         defaultGateways: () => [],
-        openTestSockets: () => (this.tests.push(node), [new FakeSegment().open(), new FakeSegment().open()]),
+        openTestSockets: () => (
+          this.tests.push(node),
+          [new FakeSegment().open(), new FakeSegment().open()]
+        ),
       });
-      tester.take({ kind: "started", interfaces: [{ name: "eth0", index: 2, mac: "02:00:00:00:00:02", usable: true, addresses: [{ address: "10.0.0.2", prefixLength: 24 }] }] });
-      if (hasMembership) for (const other of NODES) if (other !== node) tester.take({ kind: "member", node: other, state: "alive", before: undefined });
+      tester.take({
+        kind: "started",
+        interfaces: [
+          {
+            name: "eth0",
+            index: 2,
+            mac: "02:00:00:00:00:02",
+            usable: true,
+            addresses: [{ address: "10.0.0.2", prefixLength: 24 }],
+          },
+        ],
+      });
+      if (hasMembership) {
+        for (const other of NODES) {
+          if (other !== node) {
+            tester.take({ kind: "member", node: other, state: "alive", before: undefined });
+          }
+        }
+      }
       statuses.start();
       return tester;
     });
     const [serviceNamespace = "", serviceName = ""] = key.split("/");
-    const labels = { "metallb.io/service-name": serviceName, "metallb.io/service-namespace": serviceNamespace };
-    client.put(serviceL2Statuses, { metadata: { namespace, name: "l2-1", labels }, status: { node: "node1", serviceName, serviceNamespace, mac: "02:00:00:00:00:01" } });
+    const labels = {
+      "metallb.io/service-name": serviceName,
+      "metallb.io/service-namespace": serviceNamespace,
+    };
+    client.put(serviceL2Statuses, {
+      metadata: { namespace, name: "l2-1", labels },
+      status: { node: "node1", serviceName, serviceNamespace, mac: "02:00:00:00:00:01" },
+    });
   }
 
   async pass(ms: number): Promise<void> {
@@ -54,13 +119,18 @@ class Scene {
   }
 }
 
-it.each([true, false])("one speaker tests the Service, and confirms a failure (with membership: %s)", async (hasMembership) => {
-  const scene = new Scene(hasMembership);
-  await scene.pass(20_000);
-  expect(scene.tests).toHaveLength(2);
-  expect(new Set(scene.tests).size).toBe(1);
-  expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({ test: { from: scene.tests[0], result: "NoHost" } });
-});
+it.each([true, false])(
+  "one speaker tests the Service, and confirms a failure (with membership: %s)",
+  async (hasMembership) => {
+    const scene = new Scene(hasMembership);
+    await scene.pass(20_000);
+    expect(scene.tests).toHaveLength(2);
+    expect(new Set(scene.tests).size).toBe(1);
+    expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+      test: { from: scene.tests[0], result: "NoHost" },
+    });
+  },
+);
 
 it("tests again soon after a failure, because many applications listen only some time after their pods are ready", async () => {
   const scene = new Scene(true);
@@ -73,7 +143,9 @@ it("tests again if the pods change during a test", async () => {
   const scene = new Scene(true);
   await scene.pass(1_200);
   expect(scene.tests).toHaveLength(1);
-  for (const tester of scene.testers) tester.endpointsChanged({ kind: "updated", object: slice, previous: slice });
+  for (const tester of scene.testers) {
+    tester.endpointsChanged({ kind: "updated", object: slice, previous: slice });
+  }
   await scene.pass(20_000);
   expect(scene.tests).toHaveLength(4);
 });
@@ -81,7 +153,10 @@ it("tests again if the pods change during a test", async () => {
 it("doesn't take an unused address of a pool for a next hop without a node", async () => {
   const scene = new Scene(true, nextHopKey("192.0.2.1"), "192.0.2.1");
   const pool = { metadata: { name: "routed" }, spec: { addresses: ["10.0.0.128/25"] } };
-  const { config } = parseConfig({ pools: [pool], l2Advertisements: [{ metadata: { name: "routed" }, spec: { nextHops: ["192.0.2.1"] } }] });
+  const { config } = parseConfig({
+    pools: [pool],
+    l2Advertisements: [{ metadata: { name: "routed" }, spec: { nextHops: ["192.0.2.1"] } }],
+  });
   for (const tester of scene.testers) tester.config = config;
   await scene.pass(20_000);
   expect(scene.tests.length).toBeGreaterThan(1);
@@ -91,21 +166,69 @@ it("doesn't take an unused address of a pool for a next hop without a node", asy
 it("tests a new Service soon, however many others fail", async () => {
   const [clock, table, tested] = [new FakeClock(), new AddressTable(), [] as string[]];
   const objects = new Map<string, CustomResource>();
-  const common = { client: new FakeKubeClient(), clock, random: seededRandom(1), log: silentLogger, namespace };
+  const common = {
+    client: new FakeKubeClient(),
+    clock,
+    random: seededRandom(1),
+    log: silentLogger,
+    namespace,
+  };
   const tester = new ConnectionTester({
-    ...common, hasMembership: true, node: "node2", table, statuses: { get: (key) => objects.get(key) }, registry: createSharedMetrics().registry, defaultGateways: () => [],
-    openTestSockets: (_index, target) => (tested.push(formatIpAddress(target)), [new FakeSegment().open(), new FakeSegment().open()]),
+    ...common,
+    hasMembership: true,
+    node: "node2",
+    table,
+    statuses: { get: (key) => objects.get(key) },
+    registry: createSharedMetrics().registry,
+    defaultGateways: () => [],
+    openTestSockets: (_index, target) => (
+      tested.push(formatIpAddress(target)),
+      [new FakeSegment().open(), new FakeSegment().open()]
+    ),
   });
-  tester.take({ kind: "started", interfaces: [{ name: "eth0", index: 2, mac: "02:00:00:00:00:02", usable: true, addresses: [{ address: "10.0.0.2", prefixLength: 8 }] }] });
+  tester.take({
+    kind: "started",
+    interfaces: [
+      {
+        name: "eth0",
+        index: 2,
+        mac: "02:00:00:00:00:02",
+        usable: true,
+        addresses: [{ address: "10.0.0.2", prefixLength: 8 }],
+      },
+    ],
+  });
   const lead = (name: string, address: string): void => {
-    table.apply([[`default/${name}`, { kind: "announce", addresses: [address], candidates: [], interfaces: "all", sample: { protocol: "TCP", port: 80, clients: [] } }]]);
-    const object = { metadata: { namespace, name, labels: { "metallb.io/service-name": name, "metallb.io/service-namespace": "default" } }, status: { node: "node1" } };
+    table.apply([
+      [
+        `default/${name}`,
+        {
+          kind: "announce",
+          addresses: [address],
+          candidates: [],
+          interfaces: "all",
+          sample: { protocol: "TCP", port: 80, clients: [] },
+        },
+      ],
+    ]);
+    const object = {
+      metadata: {
+        namespace,
+        name,
+        labels: { "metallb.io/service-name": name, "metallb.io/service-namespace": "default" },
+      },
+      status: { node: "node1" },
+    };
     objects.set(`${namespace}/${name}`, object);
     tester.statusChanged({ kind: "added", object });
   };
   // These speakers test most of the Services.
-  for (let other = 3; other < 12; other++) tester.take({ kind: "member", node: `node${other}`, state: "alive", before: undefined });
-  for (let index = 0; index < 800; index++) lead(`failing${index}`, `10.1.${index >> 8}.${index & 255}`);
+  for (let other = 3; other < 12; other++) {
+    tester.take({ kind: "member", node: `node${other}`, state: "alive", before: undefined });
+  }
+  for (let index = 0; index < 800; index++) {
+    lead(`failing${index}`, `10.1.${index >> 8}.${index & 255}`);
+  }
   await clock.advance(60_000);
   for (let index = 0; index < 20; index++) lead(`new${index}`, `10.2.0.${index}`);
   await clock.advance(3_000);

@@ -1,50 +1,72 @@
 /**
- * Tests the Services that other nodes lead, and writes the result into the leader's ServiceL2Status. All speakers choose the same tester
- * for a Service, so they need no messages for this. The result is a diagnosis, and never moves an address.
+ * Tests the Services that other nodes lead, and writes the result into the leader's
+ * ServiceL2Status. All speakers choose the same tester for a Service, so they need no messages for
+ * this. The result is a diagnosis, and never moves an address.
  *
- * A Service is tested soon after a change, and otherwise rarely. A status without a result asks for a test.
+ * A Service is tested soon after a change, and otherwise rarely. A status without a result asks for
+ * a test.
  */
 import type { Histogram, Registry } from "prom-client";
-import type { AddressTable } from "../../lib/placement/address-table.ts";
-import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
-import { isNextHop, routedTo } from "../../lib/placement/next-hops.ts";
-import { rank } from "../../lib/placement/rank.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type Change, type Informer, keyOf } from "../../lib/kube/informer.ts";
-import { type CustomResource, type EndpointSlice, type Service, serviceL2Statuses } from "../../lib/kube/objects.ts";
+import {
+  type CustomResource,
+  type EndpointSlice,
+  type Service,
+  serviceL2Statuses,
+} from "../../lib/kube/objects.ts";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import type { AddressTable } from "../../lib/placement/address-table.ts";
+import { isNextHop, routedTo } from "../../lib/placement/next-hops.ts";
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { rank } from "../../lib/placement/rank.ts";
 import { sleep, type Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
+import { Deadlines } from "../deadlines.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { SysError } from "../linux/sys-error.ts";
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { TestOutcome, TestResult } from "../probes/connection-test/connection-test.ts";
 import { runTest, type TestSystem } from "../probes/connection-test/run-test.ts";
-import { Deadlines } from "../deadlines.ts";
-import type { NetworkInterface } from "../layer2/network-interface.ts";
-import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import { serviceOf } from "./leader-statuses.ts";
 import { registerTestDurations } from "./metrics.ts";
 
 /** Time from a new leader to the test (milliseconds). */
 const NEW_MS = 1_000;
-/** Time from a change of the Service or its pods to the test. kube-proxy needs up to two seconds for such a change. */
+/**
+ * Time from a change of the Service or its pods to the test. kube-proxy needs up to two seconds for
+ * such a change.
+ */
 const CHANGED_MS = 2_500;
 /** Time between two tests without a change. */
 const AGAIN_MS = 600_000;
-/** The same after a failure that can end without a change: an application begins to listen, or kube-proxy was slow. */
-const FAILED_MS = 30_000;
-const PASSING: readonly TestResult[] = ["Refused", "NotForwarded", "NoHost", "OtherHost", "Circle", "Silence"];
 /**
- * A failure counts if a second test has the same result. It can be a move of the address, or a pod that restarts. The second test of a new
- * leader ends after `WAIT_AT_MOST_MS` (forwarding-wait.ts), for which a leader may not answer.
+ * The same after a failure that can end without a change: an application begins to listen, or
+ * kube-proxy was slow.
+ */
+const FAILED_MS = 30_000;
+const PASSING: readonly TestResult[] = [
+  "Refused",
+  "NotForwarded",
+  "NoHost",
+  "OtherHost",
+  "Circle",
+  "Silence",
+];
+/**
+ * A failure counts if a second test has the same result. It can be a move of the address, or a pod
+ * that restarts. The second test of a new leader ends after `WAIT_AT_MOST_MS` (forwarding-wait.ts),
+ * for which a leader may not answer.
  */
 const CONFIRM_MS = 1_000;
 const CONFIRMED: readonly TestResult[] = ["Refused", "NoHost", "OtherHost", "NoRoute"];
 /** Most tests of all speakers together. */
 const TESTS_PER_SECOND = 20;
 /**
- * The router forwards such a packet to a node, unless it has a rule against circles, because no client sends it. The node may not forward
- * it any more, and says so. Later in a circle, Linux sends no such message, because it has just sent a redirect.
+ * The router forwards such a packet to a node, unless it has a rule against circles, because no
+ * client sends it. The node may not forward it any more, and says so. Later in a circle, Linux
+ * sends no such message, because it has just sent a redirect.
  */
 const CIRCLE_HOPS = 2;
 /** Services rarely have this port ("discard"). */
@@ -113,8 +135,11 @@ export class ConnectionTester {
     const key = `${namespace}/${name}`;
     if (kind !== "deleted") {
       this.#statuses.set(service, key);
-      if (statusOf(object).test === undefined) this.#test(service, NEW_MS);
-      else if (this.#due.get(service) === undefined) this.#test(service, AGAIN_MS * this.#options.random.next());
+      if (statusOf(object).test === undefined) {
+        this.#test(service, NEW_MS);
+      } else if (this.#due.get(service) === undefined) {
+        this.#test(service, AGAIN_MS * this.#options.random.next());
+      }
     } else if (this.#statuses.get(service) === key) {
       this.#statuses.delete(service);
       this.#due.clear(service);
@@ -122,7 +147,13 @@ export class ConnectionTester {
   }
 
   serviceChanged({ object, previous }: Change<Service>): void {
-    if (previous !== undefined && JSON.stringify([object.spec, object.status]) !== JSON.stringify([previous.spec, previous.status])) this.#retest(keyOf(object));
+    if (
+      previous !== undefined &&
+      JSON.stringify([object.spec, object.status]) !==
+        JSON.stringify([previous.spec, previous.status])
+    ) {
+      this.#retest(keyOf(object));
+    }
   }
 
   endpointsChanged({ object, previous }: Change<EndpointSlice>): void {
@@ -143,13 +174,19 @@ export class ConnectionTester {
     const { clock } = this.#options;
     const next = this.#due.next();
     this.#timer?.cancel();
-    if (next !== undefined && !this.#isStopped) this.#timer = clock.after(Math.max(next, this.#nextAt) - clock.now(), () => this.#work());
+    if (next !== undefined && !this.#isStopped) {
+      this.#timer = clock.after(Math.max(next, this.#nextAt) - clock.now(), () => this.#work());
+    }
   }
 
   #work(): void {
     const { clock, node, statuses } = this.#options;
     const now = clock.now();
-    for (let service = this.#due.takeDue(now); service !== undefined; service = this.#due.takeDue(now)) {
+    for (
+      let service = this.#due.takeDue(now);
+      service !== undefined;
+      service = this.#due.takeDue(now)
+    ) {
       // What has changed since this test began can have made its result wrong.
       const isRunning = this.#running.has(service);
       this.#due.set(service, now + (isRunning ? CHANGED_MS : AGAIN_MS));
@@ -157,7 +194,16 @@ export class ConnectionTester {
       const leader = object === undefined ? undefined : statusOf(object).node;
       const speakers = this.#speakersFor(service);
       const others = speakers.filter((other) => other !== leader);
-      if (object === undefined || isRunning || rank(service, others.map((other) => ({ node: other, score: 0 })))[0] !== node) continue;
+      if (
+        object === undefined ||
+        isRunning ||
+        rank(
+          service,
+          others.map((other) => ({ node: other, score: 0 })),
+        )[0] !== node
+      ) {
+        continue;
+      }
       this.#nextAt = now + (speakers.length * 1000) / TESTS_PER_SECOND;
       void this.#run(service, object);
       break;
@@ -168,7 +214,9 @@ export class ConnectionTester {
   /** Without membership, every node that may announce the Service counts as running. */
   #speakersFor(service: string): string[] {
     const { node, hasMembership, table } = this.#options;
-    return hasMembership ? [node, ...this.#others] : (table.announcementOf(service)?.candidates ?? []).map((candidate) => candidate.node);
+    return hasMembership
+      ? [node, ...this.#others]
+      : (table.announcementOf(service)?.candidates ?? []).map((candidate) => candidate.node);
   }
 
   async #run(service: string, object: CustomResource): Promise<void> {
@@ -181,31 +229,51 @@ export class ConnectionTester {
         outcome = await this.#connect(service, statusOf(object));
       }
       const isHop = isNextHop(service);
-      if (outcome !== undefined && !isHop) this.#durations.observe({ result: outcome.result }, (outcome.durationMs ?? 0) / 1000);
+      if (outcome !== undefined && !isHop) {
+        this.#durations.observe({ result: outcome.result }, (outcome.durationMs ?? 0) / 1000);
+      }
       // If all Services fail, their tests take half of the time. New ones mustn't wait for them.
       const againMs = Math.max(FAILED_MS, (2 * this.#statuses.size * 1000) / TESTS_PER_SECOND);
       // Nothing says when the configuration of a router changes.
-      if (outcome !== undefined && (isHop || PASSING.includes(outcome.result))) this.#retest(service, isHop ? FAILED_MS : againMs);
+      if (outcome !== undefined && (isHop || PASSING.includes(outcome.result))) {
+        this.#retest(service, isHop ? FAILED_MS : againMs);
+      }
       await this.#write(object, outcome);
     } catch (error) {
       // A diagnosis must never end the speaker.
       const isExpected = error instanceof SysError || error instanceof KubeError;
-      log[isExpected ? "debug" : "error"]("connectionNotTested", { msg: "Couldn't test a Service, or write the result. Herald tries again later", key: service, error });
+      log[isExpected ? "debug" : "error"]("connectionNotTested", {
+        msg: "Couldn't test a Service, or write the result. Herald tries again later",
+        key: service,
+        error,
+      });
     } finally {
       this.#running.delete(service);
     }
   }
 
   /** The first failure of the Service's addresses. Undefined if a test can't prove anything. */
-  async #connect(service: string, { mac, interfaces = [] }: LeaderStatus): Promise<TestOutcome | undefined> {
+  async #connect(
+    service: string,
+    { mac, interfaces = [] }: LeaderStatus,
+  ): Promise<TestOutcome | undefined> {
     const { addresses = [], sample } = this.#options.table.announcementOf(service) ?? {};
-    // The status has the MAC address of one interface, on which the leader answers for the first address.
-    const leaderOf = (index: number): string | undefined => (index === 0 && interfaces.length < 2 ? mac : undefined);
-    if (isNextHop(service) && addresses[0] !== undefined) return this.#testNextHop(addresses[0], leaderOf(0));
+    // The status has the MAC address of one interface, on which the leader answers for the first
+    // address.
+    const leaderOf = (index: number): string | undefined =>
+      index === 0 && interfaces.length < 2 ? mac : undefined;
+    if (isNextHop(service) && addresses[0] !== undefined) {
+      return this.#testNextHop(addresses[0], leaderOf(0));
+    }
     if (sample?.protocol !== "TCP" || sample.clients.length > 0) return undefined;
     let outcome: TestOutcome | undefined;
     for (const [index, address] of addresses.entries()) {
-      outcome = (await runTest({ target: parseIpAddress(address), port: sample.port, leader: leaderOf(index) }, this.#interfaces, this.#options)) ?? outcome;
+      outcome =
+        (await runTest(
+          { target: parseIpAddress(address), port: sample.port, leader: leaderOf(index) },
+          this.#interfaces,
+          this.#options,
+        )) ?? outcome;
       if (outcome !== undefined && outcome.result !== "Connected") return outcome;
     }
     // This node has no address of the family.
@@ -213,18 +281,31 @@ export class ConnectionTester {
   }
 
   /**
-   * Whether another machine answers for the next hop, or none. For one next hop of each router, also whether packets without a Service can
-   * circle. This node doesn't accept its own packet from the router, so a second one takes another way.
+   * Whether another machine answers for the next hop, or none. For one next hop of each router,
+   * also whether packets without a Service can circle. This node doesn't accept its own packet from
+   * the router, so a second one takes another way.
    */
   async #testNextHop(hop: string, leader: string | undefined): Promise<TestOutcome | undefined> {
-    let outcome = await runTest({ target: parseIpAddress(hop), port: UNUSED_PORT, leader }, this.#interfaces, this.#options);
+    let outcome = await runTest(
+      { target: parseIpAddress(hop), port: UNUSED_PORT, leader },
+      this.#interfaces,
+      this.#options,
+    );
     if (outcome?.result === "NoHost" || outcome?.result === "OtherHost") return outcome;
     for (let packet = 0; packet < 2 && outcome?.result !== "Circle"; packet += 1) {
-      const target = this.config === undefined ? undefined : routedTo(hop, this.config, this.#options.random.next());
+      const target =
+        this.config === undefined
+          ? undefined
+          : routedTo(hop, this.config, this.#options.random.next());
       if (target === undefined) return undefined;
-      outcome = await runTest({ target, port: UNUSED_PORT, leader: undefined, hops: CIRCLE_HOPS }, this.#interfaces, this.#options);
+      outcome = await runTest(
+        { target, port: UNUSED_PORT, leader: undefined, hops: CIRCLE_HOPS },
+        this.#interfaces,
+        this.#options,
+      );
     }
-    // This node is in the network of the pool, so it needs no router. Only an address without a Service has no host.
+    // This node is in the network of the pool, so it needs no router. Only an address without a
+    // Service has no host.
     return outcome?.result === "NoHost" ? undefined : outcome;
   }
 
@@ -233,11 +314,21 @@ export class ConnectionTester {
     const { client, node, statuses } = this.#options;
     const { name, namespace = "" } = tested.metadata;
     const object = statuses.get(`${namespace}/${name}`);
-    if (object === undefined || object.metadata.uid !== tested.metadata.uid || this.#isStopped) return;
+    if (object === undefined || object.metadata.uid !== tested.metadata.uid || this.#isStopped) {
+      return;
+    }
     const { test } = statusOf(object);
     if (test?.result === outcome?.result && (test?.mac ?? undefined) === outcome?.mac) return;
-    const result = outcome === undefined ? null : { from: node, result: outcome.result, mac: outcome.mac ?? null };
-    await client.patch(serviceL2Statuses, { namespace, name }, { status: { test: result } }, { subresource: "status" });
+    const result =
+      outcome === undefined
+        ? null
+        : { from: node, result: outcome.result, mac: outcome.mac ?? null };
+    await client.patch(
+      serviceL2Statuses,
+      { namespace, name },
+      { status: { test: result } },
+      { subresource: "status" },
+    );
   }
 }
 

@@ -1,4 +1,7 @@
-/** Asks the packet thread for its counters, one question at a time. Callers that ask in the meantime get the same answer. */
+/**
+ * Asks the packet thread for its counters, one question at a time. Callers that ask in the meantime
+ * get the same answer.
+ */
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
@@ -18,7 +21,10 @@ export class CountersRequest {
     this.#send = send;
   }
 
-  /** The thread's counters, or the last known ones if it doesn't answer in time. Undefined if it has never answered. */
+  /**
+   * The thread's counters, or the last known ones if it doesn't answer in time. Undefined if it has
+   * never answered.
+   */
   async ask(): Promise<PacketCounters | undefined> {
     if (this.#open === undefined) {
       this.#open = Promise.withResolvers();

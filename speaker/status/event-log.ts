@@ -1,6 +1,8 @@
-/** Logs and counts what the packet thread reports: addresses, interfaces, and other speakers. Makes no decisions. */
-import { Counter, Gauge } from "prom-client";
-import type { Registry } from "prom-client";
+/**
+ * Logs and counts what the packet thread reports: addresses, interfaces, and other speakers. Makes
+ * no decisions.
+ */
+import { Counter, Gauge, type Registry } from "prom-client";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
@@ -10,8 +12,18 @@ type MemberState = MemberFact["state"];
 
 const STATES: readonly MemberState[] = ["alive", "away", "dead"];
 const EVENTS = { alive: "memberAlive", away: "memberAway", dead: "memberDead" } as const;
-const LEAD_REASONS: readonly LeadReason[] = ["FirstInRank", "LeaderDead", "HandedOver", "Resumed", "LeaderNotFresh", "GroupMerged"];
-/** Most former members that are remembered for the counters. A cluster gets and loses nodes for months. */
+const LEAD_REASONS: readonly LeadReason[] = [
+  "FirstInRank",
+  "LeaderDead",
+  "HandedOver",
+  "Resumed",
+  "LeaderNotFresh",
+  "GroupMerged",
+];
+/**
+ * Most former members that are remembered for the counters. A cluster gets and loses nodes for
+ * months.
+ */
 const MAX_MEMBERS = 5_000;
 
 export class EventLog {
@@ -29,51 +41,90 @@ export class EventLog {
   constructor(log: Logger, registry: Registry) {
     this.#log = log;
     const states = this.#states;
-    registry.registerMetric(new Gauge({
-      name: "herald_members",
-      help: "Number of other speakers, by state: alive, away (not running or not reachable), or dead (its node doesn't answer).",
-      labelNames: ["state"],
-      registers: [],
-      collect() {
-        for (const state of STATES) this.set({ state }, [...states.values()].filter((each) => each === state).length);
-      },
-    }));
+    registry.registerMetric(
+      new Gauge({
+        name: "herald_members",
+        help: "Number of other speakers, by state: alive, away (not running or not reachable), or dead (its node doesn't answer).",
+        labelNames: ["state"],
+        registers: [],
+        collect() {
+          for (const state of STATES) {
+            this.set({ state }, [...states.values()].filter((each) => each === state).length);
+          }
+        },
+      }),
+    );
     const unreachable = this.#unreachable;
-    registry.registerMetric(new Gauge({
-      name: "herald_speakers_unreachable",
-      help: "Number of speakers that this one receives nothing from, although their nodes are running. Port 7947 may be closed.",
-      registers: [],
-      collect() {
-        this.set(unreachable.size);
-      },
-    }));
-    const counter = <Label extends string>(name: string, help: string, label: Label): Counter<Label> => {
+    registry.registerMetric(
+      new Gauge({
+        name: "herald_speakers_unreachable",
+        help: "Number of speakers that this one receives nothing from, although their nodes are running. Port 7947 may be closed.",
+        registers: [],
+        collect() {
+          this.set(unreachable.size);
+        },
+      }),
+    );
+    const counter = <Label extends string>(
+      name: string,
+      help: string,
+      label: Label,
+    ): Counter<Label> => {
       const made = new Counter({ name, help, labelNames: [label], registers: [] });
       registry.registerMetric(made);
       return made;
     };
-    this.#changes = counter("herald_member_changes_total", "Number of times that the state of another speaker changed, by new state.", "state");
-    this.#deaths = new Counter({ name: "herald_node_deaths_total", help: "Number of times that this speaker found another node dead: its kernel did not answer.", registers: [] });
+    this.#changes = counter(
+      "herald_member_changes_total",
+      "Number of times that the state of another speaker changed, by new state.",
+      "state",
+    );
+    this.#deaths = new Counter({
+      name: "herald_node_deaths_total",
+      help: "Number of times that this speaker found another node dead: its kernel did not answer.",
+      registers: [],
+    });
     registry.registerMetric(this.#deaths);
-    this.#taken = counter("herald_addresses_taken_total", "Number of times that this node started to announce an address, by reason.", "reason");
+    this.#taken = counter(
+      "herald_addresses_taken_total",
+      "Number of times that this node started to announce an address, by reason.",
+      "reason",
+    );
     // Prometheus sees no increase when a series begins with 1.
     for (const reason of LEAD_REASONS) this.#taken.inc({ reason }, 0);
-    this.#lost = counter("herald_addresses_lost_total", "Number of times that this node stopped announcing an address, by reason.", "reason");
+    this.#lost = counter(
+      "herald_addresses_lost_total",
+      "Number of times that this node stopped announcing an address, by reason.",
+      "reason",
+    );
   }
 
   take(fact: FromPacketThread): void {
     const log = this.#log;
     switch (fact.kind) {
       case "leads":
-        log.info("addressOwned", { msg: `This node answers for ${fact.address}`, address: fact.address, reason: fact.reason, interfaces: fact.interfaces.map(({ name }) => name) });
+        log.info("addressOwned", {
+          msg: `This node answers for ${fact.address}`,
+          address: fact.address,
+          reason: fact.reason,
+          interfaces: fact.interfaces.map(({ name }) => name),
+        });
         if (fact.reason !== "InterfacesChanged") this.#taken.inc({ reason: fact.reason });
         return;
       case "lost":
-        log.info("addressLost", { msg: `This node no longer answers for ${fact.address}`, address: fact.address, reason: fact.reason });
+        log.info("addressLost", {
+          msg: `This node no longer answers for ${fact.address}`,
+          address: fact.address,
+          reason: fact.reason,
+        });
         this.#lost.inc({ reason: fact.reason });
         return;
       case "handingOver":
-        log.info("addressHandingOver", { msg: `Handing ${fact.address} over to node ${fact.to}`, address: fact.address, to: fact.to });
+        log.info("addressHandingOver", {
+          msg: `Handing ${fact.address} over to node ${fact.to}`,
+          address: fact.address,
+          to: fact.to,
+        });
         return;
       case "member":
         return this.#member(fact);
@@ -81,22 +132,38 @@ export class EventLog {
         return this.#reachability(fact);
       case "nodeDead":
         this.#deaths.inc();
-        log.warn("nodeDead", { msg: `Node ${fact.node} doesn't answer. Its addresses move to other nodes`, node: fact.node, silentForMs: Math.round(fact.silentForMs) });
+        log.warn("nodeDead", {
+          msg: `Node ${fact.node} doesn't answer. Its addresses move to other nodes`,
+          node: fact.node,
+          silentForMs: Math.round(fact.silentForMs),
+        });
         return;
       case "settled":
         log.info("settled", { msg: "This speaker has found its peers and is ready" });
         return;
       case "started":
       case "interfaces": {
-        const usable = fact.interfaces.filter((each) => each.usable).map(({ name, mac }) => `${name} ${mac}`).join("\n");
-        const interfaces = fact.interfaces.map((each) => (each.usable ? each.name : `${each.name} (${each.reason ?? "not usable"})`));
-        // The interfaces of pods come and go all the time, so only a change of those that announce has level info.
-        log[usable === this.#usable ? "debug" : "info"]("interfaces", { msg: "The network interfaces of this node, with the reason for those that can't announce", interfaces });
+        const usable = fact.interfaces
+          .filter((each) => each.usable)
+          .map(({ name, mac }) => `${name} ${mac}`)
+          .join("\n");
+        const interfaces = fact.interfaces.map((each) =>
+          each.usable ? each.name : `${each.name} (${each.reason ?? "not usable"})`,
+        );
+        // The interfaces of pods come and go all the time, so only a change of those that announce
+        // has level info.
+        log[usable === this.#usable ? "debug" : "info"]("interfaces", {
+          msg: "The network interfaces of this node, with the reason for those that can't announce",
+          interfaces,
+        });
         this.#usable = usable;
         return;
       }
       case "warning":
-        log.warn(fact.event, { msg: "Sending or receiving packets failed on this node", ...fact.fields });
+        log.warn(fact.event, {
+          msg: "Sending or receiving packets failed on this node",
+          ...fact.fields,
+        });
         return;
       case "stopped":
         log.info("packetThreadStopped", { msg: "The packet thread has stopped" });
@@ -107,17 +174,27 @@ export class EventLog {
   #reachability({ node, isUnreachable }: Extract<FromPacketThread, { kind: "unreachable" }>): void {
     if (isUnreachable) {
       this.#unreachable.add(node);
-      this.#log.warn("speakerUnreachable", { msg: `Nothing arrives from the speaker of node ${node}. If its pod is running, open port 7947 for UDP and TCP between all nodes`, node });
+      this.#log.warn("speakerUnreachable", {
+        msg: `Nothing arrives from the speaker of node ${node}. If its pod is running, open port 7947 for UDP and TCP between all nodes`,
+        node,
+      });
     } else {
       this.#unreachable.delete(node);
-      this.#log.info("speakerReachable", { msg: `The speaker of node ${node} can be reached again`, node });
+      this.#log.info("speakerReachable", {
+        msg: `The speaker of node ${node} can be reached again`,
+        node,
+      });
     }
   }
 
   #member({ node, state, before }: MemberFact): void {
     if (this.#states.has(node) || this.#states.size < MAX_MEMBERS) this.#states.set(node, state);
     this.#changes.inc({ state });
-    const fields = { msg: `The speaker of node ${node} is now ${state}`, node, before: before ?? "unknown" };
+    const fields = {
+      msg: `The speaker of node ${node} is now ${state}`,
+      node,
+      before: before ?? "unknown",
+    };
     if (state === "alive") this.#log.info(EVENTS[state], fields);
     else this.#log.warn(EVENTS[state], fields);
   }

@@ -13,7 +13,10 @@ const SERVICE = "default/svc1";
 const address = {
   sinceUnixMs: Date.UTC(2026, 0, 1),
   reason: "FirstInRank",
-  interfaces: [{ name: "eth1", index: 3, mac: "02:00:00:00:00:02", usable: true }, { name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }],
+  interfaces: [
+    { name: "eth1", index: 3, mac: "02:00:00:00:00:02", usable: true },
+    { name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true },
+  ],
 } as const;
 
 let api = new FakeKubeClient();
@@ -27,7 +30,8 @@ afterEach(async () => {
 });
 
 /** Stops the first speakers, or all. */
-const stop = (count = stops.length): Promise<unknown> => Promise.all(stops.splice(0, count).map((each) => each()));
+const stop = (count = stops.length): Promise<unknown> =>
+  Promise.all(stops.splice(0, count).map((each) => each()));
 
 /** One node's speaker on the shared API server. */
 class Speaker {
@@ -36,9 +40,18 @@ class Speaker {
   constructor(node: string, ...leads: readonly string[]) {
     const common = { client: api, clock, random: seededRandom(1), log: silentLogger, namespace };
     const owner = { apiVersion: "v1", kind: "Pod", name: `speaker-${node}`, uid: "u1" };
-    const statuses = new StatusObjects(serviceL2Statuses, { ...common, node, owner: () => owner, onResult: () => {} });
+    const statuses = new StatusObjects(serviceL2Statuses, {
+      ...common,
+      node,
+      owner: () => owner,
+      onResult: () => {},
+    });
     this.#statuses = new LeaderStatuses(node, statuses);
-    const informer: Informer<CustomResource> = new Informer({ ...common, type: serviceL2Statuses, onChange: (change) => this.#statuses.changed(change) });
+    const informer: Informer<CustomResource> = new Informer({
+      ...common,
+      type: serviceL2Statuses,
+      onChange: (change) => this.#statuses.changed(change),
+    });
     informer.start();
     for (const service of leads) this.lead(service);
     void statuses.start();
@@ -61,22 +74,36 @@ class Speaker {
 const start = (node: string, ...leads: readonly string[]): Speaker => new Speaker(node, ...leads);
 const statuses = (): unknown[] => api.peekAll(serviceL2Statuses).map(({ status }) => status);
 const leader = (node: string): unknown[] => [expect.objectContaining({ node })];
-const writes = (): number => api.calls.filter(({ verb }) => verb !== "list" && verb !== "watch").length;
+const writes = (): number =>
+  api.calls.filter(({ verb }) => verb !== "list" && verb !== "watch").length;
 
 describe("LeaderStatuses", () => {
   it("writes one object with labels, owner and status, and lists interfaces only while they are restricted", async () => {
     const speaker = start("node1");
     speaker.lead(SERVICE, true);
     await clock.advance(5_000);
-    const status = { node: "node1", serviceName: "svc1", serviceNamespace: "default", since: "2026-01-01T00:00:00Z", reason: "FirstInRank", mac: "02:00:00:00:00:01" };
-    expect(api.peekAll(serviceL2Statuses)).toMatchObject([{
-      metadata: {
-        name: expect.stringMatching(/^l2-[0-9a-f]{16}$/),
-        labels: { "metallb.io/node": "node1", "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" },
-        ownerReferences: [{ kind: "Pod", name: "speaker-node1", uid: "u1" }],
+    const status = {
+      node: "node1",
+      serviceName: "svc1",
+      serviceNamespace: "default",
+      since: "2026-01-01T00:00:00Z",
+      reason: "FirstInRank",
+      mac: "02:00:00:00:00:01",
+    };
+    expect(api.peekAll(serviceL2Statuses)).toMatchObject([
+      {
+        metadata: {
+          name: expect.stringMatching(/^l2-[0-9a-f]{16}$/),
+          labels: {
+            "metallb.io/node": "node1",
+            "metallb.io/service-name": "svc1",
+            "metallb.io/service-namespace": "default",
+          },
+          ownerReferences: [{ kind: "Pod", name: "speaker-node1", uid: "u1" }],
+        },
+        status: { ...status, interfaces: [{ name: "eth0" }, { name: "eth1" }] },
       },
-      status: { ...status, interfaces: [{ name: "eth0" }, { name: "eth1" }] },
-    }]);
+    ]);
     speaker.lead(SERVICE);
     await clock.advance(5_000);
     expect(statuses()).toEqual([status]);
@@ -99,20 +126,37 @@ describe("LeaderStatuses", () => {
     expect(statuses()).toEqual([]);
   });
 
-  it.each(["node1", "node2"])("replaces what MetalLB or an earlier version left about %s", async (node) => {
-    const labels = { "metallb.io/node": node, "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
-    api.put(serviceL2Statuses, { metadata: { name: "l2-x7k2p", namespace, labels }, status: { node, serviceName: "svc1", serviceNamespace: "default" } });
-    start("node1", SERVICE);
-    await clock.advance(65_000);
-    expect(api.peekAll(serviceL2Statuses)).toMatchObject([{ metadata: { name: expect.stringMatching(/^l2-[0-9a-f]{16}$/) }, status: { node: "node1" } }]);
-  });
+  it.each(["node1", "node2"])(
+    "replaces what MetalLB or an earlier version left about %s",
+    async (node) => {
+      const labels = {
+        "metallb.io/node": node,
+        "metallb.io/service-name": "svc1",
+        "metallb.io/service-namespace": "default",
+      };
+      api.put(serviceL2Statuses, {
+        metadata: { name: "l2-x7k2p", namespace, labels },
+        status: { node, serviceName: "svc1", serviceNamespace: "default" },
+      });
+      start("node1", SERVICE);
+      await clock.advance(65_000);
+      expect(api.peekAll(serviceL2Statuses)).toMatchObject([
+        {
+          metadata: { name: expect.stringMatching(/^l2-[0-9a-f]{16}$/) },
+          status: { node: "node1" },
+        },
+      ]);
+    },
+  );
 
   it("knows the node that MetalLB has chosen, and doesn't take Herald's objects for MetalLB's if its definitions cut their fields", async () => {
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
     const status = { node: "node3", serviceName: "svc1", serviceNamespace: "default" };
     const speaker = start("node1", SERVICE);
     await clock.advance(5_000);
-    for (const object of api.peekAll(serviceL2Statuses)) api.put(serviceL2Statuses, { ...object, status: { ...status, node: "node1" } });
+    for (const object of api.peekAll(serviceL2Statuses)) {
+      api.put(serviceL2Statuses, { ...object, status: { ...status, node: "node1" } });
+    }
     await clock.advance(500);
     expect(speaker.nodeOfMetalLb(SERVICE)).toBeUndefined();
     api.put(serviceL2Statuses, { metadata: { name: "l2-x7k2p", namespace, labels }, status });

@@ -1,15 +1,23 @@
+import { compareText } from "../../lib/compare-text.ts";
 /**
- * Writes a ServiceL2Status for each Service that this node leads. The leader deletes those of other nodes, because a node that has
- * failed can't delete its own.
+ * Writes a ServiceL2Status for each Service that this node leads. The leader deletes those of other
+ * nodes, because a node that has failed can't delete its own.
  */
 import type { Change } from "../../lib/kube/informer.ts";
-import type { CustomResource } from "../../lib/kube/objects.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
+import type { CustomResource } from "../../lib/kube/objects.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
-import { compareText } from "../../lib/compare-text.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
-import { GATHER_MS, isObjectName, objectName, SERVICE_NAME_LABEL, SERVICE_NAMESPACE_LABEL, serviceStatus, type StatusObjects } from "./status-objects.ts";
+import {
+  GATHER_MS,
+  isObjectName,
+  objectName,
+  SERVICE_NAME_LABEL,
+  SERVICE_NAMESPACE_LABEL,
+  serviceStatus,
+  type StatusObjects,
+} from "./status-objects.ts";
 
 /** An address that this node answers for. */
 export interface LedAddress {
@@ -37,17 +45,33 @@ export class LeaderStatuses {
     this.#statuses = statuses;
   }
 
-  /** What this node does for the Service ("namespace/name") may have changed. `leading` is undefined if it isn't the leader. */
+  /**
+   * What this node does for the Service ("namespace/name") may have changed. `leading` is undefined
+   * if it isn't the leader.
+   */
   review(service: string, leading: Leading | undefined): void {
     const own = objectName("l2", this.#node, service);
-    this.#statuses.set(own, leading === undefined ? undefined : statusOf(this.#node, service, leading));
+    this.#statuses.set(
+      own,
+      leading === undefined ? undefined : statusOf(this.#node, service, leading),
+    );
     if (leading === undefined) return;
-    for (const { metadata: { name } } of this.#found.of(service)) if (name !== own) this.#statuses.correct(name, 0);
+    for (const {
+      metadata: { name },
+    } of this.#found.of(service)) {
+      if (name !== own) this.#statuses.correct(name, 0);
+    }
   }
 
-  /** The node that MetalLB has chosen for the Service, while its speakers run. Their objects have other names than Herald's. */
+  /**
+   * The node that MetalLB has chosen for the Service, while its speakers run. Their objects have
+   * other names than Herald's.
+   */
   nodeOfMetalLb(service: string): string | undefined {
-    for (const { metadata: { name }, status } of this.#found.of(service)) {
+    for (const {
+      metadata: { name },
+      status,
+    } of this.#found.of(service)) {
       const { node } = (status ?? {}) as { readonly node?: string };
       if (node !== undefined && !isObjectName(name)) return node;
     }
@@ -61,12 +85,19 @@ export class LeaderStatuses {
     if (service === undefined) return;
     const { name } = change.object.metadata;
     const own = objectName("l2", this.#node, service);
-    // For a moment, two speakers can think that they lead. They would overwrite each other repeatedly.
-    if (name !== own && change.kind !== "deleted" && this.#statuses.has(own)) this.#statuses.correct(name, GATHER_MS);
+    // For a moment, two speakers can think that they lead. They would overwrite each other
+    // repeatedly.
+    if (name !== own && change.kind !== "deleted" && this.#statuses.has(own)) {
+      this.#statuses.correct(name, GATHER_MS);
+    }
   }
 }
 
-function statusOf(node: string, service: string, { address, isRestricted }: Leading): ReturnType<typeof serviceStatus> {
+function statusOf(
+  node: string,
+  service: string,
+  { address, isRestricted }: Leading,
+): ReturnType<typeof serviceStatus> {
   const interfaces = address.interfaces.toSorted((a, b) => compareText(a.name, b.name));
   return serviceStatus(node, service, {
     // Without this field, the node answers on all interfaces.

@@ -1,12 +1,11 @@
 /**
- * The speaker's metrics: MetalLB's with their names, and some that only Herald has. The packet thread counts. Its counters
- * are fetched at each scrape, so counting needs no messages.
+ * The speaker's metrics: MetalLB's with their names, and some that only Herald has. The packet
+ * thread counts. Its counters are fetched at each scrape, so counting needs no messages.
  */
-import { Counter, Gauge, Histogram } from "prom-client";
-import type { Registry } from "prom-client";
-import type { AnnouncedService } from "./announced-services.ts";
+import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import { registerBfdMetrics } from "../io/bgp/session-metrics.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { AnnouncedService } from "./announced-services.ts";
 
 /** The counters of the packet thread. */
 export type PacketCounters = Extract<FromPacketThread, { kind: "counters" }>;
@@ -18,8 +17,8 @@ export interface SpeakerMetricsOptions {
   /** Number of addresses that some node should announce with layer 2. */
   readonly layer2Addresses: () => number;
   /**
-   * Asks the packet thread for its counters. Returns the last known ones if it doesn't answer in time, or undefined if it
-   * never answered.
+   * Asks the packet thread for its counters. Returns the last known ones if it doesn't answer in
+   * time, or undefined if it never answered.
    */
   readonly counters: () => Promise<PacketCounters | undefined>;
   /** Milliseconds since the last turn of the packet thread. */
@@ -29,53 +28,67 @@ export interface SpeakerMetricsOptions {
 /** Registers the speaker's metrics. See docs/reference/metrics.md. */
 export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
   const { registry, node, announced, lastTurnAgoMs } = options;
-  registry.registerMetric(new Gauge({
-    name: "metallb_speaker_announced",
-    help: "1 for each address that this node announces, per Service. Other nodes don't have the series.",
-    labelNames: ["service", "protocol", "node", "ip"],
-    registers: [],
-    collect() {
-      this.reset();
-      for (const { service, protocol, ip } of announced()) this.set({ service, protocol, node, ip }, 1);
-    },
-  }));
-  registry.registerMetric(new Gauge({
-    name: "herald_layer2_addresses",
-    help: "Number of addresses that some node should announce with ARP or NDP. All speakers report the same number.",
-    registers: [],
-    collect() {
-      this.set(options.layer2Addresses());
-    },
-  }));
+  registry.registerMetric(
+    new Gauge({
+      name: "metallb_speaker_announced",
+      help: "1 for each address that this node announces, per Service. Other nodes don't have the series.",
+      labelNames: ["service", "protocol", "node", "ip"],
+      registers: [],
+      collect() {
+        this.reset();
+        for (const { service, protocol, ip } of announced()) {
+          this.set({ service, protocol, node, ip }, 1);
+        }
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_layer2_addresses",
+      help: "Number of addresses that some node should announce with ARP or NDP. All speakers report the same number.",
+      registers: [],
+      collect() {
+        this.set(options.layer2Addresses());
+      },
+    }),
+  );
   registerAddressCounters(options);
   registerBfdMetrics(registry, async () => (await options.counters())?.bfd ?? []);
-  registry.registerMetric(new Counter({
-    name: "herald_packets_dropped_total",
-    help: "Number of received packets that the speaker didn't answer, by reason.",
-    labelNames: ["reason"],
-    registers: [],
-    async collect() {
-      const counters = await options.counters();
-      this.reset();
-      for (const [reason, count] of Object.entries(counters?.dropped ?? {})) this.inc({ reason }, count);
-    },
-  }));
-  registry.registerMetric(new Gauge({
-    name: "herald_packet_thread_lag_max_seconds",
-    help: "Longest delay in the packet thread since the last scrape. Answers can be late by this time.",
-    registers: [],
-    async collect() {
-      this.set(((await options.counters())?.loopLagMaxMs ?? 0) / 1000);
-    },
-  }));
-  registry.registerMetric(new Gauge({
-    name: "herald_packet_thread_last_turn_seconds",
-    help: "Time since the packet thread last reported. Above 5 seconds, /healthz fails.",
-    registers: [],
-    collect() {
-      this.set(lastTurnAgoMs() / 1000);
-    },
-  }));
+  registry.registerMetric(
+    new Counter({
+      name: "herald_packets_dropped_total",
+      help: "Number of received packets that the speaker didn't answer, by reason.",
+      labelNames: ["reason"],
+      registers: [],
+      async collect() {
+        const counters = await options.counters();
+        this.reset();
+        for (const [reason, count] of Object.entries(counters?.dropped ?? {})) {
+          this.inc({ reason }, count);
+        }
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_packet_thread_lag_max_seconds",
+      help: "Longest delay in the packet thread since the last scrape. Answers can be late by this time.",
+      registers: [],
+      async collect() {
+        this.set(((await options.counters())?.loopLagMaxMs ?? 0) / 1000);
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_packet_thread_last_turn_seconds",
+      help: "Time since the packet thread last reported. Above 5 seconds, /healthz fails.",
+      registers: [],
+      collect() {
+        this.set(lastTurnAgoMs() / 1000);
+      },
+    }),
+  );
 }
 
 export function registerTestDurations(registry: Registry): Histogram<"result"> {
@@ -90,21 +103,35 @@ export function registerTestDurations(registry: Registry): Histogram<"result"> {
 
 function registerAddressCounters(options: SpeakerMetricsOptions): void {
   const rows = [
-    { name: "metallb_layer2_requests_received", help: "Number of ARP and NDP requests for an address that this node announces.", field: "requestsReceived" },
-    { name: "metallb_layer2_responses_sent", help: "Number of answers to these requests.", field: "responsesSent" },
-    { name: "metallb_layer2_gratuitous_sent", help: "Number of packets that announced the address without a request.", field: "gratuitousSent" },
+    {
+      name: "metallb_layer2_requests_received",
+      help: "Number of ARP and NDP requests for an address that this node announces.",
+      field: "requestsReceived",
+    },
+    {
+      name: "metallb_layer2_responses_sent",
+      help: "Number of answers to these requests.",
+      field: "responsesSent",
+    },
+    {
+      name: "metallb_layer2_gratuitous_sent",
+      help: "Number of packets that announced the address without a request.",
+      field: "gratuitousSent",
+    },
   ] as const;
   for (const { name, help, field } of rows) {
-    options.registry.registerMetric(new Counter({
-      name,
-      help,
-      labelNames: ["ip"],
-      registers: [],
-      async collect() {
-        const counters = await options.counters();
-        this.reset();
-        for (const each of counters?.addresses ?? []) this.inc({ ip: each.address }, each[field]);
-      },
-    }));
+    options.registry.registerMetric(
+      new Counter({
+        name,
+        help,
+        labelNames: ["ip"],
+        registers: [],
+        async collect() {
+          const counters = await options.counters();
+          this.reset();
+          for (const each of counters?.addresses ?? []) this.inc({ ip: each.address }, each[field]);
+        },
+      }),
+    );
   }
 }

@@ -1,15 +1,27 @@
-/** Events about faults of the network that only the speakers notice: closed ports, and other machines with a Service's address. */
-import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { nodes, type Service, services } from "../../lib/kube/objects.ts";
+/**
+ * Events about faults of the network that only the speakers notice: closed ports, and other
+ * machines with a Service's address.
+ */
+import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
-/** The packet thread reports all nodes within this time, so that one event names them (milliseconds). */
+/**
+ * The packet thread reports all nodes within this time, so that one event names them
+ * (milliseconds).
+ */
 const SETTLE_MS = 5_000;
-/** How often a lasting fault is recorded again, because the API server deletes events after an hour (milliseconds). */
+/**
+ * How often a lasting fault is recorded again, because the API server deletes events after an hour
+ * (milliseconds).
+ */
 export const RECORD_AGAIN_MS = 300_000;
-/** After a power failure, all speakers start, and their old pods aren't ready for about this time (milliseconds). */
+/**
+ * After a power failure, all speakers start, and their old pods aren't ready for about this time
+ * (milliseconds).
+ */
 export const STARTS_MS = 60_000;
 /** Most conflicts that are remembered, so that each is recorded once in a while. */
 const MAX_CONFLICTS = 10_000;
@@ -67,21 +79,50 @@ export class NetworkEvents {
     const about = referenceTo(nodes, { metadata: { name: node } });
     if (names.length > 0) {
       const listed = `${names.slice(0, MAX_NAMES).join(", ")}${names.length > MAX_NAMES ? `, and ${names.length - MAX_NAMES} more` : ""}`;
-      recorder.event(about, { type: "Warning", reason: "SpeakersUnreachable", message: `The speaker of ${node} can't reach those of these nodes: ${listed}. Open port 7947 for UDP and TCP between all nodes.` });
-    } else if (this.#hasWarned) recorder.event(about, { type: "Normal", reason: "SpeakersReachable", message: `The speaker of ${node} can reach all running speakers again.` });
+      recorder.event(about, {
+        type: "Warning",
+        reason: "SpeakersUnreachable",
+        message: `The speaker of ${node} can't reach those of these nodes: ${listed}. Open port 7947 for UDP and TCP between all nodes.`,
+      });
+    } else if (this.#hasWarned) {
+      recorder.event(about, {
+        type: "Normal",
+        reason: "SpeakersReachable",
+        message: `The speaker of ${node} can reach all running speakers again.`,
+      });
+    }
     this.#hasWarned = names.length > 0;
     if (this.#unreachable.size > 0) this.#recordIn(RECORD_AGAIN_MS);
   }
 
-  #inUse({ address, mac, node, strangers = [] }: Extract<FromPacketThread, { kind: "inUse" }>): void {
+  #inUse({
+    address,
+    mac,
+    node,
+    strangers = [],
+  }: Extract<FromPacketThread, { kind: "inUse" }>): void {
     const { clock, recorder, servicesOf, mayRun } = this.#options;
     const key = `${address} ${mac}`;
-    const mayBeNode = node !== undefined || strangers.some((each) => mayRun(each) || clock.now() < this.#startedAt + STARTS_MS);
+    const mayBeNode =
+      node !== undefined ||
+      strangers.some((each) => mayRun(each) || clock.now() < this.#startedAt + STARTS_MS);
     // For a node that can't be reached, "SpeakersUnreachable" says what to do.
-    if (mac === undefined || mayBeNode || clock.now() < (this.#recordedAt.get(key) ?? -Infinity) + RECORD_AGAIN_MS) return;
+    if (
+      mac === undefined ||
+      mayBeNode ||
+      clock.now() < (this.#recordedAt.get(key) ?? -Infinity) + RECORD_AGAIN_MS
+    ) {
+      return;
+    }
     if (this.#recordedAt.size >= MAX_CONFLICTS) this.#recordedAt.clear();
     this.#recordedAt.set(key, clock.now());
     const message = describeConflict({ address, mac });
-    for (const service of servicesOf(address)) recorder.event(referenceTo(services, service), { type: "Warning", reason: ADDRESS_CONFLICT, message });
+    for (const service of servicesOf(address)) {
+      recorder.event(referenceTo(services, service), {
+        type: "Warning",
+        reason: ADDRESS_CONFLICT,
+        message,
+      });
+    }
   }
 }

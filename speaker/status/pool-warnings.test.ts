@@ -6,22 +6,62 @@ import { silentLogger } from "../../lib/runtime/log.ts";
 import { SysError } from "../linux/sys-error.ts";
 import { PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";
 
-const POOLS = [{ metadata: { name: "a" }, spec: { addresses: ["10.0.0.0/24"] } }, { metadata: { name: "b" }, spec: { addresses: ["10.1.0.0/24", "fd00::/64"] } }];
+const POOLS = [
+  { metadata: { name: "a" }, spec: { addresses: ["10.0.0.0/24"] } },
+  { metadata: { name: "b" }, spec: { addresses: ["10.1.0.0/24", "fd00::/64"] } },
+];
 
 /** The warnings on these pools, as "pool reason: message". */
-function warnings({ addresses = [], networks = [], defaultGateways = () => [] }: { addresses?: { type: string; address: string }[]; networks?: string[]; defaultGateways?: PoolWarningsOptions["defaultGateways"] }): string[] {
+function warnings({
+  addresses = [],
+  networks = [],
+  defaultGateways = () => [],
+}: {
+  addresses?: { type: string; address: string }[];
+  networks?: string[];
+  defaultGateways?: PoolWarningsOptions["defaultGateways"];
+}): string[] {
   const seen: string[] = [];
-  const recorder = { event: ({ name }: { name: string }, { reason, message }: EventBody) => void seen.push(`${name} ${reason}: ${message}`) };
-  const config = parseConfig({ pools: POOLS, l2Advertisements: [{ metadata: { name: "here" }, spec: { ipAddressPools: ["b"] } }, { metadata: { name: "elsewhere" }, spec: { ipAddressPools: ["a"], nodeSelectors: [{ matchLabels: { rack: "a" } }] } }] });
-  const subject = new PoolWarnings({ clock: new FakeClock(), log: silentLogger, recorder, pools: () => POOLS, ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }), networks: () => networks, defaultGateways });
+  const recorder = {
+    event: ({ name }: { name: string }, { reason, message }: EventBody) =>
+      void seen.push(`${name} ${reason}: ${message}`),
+  };
+  const config = parseConfig({
+    pools: POOLS,
+    l2Advertisements: [
+      { metadata: { name: "here" }, spec: { ipAddressPools: ["b"] } },
+      {
+        metadata: { name: "elsewhere" },
+        spec: { ipAddressPools: ["a"], nodeSelectors: [{ matchLabels: { rack: "a" } }] },
+      },
+    ],
+  });
+  const subject = new PoolWarnings({
+    clock: new FakeClock(),
+    log: silentLogger,
+    recorder,
+    pools: () => POOLS,
+    ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }),
+    networks: () => networks,
+    defaultGateways,
+  });
   subject.review(config.config);
   subject.stop();
   return seen;
 }
 
 test("names the address and says what to do, on the pool that contains it", () => {
-  const addresses = [{ type: "InternalIP", address: "10.0.0.7" }, { type: "Hostname", address: "10.0.0.8" }, { type: "ExternalIP", address: "anything" }, { type: "InternalIP", address: "192.0.2.1" }];
-  const defaultGateways = (family: string): { address: string; interfaceName: string; metric: number }[] => [{ address: family === "IPv4" ? "10.1.0.1" : "fe80::1", interfaceName: "eth0", metric: 0 }];
+  const addresses = [
+    { type: "InternalIP", address: "10.0.0.7" },
+    { type: "Hostname", address: "10.0.0.8" },
+    { type: "ExternalIP", address: "anything" },
+    { type: "InternalIP", address: "192.0.2.1" },
+  ];
+  const defaultGateways = (
+    family: string,
+  ): { address: string; interfaceName: string; metric: number }[] => [
+    { address: family === "IPv4" ? "10.1.0.1" : "fe80::1", interfaceName: "eth0", metric: 0 },
+  ];
   expect(warnings({ addresses, defaultGateways })).toEqual([
     "a NodeAddressInPool: The pool contains 10.0.0.7, an address of this node. Remove it from the pool: a Service that gets this address cuts the node off",
     "b GatewayInPool: The pool contains 10.1.0.1, the default gateway of this node. Remove it from the pool: a Service that gets this address cuts the node off",
@@ -32,13 +72,18 @@ test("routes that can't be read leave the node's addresses to warn of", () => {
   const defaultGateways = (): never => {
     throw new SysError({ code: "EMFILE", syscall: "open" });
   };
-  expect(warnings({ addresses: [{ type: "InternalIP", address: "10.0.0.7" }], defaultGateways })).toHaveLength(1);
+  expect(
+    warnings({ addresses: [{ type: "InternalIP", address: "10.0.0.7" }], defaultGateways }),
+  ).toHaveLength(1);
 });
 
 test("warns of a pool that this node announces on the local network, although it's in another one", () => {
-  const outside = (address: string): string => `b PoolOutsideNetwork: The pool contains ${address}, which doesn't belong to a network of the node that can answer for it. Use addresses from the network of your nodes, or announce the pool over BGP`;
+  const outside = (address: string): string =>
+    `b PoolOutsideNetwork: The pool contains ${address}, which doesn't belong to a network of the node that can answer for it. Use addresses from the network of your nodes, or announce the pool over BGP`;
   expect(warnings({ networks: ["192.0.2.5/24"] })).toEqual([outside("10.1.0.0")]);
-  expect(warnings({ networks: ["10.1.0.5/16", "2001:db8::5/64", "fe80::1/64"] })).toEqual([outside("fd00::")]);
+  expect(warnings({ networks: ["10.1.0.5/16", "2001:db8::5/64", "fe80::1/64"] })).toEqual([
+    outside("fd00::"),
+  ]);
   expect(warnings({ networks: ["10.1.0.5/16", "fe80::1/64"] })).toEqual([]);
   expect(warnings({ networks: ["192.0.2.5/32"] })).toEqual([]);
 });

@@ -2,10 +2,18 @@ import { expect, it } from "vitest";
 import { causeOfMove } from "./service-events.ts";
 
 it("explains why an address moved, and how long the interruption was", () => {
-  expect(causeOfMove("LeaderDead", 1312)).toBe("The node that answered before failed. Interruption: at most 1.3 seconds.");
-  expect(causeOfMove("HandedOver", 1312)).toBe("The node that answered before handed the address over.");
+  expect(causeOfMove("LeaderDead", 1312)).toBe(
+    "The node that answered before failed. Interruption: at most 1.3 seconds.",
+  );
+  expect(causeOfMove("HandedOver", 1312)).toBe(
+    "The node that answered before handed the address over.",
+  );
 });
 
 it("says nothing about an address that was on no other node, because scripts expect MetalLB's event", () => {
-  expect([causeOfMove("FirstInRank", 1312), causeOfMove("Resumed", 1312), causeOfMove(undefined, 0)]).toEqual(["", "", ""]);
+  expect([
+    causeOfMove("FirstInRank", 1312),
+    causeOfMove("Resumed", 1312),
+    causeOfMove(undefined, 0),
+  ]).toEqual(["", "", ""]);
 });

@@ -1,14 +1,16 @@
-/** The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from them. */
-import { LEADER_REASONS } from "../../lib/placement/leader-reasons.ts";
-import { referenceTo } from "../../lib/kube/event-recorder.ts";
-import type { EventBody, EventRecorder } from "../../lib/kube/event-recorder.ts";
+import { type EventBody, type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import type { Informer } from "../../lib/kube/informer.ts";
-import { services } from "../../lib/kube/objects.ts";
-import type { Service } from "../../lib/kube/objects.ts";
+import { type Service, services } from "../../lib/kube/objects.ts";
+/**
+ * The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from
+ * them.
+ */
+import { LEADER_REASONS } from "../../lib/placement/leader-reasons.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 
 /**
  * Why an address moved to this node, in words. Empty if no other node had the address before.
+ *
  * @param silentMs since the last message from a node that failed
  */
 export function causeOfMove(reason: LeadReason | undefined, silentMs: number): string {
@@ -30,7 +32,11 @@ export class ServiceEvents {
   readonly #node: string;
   readonly #services: Pick<Informer<Service>, "get">;
 
-  constructor(recorder: Pick<EventRecorder, "event">, node: string, services: Pick<Informer<Service>, "get">) {
+  constructor(
+    recorder: Pick<EventRecorder, "event">,
+    node: string,
+    services: Pick<Informer<Service>, "get">,
+  ) {
     this.#recorder = recorder;
     this.#node = node;
     this.#services = services;
@@ -38,13 +44,24 @@ export class ServiceEvents {
 
   /** The node started to announce the Service. `cause`: see `causeOfMove`. */
   nodeAssigned(key: string, protocol: "layer2" | "bgp", cause = ""): void {
-    this.#record(key, { type: "Normal", reason: "nodeAssigned", message: `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"${cause === "" ? "" : `. ${cause}`}` });
+    this.#record(key, {
+      type: "Normal",
+      reason: "nodeAssigned",
+      message: `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"${cause === "" ? "" : `. ${cause}`}`,
+    });
   }
 
   /** The node should announce the Service, but has no usable interface. */
   announceFailed(key: string, wanted: readonly string[] | "all"): void {
-    const which = wanted === "all" ? "no interface can announce" : `none of the interfaces ${JSON.stringify(wanted)} can announce`;
-    this.#record(key, { type: "Warning", reason: "announceFailed", message: `cannot announce from node ${JSON.stringify(this.#node)} with protocol "layer2": ${which} there` });
+    const which =
+      wanted === "all"
+        ? "no interface can announce"
+        : `none of the interfaces ${JSON.stringify(wanted)} can announce`;
+    this.#record(key, {
+      type: "Warning",
+      reason: "announceFailed",
+      message: `cannot announce from node ${JSON.stringify(this.#node)} with protocol "layer2": ${which} there`,
+    });
   }
 
   #record(key: string, event: EventBody): void {

@@ -1,6 +1,7 @@
 /**
- * Keeps the status objects of one kind that this speaker writes, one for each thing that it reports. The name of an object follows
- * from the node and the thing, so a speaker that starts again finds it. Kubernetes deletes the objects together with the speaker's Pod.
+ * Keeps the status objects of one kind that this speaker writes, one for each thing that it
+ * reports. The name of an object follows from the node and the thing, so a speaker that starts
+ * again finds it. Kubernetes deletes the objects together with the speaker's Pod.
  */
 import { createHash } from "node:crypto";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
@@ -37,9 +38,15 @@ const NODE_LABEL = "metallb.io/node";
 const FIELD_MANAGER = "herald-speaker";
 /** Changes of an object within this time become one write (milliseconds). */
 export const GATHER_MS = 1_000;
-/** Shortest time before an object of MetalLB is deleted (milliseconds). While MetalLB runs, it writes the object again at once. */
+/**
+ * Shortest time before an object of MetalLB is deleted (milliseconds). While MetalLB runs, it
+ * writes the object again at once.
+ */
 const METALLB_STAYS_MS = 60_000;
-/** Number of objects that are written at the same time. It is small, because during a burst the controller needs the API server. */
+/**
+ * Number of objects that are written at the same time. It is small, because during a burst the
+ * controller needs the API server.
+ */
 const CONCURRENCY = 2;
 /** First and longest wait before a failed write is repeated (milliseconds). */
 const BACKOFF = { baseBackoffMs: 100, maxBackoffMs: 10_000 } as const;
@@ -50,7 +57,10 @@ export class StatusObjects {
   readonly #queue: WorkQueue;
   /** By name. This node has no other objects of this kind. */
   readonly #wanted = new Map<string, StatusObject>();
-  /** The objects that exist. An earlier process on this node may have left some, and another speaker can delete them. */
+  /**
+   * The objects that exist. An earlier process on this node may have left some, and another speaker
+   * can delete them.
+   */
   readonly #found: Informer<CustomResource>;
 
   constructor(type: ResourceType<CustomResource>, options: StatusObjectsOptions) {
@@ -59,12 +69,27 @@ export class StatusObjects {
     const { client, clock, random, log, namespace, node, onResult } = options;
     const common = { clock, random, log };
     this.#queue = new WorkQueue({ ...common, name: type.plural, onResult, ...BACKOFF });
-    this.#found = new Informer({ ...common, client, namespace, type, labelSelector: `${NODE_LABEL}=${nodeLabelValue(node)}`, onChange: ({ kind, object: { metadata: { name } } }) => {
-      if (this.#wanted.has(name) === (kind === "deleted")) this.correct(name, GATHER_MS);
-    } });
+    this.#found = new Informer({
+      ...common,
+      client,
+      namespace,
+      type,
+      labelSelector: `${NODE_LABEL}=${nodeLabelValue(node)}`,
+      onChange: ({
+        kind,
+        object: {
+          metadata: { name },
+        },
+      }) => {
+        if (this.#wanted.has(name) === (kind === "deleted")) this.correct(name, GATHER_MS);
+      },
+    });
   }
 
-  /** Starts to write, and deletes what an earlier process on this node left. Call it once, when all objects are set. */
+  /**
+   * Starts to write, and deletes what an earlier process on this node left. Call it once, when all
+   * objects are set.
+   */
   start(): void {
     this.#queue.run((name) => this.#write(name), { concurrency: CONCURRENCY });
     this.#found.start();
@@ -90,7 +115,10 @@ export class StatusObjects {
     for (const [name, object] of objects) this.set(name, object);
   }
 
-  /** Another program wrote or deleted this object. Writes it again, or deletes it if it shouldn't exist. */
+  /**
+   * Another program wrote or deleted this object. Writes it again, or deletes it if it shouldn't
+   * exist.
+   */
   correct(name: string, afterMs: number): void {
     this.#queue.addAfter(name, isObjectName(name) ? afterMs : METALLB_STAYS_MS);
   }
@@ -111,14 +139,28 @@ export class StatusObjects {
     }
     const pod = owner();
     const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
-    await client.patch(this.#type, { namespace, name }, { metadata: { labels, ...(pod === undefined ? {} : { ownerReferences: [pod] }) } }, { type: "apply", fieldManager: FIELD_MANAGER, force: true });
-    // The API server refuses to apply fields that it doesn't know, and MetalLB's definitions lack some.
-    await client.patch(this.#type, { namespace, name }, { status: object.status }, { subresource: "status" });
+    await client.patch(
+      this.#type,
+      { namespace, name },
+      { metadata: { labels, ...(pod === undefined ? {} : { ownerReferences: [pod] }) } },
+      { type: "apply", fieldManager: FIELD_MANAGER, force: true },
+    );
+    // The API server refuses to apply fields that it doesn't know, and MetalLB's definitions lack
+    // some.
+    await client.patch(
+      this.#type,
+      { namespace, name },
+      { status: object.status },
+      { subresource: "status" },
+    );
     return "done";
   }
 }
 
-/** The name of the object about one thing on one node. Names of both can be too long to be part of it. */
+/**
+ * The name of the object about one thing on one node. Names of both can be too long to be part of
+ * it.
+ */
 export function objectName(prefix: "bgp" | "l2", node: string, subject: string): string {
   return `${prefix}-${createHash("sha256").update(`${node} ${subject}`).digest("hex").slice(0, 16)}`;
 }
@@ -131,5 +173,8 @@ export function isObjectName(name: string): boolean {
 /** What a node does for a Service ("namespace/name"). */
 export function serviceStatus(node: string, service: string, details: object): StatusObject {
   const [serviceNamespace = "", serviceName = ""] = service.split("/");
-  return { labels: { [SERVICE_NAME_LABEL]: serviceName, [SERVICE_NAMESPACE_LABEL]: serviceNamespace }, status: { node, serviceName, serviceNamespace, ...details } };
+  return {
+    labels: { [SERVICE_NAME_LABEL]: serviceName, [SERVICE_NAMESPACE_LABEL]: serviceNamespace },
+    status: { node, serviceName, serviceNamespace, ...details },
+  };
 }

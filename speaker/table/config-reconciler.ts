@@ -1,16 +1,24 @@
 /**
- * Decides which configuration is in use. If an object has an error, its version before the error stays in use. A configuration can
- * lack an address that is announced now. Then the former pool keeps it until the controller has moved that Service.
+ * Decides which configuration is in use. If an object has an error, its version before the error
+ * stays in use. A configuration can lack an address that is announced now. Then the former pool
+ * keeps it until the controller has moved that Service.
  */
-import { type Config, describeFieldError, isSameConfig, type Pool } from "../../lib/config/config.ts";
-import { parseConfig } from "../../lib/config/parse-config.ts";
-import type { ConfigResources } from "../../lib/config/parse-config.ts";
-import type { SharedMetrics } from "../../lib/server/metrics.ts";
+import {
+  type Config,
+  describeFieldError,
+  isSameConfig,
+  type Pool,
+} from "../../lib/config/config.ts";
+import { type ConfigResources, parseConfig } from "../../lib/config/parse-config.ts";
+import { formatIpRange } from "../../lib/net/ip-address.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import { formatIpRange } from "../../lib/net/ip-address.ts";
+import type { SharedMetrics } from "../../lib/server/metrics.ts";
 
-/** Resources often change in bursts, such as one `kubectl apply`. Only the state after a burst is checked (milliseconds). */
+/**
+ * Resources often change in bursts, such as one `kubectl apply`. Only the state after a burst is
+ * checked (milliseconds).
+ */
 const settleMs = 20;
 /** How often to check whether Services without a pool have moved (milliseconds). */
 const waitMs = 500;
@@ -23,7 +31,10 @@ export interface ConfigReconcilerOptions {
   /** Keys of the announced Services whose addresses are not in a configuration. */
   readonly servicesOutside: (config: Config) => readonly string[];
   readonly onConfig: (config: Config) => void;
-  /** The newest resources were checked. Has one text for each error, and none if the configuration is in use. */
+  /**
+   * The newest resources were checked. Has one text for each error, and none if the configuration
+   * is in use.
+   */
   readonly onProblems: (problems: readonly string[]) => void;
 }
 
@@ -48,24 +59,39 @@ export class ConfigReconciler {
     const { config: next, errors } = parseConfig(this.#options.resources(), this.#running);
     const problems = errors.map(describeFieldError);
     const outside = this.#options.servicesOutside(next);
-    const config = outside.length > 0 ? { ...next, pools: new Map([...next.pools, ...this.#formerPools()]) } : next;
+    const config =
+      outside.length > 0
+        ? { ...next, pools: new Map([...next.pools, ...this.#formerPools()]) }
+        : next;
     if (!isSameConfig(config, this.#running)) {
       this.#running = config;
       this.#options.onConfig(config);
-      this.#options.log.info("configLoaded", { msg: "Loaded the address pools and advertisements", pools: config.pools.size, l2Advertisements: config.l2Advertisements.length });
+      this.#options.log.info("configLoaded", {
+        msg: "Loaded the address pools and advertisements",
+        pools: config.pools.size,
+        l2Advertisements: config.l2Advertisements.length,
+      });
       this.#options.metrics.configLoaded.set(1);
     }
     if (outside.length > 0) {
-      const named = outside.slice(0, 5).join(", ") + (outside.length > 5 ? ` and ${outside.length - 5} more` : "");
+      const named =
+        outside.slice(0, 5).join(", ") +
+        (outside.length > 5 ? ` and ${outside.length - 5} more` : "");
       problems.push(`no pool holds the addresses of ${named}, which are still announced`);
       this.#judgeIn(waitMs);
     }
     this.#conclude(problems);
   }
 
-  /** They come after the present ones, because the first pool that contains an address counts. Their keys differ from all names. */
+  /**
+   * They come after the present ones, because the first pool that contains an address counts. Their
+   * keys differ from all names.
+   */
   #formerPools(): readonly (readonly [string, Pool])[] {
-    return [...(this.#running?.pools.values() ?? [])].map((pool) => [`${pool.name} ${pool.ranges.map(formatIpRange).join()}`, pool]);
+    return [...(this.#running?.pools.values() ?? [])].map((pool) => [
+      `${pool.name} ${pool.ranges.map(formatIpRange).join()}`,
+      pool,
+    ]);
   }
 
   /** Cancels the planned check. */
@@ -74,7 +100,10 @@ export class ConfigReconciler {
     this.#planned = undefined;
   }
 
-  /** The earliest call counts. Otherwise resources that change all the time would delay the check indefinitely. */
+  /**
+   * The earliest call counts. Otherwise resources that change all the time would delay the check
+   * indefinitely.
+   */
   #judgeIn(ms: number): void {
     const at = this.#options.clock.now() + ms;
     if (this.#planned !== undefined && this.#planned.at <= at) return;
@@ -86,7 +115,12 @@ export class ConfigReconciler {
     const text = problems.join("\n");
     if (text === this.#problems) return;
     this.#problems = text;
-    if (problems.length > 0) this.#options.log.error("configRefused", { msg: "The configuration has errors. Herald uses the rest of it. Correct the objects that the reason names", reason: problems.join("; ") });
+    if (problems.length > 0) {
+      this.#options.log.error("configRefused", {
+        msg: "The configuration has errors. Herald uses the rest of it. Correct the objects that the reason names",
+        reason: problems.join("; "),
+      });
+    }
     this.#options.onProblems(problems);
   }
 }

@@ -10,7 +10,13 @@ test("a kubelet is asked less and less often, and its port can be nonsense", asy
   const nodes = new FrozenNodes({
     clock,
     log: silentLogger,
-    nodeOf: (name) => ({ metadata: { name }, status: { addresses: [{ type: "InternalIP", address: "127.0.0.1" }], daemonEndpoints: { kubeletEndpoint: { Port: 99_999 } } } }),
+    nodeOf: (name) => ({
+      metadata: { name },
+      status: {
+        addresses: [{ type: "InternalIP", address: "127.0.0.1" }],
+        daemonEndpoints: { kubeletEndpoint: { Port: 99_999 } },
+      },
+    }),
     probeKubelet: (host, port) => ((asked += 1), probeKubelet(host, port)),
     onChange: () => expect.unreachable(),
   });
@@ -27,7 +33,13 @@ test("a frozen node that dies doesn't run again, until its speaker does", async 
   const nodes = new FrozenNodes({
     clock,
     log: silentLogger,
-    nodeOf: (name) => ({ metadata: { name }, status: { addresses: [{ type: "InternalIP", address: "127.0.0.1" }], daemonEndpoints: { kubeletEndpoint: { Port: 10_250 } } } }),
+    nodeOf: (name) => ({
+      metadata: { name },
+      status: {
+        addresses: [{ type: "InternalIP", address: "127.0.0.1" }],
+        daemonEndpoints: { kubeletEndpoint: { Port: 10_250 } },
+      },
+    }),
     probeKubelet: async () => true,
     onChange: (names) => frozen.push([...names]),
   });

@@ -1,13 +1,17 @@
 /**
- * Finds nodes whose programs hang although their kernel answers, for example because a disk doesn't respond. For 40 to 50 seconds,
- * Kubernetes lists their pods as ready. If a speaker is silent, its node's kubelet shows whether only the speaker has stopped.
+ * Finds nodes whose programs hang although their kernel answers, for example because a disk doesn't
+ * respond. For 40 to 50 seconds, Kubernetes lists their pods as ready. If a speaker is silent, its
+ * node's kubelet shows whether only the speaker has stopped.
  */
 import type { Node } from "../../lib/kube/objects.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
-/** Time to the next question to the same kubelet (milliseconds). It doubles up to the second value, because all speakers ask. */
+/**
+ * Time to the next question to the same kubelet (milliseconds). It doubles up to the second value,
+ * because all speakers ask.
+ */
 const ASK_AGAIN_MS = { first: 2_000, longest: 60_000 } as const;
 
 export interface FrozenNodesOptions {
@@ -58,7 +62,10 @@ export class FrozenNodes {
     const host = addresses.find(({ type }) => type === "InternalIP")?.address;
     const port = daemonEndpoints?.kubeletEndpoint?.Port;
     // The node itself says which port it has, and can say nonsense.
-    const hangs = host !== undefined && port !== undefined && (await probeKubelet(host, port).catch(() => false));
+    const hangs =
+      host !== undefined &&
+      port !== undefined &&
+      (await probeKubelet(host, port).catch(() => false));
     if (this.#silences.get(node) !== silence) return;
     this.#note(node, hangs);
     silence.timer = clock.after(silence.waitMs, () => void this.#ask(node, silence));
@@ -70,8 +77,14 @@ export class FrozenNodes {
     const { log, onChange } = this.#options;
     if (isFrozen) this.#frozen.add(node);
     else this.#frozen.delete(node);
-    if (isFrozen) log.warn("nodeFrozen", { msg: "The programs of this node hang, so Herald treats its pods as not ready. Check its disk and memory", node });
-    else log.info("nodeThawed", { msg: "The programs of this node run again", node });
+    if (isFrozen) {
+      log.warn("nodeFrozen", {
+        msg: "The programs of this node hang, so Herald treats its pods as not ready. Check its disk and memory",
+        node,
+      });
+    } else {
+      log.info("nodeThawed", { msg: "The programs of this node run again", node });
+    }
     onChange(new Set(this.#frozen));
   }
 }

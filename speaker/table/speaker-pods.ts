@@ -1,18 +1,16 @@
-/**
- * Finds the other speakers, which should be members, from the API server's list of pods. While the API server can't be
- * reached, the last list stays.
- */
-import { isNotReady } from "../../lib/placement/object-info.ts";
+import { compareText } from "../../lib/compare-text.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import { pods } from "../../lib/kube/objects.ts";
-import type { Pod } from "../../lib/kube/objects.ts";
+import { type Pod, pods } from "../../lib/kube/objects.ts";
+import { formatIpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
+/**
+ * Finds the other speakers, which should be members, from the API server's list of pods. While the
+ * API server can't be reached, the last list stays.
+ */
+import { isNotReady } from "../../lib/placement/object-info.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { compareText } from "../../lib/compare-text.ts";
-import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { UNREACHABLE_AFTER_MS } from "../election/failure-detector/failure-detector.ts";
 import type { ListedPeer } from "../election/membership/membership.ts";
 
@@ -40,7 +38,16 @@ export class SpeakerPods {
   constructor(options: SpeakerPodsOptions) {
     this.#options = options;
     const { client, clock, random, log, namespace, labels: labelSelector } = options;
-    this.#informer = new Informer({ client, clock, random, log, type: pods, namespace, labelSelector, onChange: () => this.#review() });
+    this.#informer = new Informer({
+      client,
+      clock,
+      random,
+      log,
+      type: pods,
+      namespace,
+      labelSelector,
+      onChange: () => this.#review(),
+    });
   }
 
   /** Starts to watch. Call it once. */
@@ -55,17 +62,26 @@ export class SpeakerPods {
   }
 
   /**
-   * Whether the node's speaker runs, or may still be starting. If its image can't be pulled, for example, this must be false before other
-   * speakers advise to open the port.
+   * Whether the node's speaker runs, or may still be starting. If its image can't be pulled, for
+   * example, this must be false before other speakers advise to open the port.
    */
   mayRun(node: string): boolean {
     const startsSince = this.#options.clock.wallMs() - UNREACHABLE_AFTER_MS.absent;
-    return this.#informer.list().some((pod) => pod.spec?.nodeName === node && (!isNotReady(pod) || Date.parse(pod.metadata.creationTimestamp ?? "") > startsSince));
+    return this.#informer
+      .list()
+      .some(
+        (pod) =>
+          pod.spec?.nodeName === node &&
+          (!isNotReady(pod) || Date.parse(pod.metadata.creationTimestamp ?? "") > startsSince),
+      );
   }
 
   /** Whether this pod of a speaker is being deleted. */
   isDeleted(name: string): boolean {
-    return this.#informer.get(`${this.#options.namespace}/${name}`)?.metadata.deletionTimestamp !== undefined;
+    return (
+      this.#informer.get(`${this.#options.namespace}/${name}`)?.metadata.deletionTimestamp !==
+      undefined
+    );
   }
 
   #review(): void {
@@ -75,16 +91,22 @@ export class SpeakerPods {
     const text = JSON.stringify(peers);
     if (text === this.#told) return;
     this.#told = text;
-    log.info("peers", { msg: `There are ${peers.length} other speakers`, peers: peers.map((peer) => `${peer.node} ${peer.address}`) });
+    log.info("peers", {
+      msg: `There are ${peers.length} other speakers`,
+      peers: peers.map((peer) => `${peer.node} ${peer.address}`),
+    });
     onPeers(peers);
   }
 }
 
 /**
- * The speakers of these pods, sorted by node and without `node` itself. While one pod replaces another, a node has two. Then
- * the pod that isn't being deleted counts, or else the newer one.
+ * The speakers of these pods, sorted by node and without `node` itself. While one pod replaces
+ * another, a node has two. Then the pod that isn't being deleted counts, or else the newer one.
  */
-export function peersOf(found: readonly Pod[], own: { readonly node: string; readonly family: IpFamily }): ListedPeer[] {
+export function peersOf(
+  found: readonly Pod[],
+  own: { readonly node: string; readonly family: IpFamily },
+): ListedPeer[] {
   const best = new Map<string, { readonly pod: Pod; readonly address: string }>();
   for (const pod of found) {
     const node = pod.spec?.nodeName;
@@ -92,9 +114,13 @@ export function peersOf(found: readonly Pod[], own: { readonly node: string; rea
     if (node === undefined || node === "" || node === own.node || address === undefined) continue;
     if (pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") continue;
     const other = best.get(node);
-    if (other === undefined || preference(pod) > preference(other.pod)) best.set(node, { pod, address });
+    if (other === undefined || preference(pod) > preference(other.pod)) {
+      best.set(node, { pod, address });
+    }
   }
-  return [...best].map(([node, { address }]) => ({ node, address })).sort((a, b) => compareText(a.node, b.node));
+  return [...best]
+    .map(([node, { address }]) => ({ node, address }))
+    .sort((a, b) => compareText(a.node, b.node));
 }
 
 /** Text to compare pods: those that stay come before those being deleted, then newer ones first. */
@@ -102,9 +128,15 @@ function preference({ metadata }: Pod): string {
   return `${metadata.deletionTimestamp === undefined ? 1 : 0} ${metadata.creationTimestamp ?? ""} ${metadata.uid ?? ""}`;
 }
 
-/** The pod's first address of the family. A pod on the host's network has the address of its node, even before it runs. */
+/**
+ * The pod's first address of the family. A pod on the host's network has the address of its node,
+ * even before it runs.
+ */
 function addressOf({ spec, status }: Pod, family: IpFamily): string | undefined {
-  const hostIps = spec?.hostNetwork === true ? [status?.hostIP, ...(status?.hostIPs ?? []).map(({ ip }) => ip)] : [];
+  const hostIps =
+    spec?.hostNetwork === true
+      ? [status?.hostIP, ...(status?.hostIPs ?? []).map(({ ip }) => ip)]
+      : [];
   for (const text of [status?.podIP, ...(status?.podIPs ?? []).map(({ ip }) => ip), ...hostIps]) {
     if (text === undefined || text === "") continue;
     try {

@@ -1,26 +1,42 @@
 /**
- * Keeps the packet thread's table up to date with the cluster. Collects the changes of one turn of the event loop and checks
- * them together. A change of a Service or its endpoints checks only that Service. A change of a Node or the configuration
- * checks all Services once.
+ * Keeps the packet thread's table up to date with the cluster. Collects the changes of one turn of
+ * the event loop and checks them together. A change of a Service or its endpoints checks only that
+ * Service. A change of a Node or the configuration checks all Services once.
  */
 import type { Config } from "../../lib/config/config.ts";
-import type { EndpointSlice, Node, Service } from "../../lib/kube/objects.ts";
-import { keyOf } from "../../lib/kube/informer.ts";
-import type { Change, Informer } from "../../lib/kube/informer.ts";
+import { type Change, type Informer, keyOf } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
+import type { EndpointSlice, Node, Service } from "../../lib/kube/objects.ts";
+import type { AddressTable, TableChange } from "../../lib/placement/address-table.ts";
+import {
+  Coverage,
+  type Eligibility,
+  eligibilityOf,
+  type EligibilityOptions,
+  type NodeFacts,
+  parseIngress,
+  poolOf,
+  type Serving,
+  servingOf,
+  type WithdrawReason,
+} from "../../lib/placement/eligibility.ts";
+import { isNextHop, nextHopsOf } from "../../lib/placement/next-hops.ts";
+import {
+  endpointInfo,
+  isNotReady,
+  nodeFacts,
+  serviceInfo,
+  serviceKeyOfSlice,
+} from "../../lib/placement/object-info.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { ClusterView } from "../io/bgp/bgp-announcer.ts";
-import { Coverage, eligibilityOf, parseIngress, poolOf, servingOf } from "../../lib/placement/eligibility.ts";
-import type { EligibilityOptions, NodeFacts, Serving, Eligibility, WithdrawReason } from "../../lib/placement/eligibility.ts";
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
-import type { AddressTable, TableChange } from "../../lib/placement/address-table.ts";
-import { isNextHop, nextHopsOf } from "../../lib/placement/next-hops.ts";
-import { endpointInfo, isNotReady, nodeFacts, serviceInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 
 /**
- * The first change of the table is sent at once, and those within this time after it are sent together (milliseconds). Each one
- * wakes the packet threads of all speakers. With a thousand new Services that would be most of the work.
+ * The first change of the table is sent at once, and those within this time after it are sent
+ * together (milliseconds). Each one wakes the packet threads of all speakers. With a thousand new
+ * Services that would be most of the work.
  */
 export const GATHER_MS = 50;
 
@@ -59,13 +75,20 @@ export class TableReconciler {
     this.#options = options;
   }
 
-  /** Sends the first table before it returns, and then every change. Call it once, when all caches are filled. */
+  /**
+   * Sends the first table before it returns, and then every change. Call it once, when all caches
+   * are filled.
+   */
   start(): void {
     this.#started = true;
     this.#allDirty = true;
     this.#flush();
     const { log, table, services } = this.#options;
-    log.info("tableHandedOver", { msg: "Received all Services and nodes from the API server", addresses: table.rows().length, services: services.list().length });
+    log.info("tableHandedOver", {
+      msg: "Received all Services and nodes from the API server",
+      addresses: table.rows().length,
+      services: services.list().length,
+    });
   }
 
   /** Whether the first table was sent. */
@@ -95,7 +118,10 @@ export class TableReconciler {
     this.#schedule();
   }
 
-  /** Only changes of the labels and of the used conditions count, because Nodes are updated every few seconds. */
+  /**
+   * Only changes of the labels and of the used conditions count, because Nodes are updated every
+   * few seconds.
+   */
   nodeChanged(change: Change<Node>): void {
     const { name } = change.object.metadata;
     this.#noteReadiness(name, change.kind !== "deleted" && isNotReady(change.object));
@@ -106,7 +132,13 @@ export class TableReconciler {
     const facts = nodeFacts(change.object);
     const before = this.#nodes.get(name);
     this.#nodes.set(name, facts);
-    if (before === undefined || before.networkUnavailable !== facts.networkUnavailable || !sameLabels(before.labels, facts.labels)) this.#judgeAll();
+    if (
+      before === undefined ||
+      before.networkUnavailable !== facts.networkUnavailable ||
+      !sameLabels(before.labels, facts.labels)
+    ) {
+      this.#judgeAll();
+    }
   }
 
   /** Takes the nodes whose programs hang. */
@@ -123,29 +155,49 @@ export class TableReconciler {
     this.#judgeAll();
   }
 
-  /** The data for BGP decisions. Undefined without a valid configuration or while this node is unknown. */
+  /**
+   * The data for BGP decisions. Undefined without a valid configuration or while this node is
+   * unknown.
+   */
   view(): ClusterView | undefined {
     const options = this.#options.eligibility;
     const node = this.#nodes.get(options.node);
     const config = this.#config;
     if (config === undefined || node === undefined) return undefined;
-    const balancers = this.#options.services.list().filter(({ spec }) => spec.type === "LoadBalancer");
-    return { config, node, options, services: balancers.map((service) => ({ facts: serviceInfo(service), serving: this.#serving(keyOf(service)) })) };
+    const balancers = this.#options.services
+      .list()
+      .filter(({ spec }) => spec.type === "LoadBalancer");
+    return {
+      config,
+      node,
+      options,
+      services: balancers.map((service) => ({
+        facts: serviceInfo(service),
+        serving: this.#serving(keyOf(service)),
+      })),
+    };
   }
 
   /**
-   * Keys of the announced Services whose addresses aren't in a single pool of `config`, sorted. Such a configuration has to
-   * wait until the controller has moved these Services.
+   * Keys of the announced Services whose addresses aren't in a single pool of `config`, sorted.
+   * Such a configuration has to wait until the controller has moved these Services.
+   *
    * @param overBgp keys of the Services that this node announces over BGP
    */
   servicesOutside(config: Config, overBgp: readonly string[]): string[] {
-    const outside = [...new Set([...this.#options.table.serviceKeys(), ...overBgp])].filter((key) => {
-      const service = this.#options.services.get(key);
-      if (service === undefined || service.spec.type !== "LoadBalancer") return false;
-      const facts = serviceInfo(service);
-      const addresses = parseIngress(facts.ingress);
-      return addresses !== undefined && addresses.length > 0 && poolOf(config, facts, addresses) === undefined;
-    });
+    const outside = [...new Set([...this.#options.table.serviceKeys(), ...overBgp])].filter(
+      (key) => {
+        const service = this.#options.services.get(key);
+        if (service === undefined || service.spec.type !== "LoadBalancer") return false;
+        const facts = serviceInfo(service);
+        const addresses = parseIngress(facts.ingress);
+        return (
+          addresses !== undefined &&
+          addresses.length > 0 &&
+          poolOf(config, facts, addresses) === undefined
+        );
+      },
+    );
     return outside.sort();
   }
 
@@ -166,8 +218,19 @@ export class TableReconciler {
   }
 
   #flush(): void {
-    if (this.#allDirty) this.#nextHops = this.#config === undefined ? new Map() : nextHopsOf(this.#config, this.#coverageOf(this.#config));
-    const keys = this.#allDirty ? new Set([...this.#options.services.list().map(keyOf), ...this.#nextHops.keys(), ...this.#options.table.serviceKeys()]) : new Set(this.#dirty);
+    if (this.#allDirty) {
+      this.#nextHops =
+        this.#config === undefined
+          ? new Map()
+          : nextHopsOf(this.#config, this.#coverageOf(this.#config));
+    }
+    const keys = this.#allDirty
+      ? new Set([
+          ...this.#options.services.list().map(keyOf),
+          ...this.#nextHops.keys(),
+          ...this.#options.table.serviceKeys(),
+        ])
+      : new Set(this.#dirty);
     this.#allDirty = false;
     this.#dirty.clear();
     const changes: TableChange[] = [];
@@ -180,7 +243,8 @@ export class TableReconciler {
     }
     const { upsert, remove } = this.#options.table.apply(changes);
     if (this.#isFirst || upsert.length > 0 || remove.length > 0) {
-      // A new Service changes nothing until it has an address, some milliseconds later. The address mustn't wait.
+      // A new Service changes nothing until it has an address, some milliseconds later. The address
+      // mustn't wait.
       this.#flushedAt = this.#options.clock.now();
       this.#isFirst = false;
       this.#options.send({ kind: "table", upsert, remove });
@@ -192,16 +256,27 @@ export class TableReconciler {
   #judge(key: string): Eligibility | undefined {
     const service = this.#options.services.get(key);
     if (service === undefined || this.#config === undefined) return undefined;
-    const eligibility = eligibilityOf(serviceInfo(service), this.#serving(key), this.#coverageOf(this.#config));
+    const eligibility = eligibilityOf(
+      serviceInfo(service),
+      this.#serving(key),
+      this.#coverageOf(this.#config),
+    );
     if (eligibility.kind !== "announce") return eligibility;
-    // During a migration, the address stays on its node, even if MetalLB is too slow to answer a question about it.
+    // During a migration, the address stays on its node, even if MetalLB is too slow to answer a
+    // question about it.
     const chosen = this.#options.nodeOfMetalLb(key);
-    const kept = eligibility.candidates.filter(({ node }) => node === chosen && !this.#notReady.has(node));
+    const kept = eligibility.candidates.filter(
+      ({ node }) => node === chosen && !this.#notReady.has(node),
+    );
     return kept.length === 0 ? eligibility : { ...eligibility, candidates: kept };
   }
 
   #coverageOf(config: Config): Coverage {
-    return (this.#coverage ??= new Coverage(config, this.#nodes.values(), this.#options.eligibility));
+    return (this.#coverage ??= new Coverage(
+      config,
+      this.#nodes.values(),
+      this.#options.eligibility,
+    ));
   }
 
   /** Pods on frozen nodes count only if there are no others. */
@@ -217,23 +292,46 @@ export class TableReconciler {
     const before = this.#outcomes.get(key);
     if (eligibility === undefined) {
       this.#outcomes.delete(key);
-      if (before === "announce") log.info("serviceWithdrawn", { msg: "This Service was deleted, so no node announces it any more", key, reason: "serviceDeleted" });
+      if (before === "announce") {
+        log.info("serviceWithdrawn", {
+          msg: "This Service was deleted, so no node announces it any more",
+          key,
+          reason: "serviceDeleted",
+        });
+      }
       return;
     }
     const outcome = eligibility.kind === "announce" ? eligibility.kind : eligibility.reason;
     if (outcome === before) return;
     if (outcome === "notLoadBalancer" || outcome === "otherLoadBalancerClass") {
-      if (before === "announce") log.info("serviceWithdrawn", { msg: WITHDRAWN[outcome], key, reason: outcome });
+      if (before === "announce") {
+        log.info("serviceWithdrawn", { msg: WITHDRAWN[outcome], key, reason: outcome });
+      }
       // Most Services of a cluster aren't load balancers. They use no memory here.
       this.#outcomes.delete(key);
       return;
     }
     this.#outcomes.set(key, outcome);
-    if (eligibility.kind === "announce") log.info("serviceEligible", { msg: "These nodes can announce this Service", key, ips: eligibility.addresses, nodes: eligibility.candidates.map((candidate) => candidate.node) });
-    else if (before === "announce") log.info("serviceWithdrawn", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    if (eligibility.kind === "announce") {
+      log.info("serviceEligible", {
+        msg: "These nodes can announce this Service",
+        key,
+        ips: eligibility.addresses,
+        nodes: eligibility.candidates.map((candidate) => candidate.node),
+      });
+    } else if (before === "announce") {
+      log.info("serviceWithdrawn", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    }
     // While the Service has no address, the controller reports the reason.
-    else if (outcome === "noIPAllocated") log.debug("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
-    else log.info("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    else if (outcome === "noIPAllocated") {
+      log.debug("serviceNotAnnounced", {
+        msg: WITHDRAWN[eligibility.reason],
+        key,
+        reason: outcome,
+      });
+    } else {
+      log.info("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
+    }
   }
 }
 
@@ -245,13 +343,22 @@ const WITHDRAWN: Readonly<Record<WithdrawReason, string>> = {
   invalidIP: "The status of this Service contains something else than IP addresses",
   ipNotAllowed: "No pool contains all addresses of this Service",
   noEndpoints: "No node announces this Service, because it has no ready pod",
-  noMatchingAdvertisement: "No L2Advertisement includes the pool and the labels of this Service. Create one",
-  sharedIPWithServiceSelector: "This Service can share its address, which doesn't work with serviceSelectors in the L2Advertisement",
+  noMatchingAdvertisement:
+    "No L2Advertisement includes the pool and the labels of this Service. Create one",
+  sharedIPWithServiceSelector:
+    "This Service can share its address, which doesn't work with serviceSelectors in the L2Advertisement",
   hasNextHops: "A router sends the traffic of this Service to next hops",
-  noEligibleNode: "No node can announce this Service. Check the node selectors of the L2Advertisement and the conditions of the nodes",
+  noEligibleNode:
+    "No node can announce this Service. Check the node selectors of the L2Advertisement and the conditions of the nodes",
 };
 
-function sameLabels(a: Readonly<Record<string, string>>, b: Readonly<Record<string, string>>): boolean {
+function sameLabels(
+  a: Readonly<Record<string, string>>,
+  b: Readonly<Record<string, string>>,
+): boolean {
   const keys = Object.keys(a);
-  return keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && a[key] === b[key]);
+  return (
+    keys.length === Object.keys(b).length &&
+    keys.every((key) => Object.hasOwn(b, key) && a[key] === b[key])
+  );
 }

@@ -1,8 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
-import { ByteReader } from "./byte-reader.ts";
-import type { ByteOrder } from "./byte-reader.ts";
+import { type ByteOrder, ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { DecodeError } from "./decode-error.ts";
 
@@ -25,7 +23,9 @@ describe("byte reader", () => {
   test("a read past the end names offset and clause, and moves nothing", () => {
     const reader = new ByteReader(Uint8Array.of(1, 2, 3), { clause: "RFC 826" });
     reader.u16();
-    expect(() => reader.u32()).toThrow(new DecodeError("4 bytes needed, 1 left", { offset: 2, clause: "RFC 826" }));
+    expect(() => reader.u32()).toThrow(
+      new DecodeError("4 bytes needed, 1 left", { offset: 2, clause: "RFC 826" }),
+    );
     expect(reader.remaining).toBe(1);
   });
 
@@ -53,17 +53,25 @@ describe("byte reader", () => {
     const field = fc.oneof(
       fc.record({ kind: fc.constant("u8" as const), value: fc.integer({ min: 0, max: 0xff }) }),
       fc.record({ kind: fc.constant("u16" as const), value: fc.integer({ min: 0, max: 0xffff }) }),
-      fc.record({ kind: fc.constant("u32" as const), value: fc.integer({ min: 0, max: 0xffffffff }) }),
+      fc.record({
+        kind: fc.constant("u32" as const),
+        value: fc.integer({ min: 0, max: 0xffffffff }),
+      }),
     );
     fc.assert(
-      fc.property(fc.array(field), fc.constantFrom<ByteOrder>("big", "little"), fc.uint8Array(), (fields, order, tail) => {
-        const writer = new ByteWriter(fields.length * 4 + tail.length, order);
-        for (const { kind, value } of fields) writer[kind](value);
-        const reader = new ByteReader(writer.bytes(tail).finish(), { clause, order });
-        for (const { kind, value } of fields) expect(reader[kind]()).toBe(value);
-        expect(reader.bytes(tail.length)).toEqual(tail);
-        expect(reader.remaining).toBe(0);
-      }),
+      fc.property(
+        fc.array(field),
+        fc.constantFrom<ByteOrder>("big", "little"),
+        fc.uint8Array(),
+        (fields, order, tail) => {
+          const writer = new ByteWriter(fields.length * 4 + tail.length, order);
+          for (const { kind, value } of fields) writer[kind](value);
+          const reader = new ByteReader(writer.bytes(tail).finish(), { clause, order });
+          for (const { kind, value } of fields) expect(reader[kind]()).toBe(value);
+          expect(reader.bytes(tail.length)).toEqual(tail);
+          expect(reader.remaining).toBe(0);
+        },
+      ),
     );
   });
 });
@@ -78,6 +86,8 @@ describe("byte writer", () => {
   });
 
   test("aligns with zeros", () => {
-    expect(new ByteWriter(8).u8(1).align(4).align(4).u8(2).finish()).toEqual(Uint8Array.of(1, 0, 0, 0, 2));
+    expect(new ByteWriter(8).u8(1).align(4).align(4).u8(2).finish()).toEqual(
+      Uint8Array.of(1, 0, 0, 0, 2),
+    );
   });
 });

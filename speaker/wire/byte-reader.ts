@@ -1,6 +1,7 @@
 /**
- * A bounded cursor over received bytes. Every read checks its bound first and fails as DecodeError, so a decoder can be
- * written as a list of fields. The default is network order (big-endian). Only netlink uses the host's order.
+ * A bounded cursor over received bytes. Every read checks its bound first and fails as DecodeError,
+ * so a decoder can be written as a list of fields. The default is network order (big-endian). Only
+ * netlink uses the host's order.
  */
 
 import { DecodeError } from "./decode-error.ts";
@@ -19,7 +20,10 @@ export class ByteReader {
   readonly #bytes: Uint8Array;
   readonly #little: boolean;
   readonly #clause: string;
-  /** Offset of this reader's first byte in the outermost message, so that errors of sub-readers report the right place. */
+  /**
+   * Offset of this reader's first byte in the outermost message, so that errors of sub-readers
+   * report the right place.
+   */
   readonly #origin: number;
   #position = 0;
 
@@ -63,19 +67,31 @@ export class ByteReader {
     return this.#little ? second * 0x1_0000 + first : first * 0x1_0000 + second;
   }
 
-  /** A copy of the next `length` bytes, because receive buffers are reused. @throws DecodeError when fewer are left. */
+  /**
+   * A copy of the next `length` bytes, because receive buffers are reused.
+   *
+   * @throws DecodeError when fewer are left.
+   */
   bytes(length: number): Uint8Array {
     const start = this.#take(length);
     // Not slice(): that of a Buffer returns a view.
     return new Uint8Array(this.#bytes.subarray(start, start + length));
   }
 
-  /** Skips `length` bytes. @throws DecodeError when fewer are left. */
+  /**
+   * Skips `length` bytes.
+   *
+   * @throws DecodeError when fewer are left.
+   */
   skip(length: number): void {
     this.#take(length);
   }
 
-  /** A reader of exactly the next `length` bytes, which this reader skips. @throws DecodeError when fewer are left. */
+  /**
+   * A reader of exactly the next `length` bytes, which this reader skips.
+   *
+   * @throws DecodeError when fewer are left.
+   */
   within(length: number): ByteReader {
     const origin = this.offset;
     const start = this.#take(length);

@@ -1,12 +1,13 @@
 /**
- * Writes a message of a known maximum length. Writing past the end, or a number that doesn't fit its field, is a bug of
- * ours, so it fails as RangeError.
+ * Writes a message of a known maximum length. Writing past the end, or a number that doesn't fit
+ * its field, is a bug of ours, so it fails as RangeError.
  */
 
 import type { ByteOrder } from "./byte-reader.ts";
 
 export class ByteWriter {
-  // No DataView: it would move small arrays off V8's heap, which costs more than writing the message.
+  // No DataView: it would move small arrays off V8's heap, which costs more than writing the
+  // message.
   readonly #bytes: Uint8Array;
   readonly #little: boolean;
   #position = 0;
@@ -46,7 +47,11 @@ export class ByteWriter {
     return this;
   }
 
-  /** Zeros up to a multiple of `alignment` bytes. @throws RangeError when the message is full. */
+  /**
+   * Zeros up to a multiple of `alignment` bytes.
+   *
+   * @throws RangeError when the message is full.
+   */
   align(alignment: number): this {
     this.#take((alignment - (this.#position % alignment)) % alignment);
     return this;
@@ -54,7 +59,9 @@ export class ByteWriter {
 
   /** The message written so far, not copied. Don't write anything afterwards. */
   finish(): Uint8Array {
-    return this.#position === this.#bytes.length ? this.#bytes : this.#bytes.subarray(0, this.#position);
+    return this.#position === this.#bytes.length
+      ? this.#bytes
+      : this.#bytes.subarray(0, this.#position);
   }
 
   #put(start: number, length: number, value: number): void {
@@ -66,7 +73,9 @@ export class ByteWriter {
 
   #take(length: number): number {
     if (length > this.#bytes.length - this.#position) {
-      throw new RangeError(`message is full: ${this.#position} of ${this.#bytes.length} bytes written, ${length} more wanted`);
+      throw new RangeError(
+        `message is full: ${this.#position} of ${this.#bytes.length} bytes written, ${length} more wanted`,
+      );
     }
     const start = this.#position;
     this.#position += length;
@@ -75,6 +84,8 @@ export class ByteWriter {
 }
 
 function fits(value: number, max: number): number {
-  if (!Number.isInteger(value) || value < 0 || value > max) throw new RangeError(`${value} is not an integer of 0..${max}`);
+  if (!Number.isInteger(value) || value < 0 || value > max) {
+    throw new RangeError(`${value} is not an integer of 0..${max}`);
+  }
   return value;
 }

@@ -1,13 +1,17 @@
 /** The error for invalid bytes from a peer. */
 
-/** Bytes that break a rule. `offset` counts bytes from the start of the outermost message; `clause` names the rule, like "RFC 826". */
+/**
+ * Bytes that break a rule. `offset` counts bytes from the start of the outermost message; `clause`
+ * names the rule, like "RFC 826".
+ */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
   readonly offset: number;
   readonly clause: string;
 
   constructor(message: string, options: { readonly offset: number; readonly clause: string }) {
-    // Anybody can send such bytes, many in a second, and the stack trace would be most of what refusing them costs.
+    // Anybody can send such bytes, many in a second, and the stack trace would be most of what
+    // refusing them costs.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(`${message} (at byte ${options.offset}, ${options.clause})`);

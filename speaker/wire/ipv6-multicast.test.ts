@@ -1,8 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { ALL_NODES, isLinkLocal, isMulticast, multicastMac, solicitedNodeGroup } from "./ipv6-multicast.ts";
+import {
+  ALL_NODES,
+  isLinkLocal,
+  isMulticast,
+  multicastMac,
+  solicitedNodeGroup,
+} from "./ipv6-multicast.ts";
 
 test.each([
   ["4037::1:800:200e:8c6c", "ff02::1:ff0e:8c6c", "33:33:ff:0e:8c:6c"],
@@ -22,7 +27,9 @@ test("two addresses share a group exactly when their last 24 bits are the same",
   fc.assert(
     fc.property(value, value, fc.boolean(), (a, b, alike) => {
       const other = alike ? ((b >> 24n) << 24n) | (a & 0xffffffn) : b;
-      const isShared = solicitedNodeGroup({ family: "IPv6", value: a }).value === solicitedNodeGroup({ family: "IPv6", value: other }).value;
+      const isShared =
+        solicitedNodeGroup({ family: "IPv6", value: a }).value ===
+        solicitedNodeGroup({ family: "IPv6", value: other }).value;
       expect(isShared).toBe((a & 0xffffffn) === (other & 0xffffffn));
     }),
   );

@@ -1,9 +1,10 @@
-/** The IPv6 multicast addresses of neighbor discovery, and their Ethernet addresses. RFC 4291 §2.7, RFC 2464 §7. */
+/**
+ * The IPv6 multicast addresses of neighbor discovery, and their Ethernet addresses. RFC 4291 §2.7,
+ * RFC 2464 §7.
+ */
 
-import { ipAddressToBytes, parseIpAddress } from "../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../lib/net/ip-address.ts";
-import { macAddressFromBytes } from "./mac-address.ts";
-import type { MacAddress } from "./mac-address.ts";
+import { type IpAddress, ipAddressToBytes, parseIpAddress } from "../../lib/net/ip-address.ts";
+import { type MacAddress, macAddressFromBytes } from "./mac-address.ts";
 
 /** All nodes on the local network. */
 export const ALL_NODES: IpAddress = parseIpAddress("ff02::1");
@@ -12,12 +13,18 @@ export const ALL_NODES: IpAddress = parseIpAddress("ff02::1");
 const SOLICITED_NODE_PREFIX = parseIpAddress("ff02::1:ff00:0").value;
 const SOLICITED_NODE_BITS = 0xffffffn;
 
-/** The solicited-node group of an address. There are 2^24 groups, so several addresses share one. RFC 4291 §2.7.1. */
+/**
+ * The solicited-node group of an address. There are 2^24 groups, so several addresses share one.
+ * RFC 4291 §2.7.1.
+ */
 export function solicitedNodeGroup(address: IpAddress): IpAddress {
   return { family: "IPv6", value: SOLICITED_NODE_PREFIX | (address.value & SOLICITED_NODE_BITS) };
 }
 
-/** The destination MAC address of frames to an IPv6 multicast group: 33:33 and the last four bytes of the group. RFC 2464 §7. */
+/**
+ * The destination MAC address of frames to an IPv6 multicast group: 33:33 and the last four bytes
+ * of the group. RFC 2464 §7.
+ */
 export function multicastMac(group: IpAddress): MacAddress {
   return macAddressFromBytes(Uint8Array.of(0x33, 0x33, ...ipAddressToBytes(group).subarray(12)));
 }

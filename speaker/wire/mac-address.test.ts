@@ -1,7 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
-import { BROADCAST_MAC, MacAddressError, macAddressFromBytes, macAddressToBytes, parseMacAddress } from "./mac-address.ts";
+import {
+  BROADCAST_MAC,
+  MacAddressError,
+  macAddressFromBytes,
+  macAddressToBytes,
+  parseMacAddress,
+} from "./mac-address.ts";
 
 describe("MAC address", () => {
   test("has one canonical text", () => {
@@ -9,7 +14,15 @@ describe("MAC address", () => {
     expect(macAddressToBytes(BROADCAST_MAC)).toEqual(new Uint8Array(6).fill(255));
   });
 
-  test.each(["", "aa:bb:cc:00:11", "aa:bb:cc:00:11:22:33", "aa:bb-cc:00:11:22", "aabbcc001122", "aa:bb:cc:00:11:2g", " aa:bb:cc:00:11:22"])("%j is none", (text) => {
+  test.each([
+    "",
+    "aa:bb:cc:00:11",
+    "aa:bb:cc:00:11:22:33",
+    "aa:bb-cc:00:11:22",
+    "aabbcc001122",
+    "aa:bb:cc:00:11:2g",
+    " aa:bb:cc:00:11:22",
+  ])("%j is none", (text) => {
     expect(() => parseMacAddress(text)).toThrow(MacAddressError);
   });
 

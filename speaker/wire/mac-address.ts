@@ -1,10 +1,11 @@
 /**
- * MAC addresses as values: one canonical text (lower case, colons), which is also the key of every map.
+ * MAC addresses as values: one canonical text (lower case, colons), which is also the key of every
+ * map.
  */
 
 /**
- * Canonical text of an EUI-48 address: "aa:bb:cc:00:11:22". Only the functions here create it, so you can compare it as a
- * string.
+ * Canonical text of an EUI-48 address: "aa:bb:cc:00:11:22". Only the functions here create it, so
+ * you can compare it as a string.
  */
 export type MacAddress = string & { readonly __mac: never };
 
@@ -16,10 +17,13 @@ export class MacAddressError extends Error {
   override readonly name = "MacAddressError";
 }
 
-const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
+  byte.toString(16).padStart(2, "0"),
+);
 
 /**
  * Parses six hexadecimal octets separated by colons or dashes, either case.
+ *
  * @throws MacAddressError when the text is anything else.
  */
 export function parseMacAddress(text: string): MacAddress {
@@ -29,9 +33,15 @@ export function parseMacAddress(text: string): MacAddress {
   return text.toLowerCase().replaceAll("-", ":") as MacAddress;
 }
 
-/** The canonical text of 6 bytes. @throws MacAddressError for any other length. */
+/**
+ * The canonical text of 6 bytes.
+ *
+ * @throws MacAddressError for any other length.
+ */
 export function macAddressFromBytes(bytes: Uint8Array): MacAddress {
-  if (bytes.length !== MAC_LENGTH) throw new MacAddressError(`a MAC address has ${MAC_LENGTH} bytes, not ${bytes.length}`);
+  if (bytes.length !== MAC_LENGTH) {
+    throw new MacAddressError(`a MAC address has ${MAC_LENGTH} bytes, not ${bytes.length}`);
+  }
   let text = "";
   for (const byte of bytes) text += (text === "" ? "" : ":") + HEX[byte];
   return text as MacAddress;

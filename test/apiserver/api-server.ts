@@ -1,6 +1,6 @@
 /**
- * A real kube-apiserver with a real etcd on loopback, for tests that need one: schemas, watches, patches, and leases. Needs
- * no root. No controllers run, so objects have no effect.
+ * A real kube-apiserver with a real etcd on loopback, for tests that need one: schemas, watches,
+ * patches, and leases. Needs no root. No controllers run, so objects have no effect.
  */
 import { execFile } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
@@ -12,10 +12,16 @@ import { join } from "node:path";
 import { findApiServerBinaries, type ApiServerBinaries } from "./binaries.ts";
 import { Child } from "./child.ts";
 
-/** Longest time until /readyz succeeds, in ms. A start takes about 5 s on two cores, and over a minute on a busy machine. */
+/**
+ * Longest time until /readyz succeeds, in ms. A start takes about 5 s on two cores, and over a
+ * minute on a busy machine.
+ */
 const READY_BUDGET_MS = 240_000;
 const READY_POLL_MS = 100;
-/** Another program can take a free port before the server binds it. A failed start is therefore repeated. */
+/**
+ * Another program can take a free port before the server binds it. A failed start is therefore
+ * repeated.
+ */
 const START_ATTEMPTS = 3;
 const KUBECTL_TIMEOUT_MS = 120_000;
 const MAX_KUBECTL_OUTPUT = 16 * 1024 * 1024;
@@ -52,15 +58,23 @@ export interface ApiServer {
 }
 
 /**
- * Starts etcd and kube-apiserver. @throws Error with the end of the log when they don't get ready, or with the names of
- * missing programs.
+ * Starts etcd and kube-apiserver.
+ *
  * @param options.serverArgs further arguments of kube-apiserver.
+ * @throws Error with the end of the log when they don't get ready, or with the names of
+ *   missing programs.
  */
-export async function startApiServer(options: { readonly serverArgs?: readonly string[] } = {}): Promise<ApiServer> {
+export async function startApiServer(
+  options: { readonly serverArgs?: readonly string[] } = {},
+): Promise<ApiServer> {
   const found = findApiServerBinaries();
   if (found.kind === "missing") throw new Error(found.reason);
   for (let attempt = 1; ; attempt++) {
-    const server = new LocalApiServer({ binaries: found.binaries, ports: await freePorts(3), serverArgs: options.serverArgs ?? [] });
+    const server = new LocalApiServer({
+      binaries: found.binaries,
+      ports: await freePorts(3),
+      serverArgs: options.serverArgs ?? [],
+    });
     try {
       await server.start();
       return server;
@@ -82,11 +96,20 @@ class LocalApiServer implements ApiServer {
   readonly #extraArgs: readonly string[];
   readonly #folder = mkdtempSync(join(tmpdir(), "herald-apiserver-"));
   readonly #ports: { etcd: number; etcdPeer: number; server: number };
-  readonly #removeAtExit = (): void => rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
+  readonly #removeAtExit = (): void =>
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   #etcd: Child | undefined;
   #server: Child | undefined;
 
-  constructor({ binaries, ports, serverArgs }: { readonly binaries: ApiServerBinaries; readonly ports: readonly number[]; readonly serverArgs: readonly string[] }) {
+  constructor({
+    binaries,
+    ports,
+    serverArgs,
+  }: {
+    readonly binaries: ApiServerBinaries;
+    readonly ports: readonly number[];
+    readonly serverArgs: readonly string[];
+  }) {
     const [etcd = 0, etcdPeer = 0, server = 0] = ports;
     this.#binaries = binaries;
     this.#extraArgs = serverArgs;
@@ -98,10 +121,22 @@ class LocalApiServer implements ApiServer {
   }
 
   async start(): Promise<void> {
-    const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048, privateKeyEncoding: { type: "pkcs1", format: "pem" }, publicKeyEncoding: { type: "spki", format: "pem" } });
+    const { privateKey } = generateKeyPairSync("rsa", {
+      modulusLength: 2048,
+      privateKeyEncoding: { type: "pkcs1", format: "pem" },
+      publicKeyEncoding: { type: "spki", format: "pem" },
+    });
     writeFileSync(this.#path("service-account.key"), privateKey);
-    writeFileSync(this.#path("tokens.csv"), `${this.token},admin,admin,system:masters\n${this.powerlessToken},powerless,powerless\n`);
-    this.#etcd = new Child({ name: "etcd", program: this.#binaries.etcd, args: this.#etcdArgs(), logFile: this.#path("etcd.log") });
+    writeFileSync(
+      this.#path("tokens.csv"),
+      `${this.token},admin,admin,system:masters\n${this.powerlessToken},powerless,powerless\n`,
+    );
+    this.#etcd = new Child({
+      name: "etcd",
+      program: this.#binaries.etcd,
+      args: this.#etcdArgs(),
+      logFile: this.#path("etcd.log"),
+    });
     await this.startServer();
     // The server created its own certificate. The file contains the whole chain.
     this.certificateAuthority = readFileSync(this.#path("certificates/apiserver.crt"), "utf8");
@@ -109,12 +144,19 @@ class LocalApiServer implements ApiServer {
   }
 
   async startServer(): Promise<void> {
-    this.#server = new Child({ name: "kube-apiserver", program: this.#binaries.kubeApiserver, args: this.#serverArgs(), logFile: this.#path("kube-apiserver.log") });
+    this.#server = new Child({
+      name: "kube-apiserver",
+      program: this.#binaries.kubeApiserver,
+      args: this.#serverArgs(),
+      logFile: this.#path("kube-apiserver.log"),
+    });
     const deadline = Date.now() + READY_BUDGET_MS;
     while (!(await isFine(`${this.url}/readyz`, this.token))) {
       if (this.#etcd?.running === false) throw this.#etcd.failure("ended");
       if (!this.#server.running) throw this.#server.failure("ended");
-      if (Date.now() > deadline) throw this.#server.failure(`is not ready after ${READY_BUDGET_MS} ms`);
+      if (Date.now() > deadline) {
+        throw this.#server.failure(`is not ready after ${READY_BUDGET_MS} ms`);
+      }
       await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
     }
   }
@@ -139,13 +181,21 @@ class LocalApiServer implements ApiServer {
     process.off("exit", this.#removeAtExit);
   }
 
-  kubectl(args: readonly string[], options: { readonly input?: string } = {}): Promise<KubectlResult> {
+  kubectl(
+    args: readonly string[],
+    options: { readonly input?: string } = {},
+  ): Promise<KubectlResult> {
     return new Promise((resolve) => {
       const child = execFile(
         this.#binaries.kubectl,
         ["--kubeconfig", this.kubeconfig, "--cache-dir", this.#path("kubectl-cache"), ...args],
         { timeout: KUBECTL_TIMEOUT_MS, maxBuffer: MAX_KUBECTL_OUTPUT },
-        (error, stdout, stderr) => resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : -1, stdout, stderr }),
+        (error, stdout, stderr) =>
+          resolve({
+            code: error === null ? 0 : typeof error.code === "number" ? error.code : -1,
+            stdout,
+            stderr,
+          }),
       );
       // kubectl can reject its arguments and end before it reads anything.
       child.stdin?.on("error", () => undefined);
@@ -161,26 +211,38 @@ class LocalApiServer implements ApiServer {
     const client = this.#etcdUrl;
     const peer = `http://127.0.0.1:${this.#ports.etcdPeer}`;
     return [
-      "--name=test", `--data-dir=${this.#path("etcd")}`, "--unsafe-no-fsync", "--logger=zap", "--log-level=warn",
-      `--listen-client-urls=${client}`, `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`, `--initial-cluster=test=${peer}`,
+      "--name=test",
+      `--data-dir=${this.#path("etcd")}`,
+      "--unsafe-no-fsync",
+      "--logger=zap",
+      "--log-level=warn",
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
+      `--listen-peer-urls=${peer}`,
+      `--initial-advertise-peer-urls=${peer}`,
+      `--initial-cluster=test=${peer}`,
     ];
   }
 
   #serverArgs(): string[] {
     return [
       `--etcd-servers=${this.#etcdUrl}`,
-      "--bind-address=127.0.0.1", `--secure-port=${this.#ports.server}`, `--cert-dir=${this.#path("certificates")}`,
+      "--bind-address=127.0.0.1",
+      `--secure-port=${this.#ports.server}`,
+      `--cert-dir=${this.#path("certificates")}`,
       // A loopback address isn't allowed for the Service kubernetes, which isn't used here.
       "--endpoint-reconciler-type=none",
       "--service-cluster-ip-range=10.96.0.0/16,fd00:96::/112",
       "--service-account-issuer=https://kubernetes.default.svc",
       `--service-account-key-file=${this.#path("service-account.key")}`,
       `--service-account-signing-key-file=${this.#path("service-account.key")}`,
-      `--token-auth-file=${this.#path("tokens.csv")}`, "--authorization-mode=RBAC",
-      // Without controllers, nothing creates the service accounts and tokens that it would wait for.
+      `--token-auth-file=${this.#path("tokens.csv")}`,
+      "--authorization-mode=RBAC",
+      // Without controllers, nothing creates the service accounts and tokens that it would wait
+      // for.
       "--disable-admission-plugins=ServiceAccount",
-      "--profiling=false", "--shutdown-delay-duration=0s",
+      "--profiling=false",
+      "--shutdown-delay-duration=0s",
       ...this.#extraArgs,
     ];
   }
@@ -191,7 +253,15 @@ class LocalApiServer implements ApiServer {
       kind: "Config",
       "current-context": "test",
       contexts: [{ name: "test", context: { cluster: "test", user: "admin" } }],
-      clusters: [{ name: "test", cluster: { server: this.url, "certificate-authority-data": Buffer.from(this.certificateAuthority).toString("base64") } }],
+      clusters: [
+        {
+          name: "test",
+          cluster: {
+            server: this.url,
+            "certificate-authority-data": Buffer.from(this.certificateAuthority).toString("base64"),
+          },
+        },
+      ],
       users: [{ name: "admin", user: { token: this.token } }],
     });
   }
@@ -200,10 +270,19 @@ class LocalApiServer implements ApiServer {
 /** Whether the answer is 200. The certificate doesn't matter, because it's only being created. */
 function isFine(url: string, token: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const call = request(url, { rejectUnauthorized: false, agent: false, timeout: 5_000, headers: { authorization: `Bearer ${token}` } }, (response) => {
-      response.resume();
-      response.once("close", () => resolve(response.statusCode === 200));
-    });
+    const call = request(
+      url,
+      {
+        rejectUnauthorized: false,
+        agent: false,
+        timeout: 5_000,
+        headers: { authorization: `Bearer ${token}` },
+      },
+      (response) => {
+        response.resume();
+        response.once("close", () => resolve(response.statusCode === 200));
+      },
+    );
     call.once("timeout", () => call.destroy());
     call.once("error", () => resolve(false));
     call.end();
@@ -212,11 +291,17 @@ function isFine(url: string, token: string): Promise<boolean> {
 
 /** Free ports. They stay open until the last one is found, so all are different. */
 async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(Array.from({ length: count }, () => new Promise<ReturnType<typeof createServer>>((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => resolve(server));
-  })));
+  const servers = await Promise.all(
+    Array.from(
+      { length: count },
+      () =>
+        new Promise<ReturnType<typeof createServer>>((resolve, reject) => {
+          const server = createServer();
+          server.once("error", reject);
+          server.listen(0, "127.0.0.1", () => resolve(server));
+        }),
+    ),
+  );
   const ports = servers.map((server) => (server.address() as AddressInfo).port);
   await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   return ports;

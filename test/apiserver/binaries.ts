@@ -1,4 +1,7 @@
-/** Finds the programs of a test control plane. If one is missing, it returns the reason for skipping the test. */
+/**
+ * Finds the programs of a test control plane. If one is missing, it returns the reason for skipping
+ * the test.
+ */
 import { findProgram, searchedFolders } from "../lab/programs.ts";
 
 /** Absolute paths of the programs. */
@@ -21,6 +24,11 @@ export function findApiServerBinaries(): ApiServerBinariesResult {
   if (etcd !== undefined && kubeApiserver !== undefined && kubectl !== undefined) {
     return { kind: "found", binaries: { etcd, kubeApiserver, kubectl } };
   }
-  const missing = (["etcd", "kube-apiserver", "kubectl"] as const).filter((name) => findProgram(name) === undefined);
-  return { kind: "missing", reason: `no ${missing.join(", ")} in ${[...new Set(missing.flatMap(searchedFolders))].join(", ")}: run scripts/setup` };
+  const missing = (["etcd", "kube-apiserver", "kubectl"] as const).filter(
+    (name) => findProgram(name) === undefined,
+  );
+  return {
+    kind: "missing",
+    reason: `no ${missing.join(", ")} in ${[...new Set(missing.flatMap(searchedFolders))].join(", ")}: run scripts/setup`,
+  };
 }

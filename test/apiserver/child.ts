@@ -19,12 +19,21 @@ export class Child {
   readonly #killAtExit = (): void => void this.#process.kill("SIGKILL");
 
   /** Starts `program`. Its stdout and stderr are added to `logFile`. */
-  constructor(options: { name: string; program: string; args: readonly string[]; logFile: string }) {
+  constructor(options: {
+    name: string;
+    program: string;
+    args: readonly string[];
+    logFile: string;
+  }) {
     this.#name = options.name;
     this.#logFile = options.logFile;
-    const command = existsSync(SETPRIV) ? [SETPRIV, "--pdeathsig", "KILL", options.program] : [options.program];
+    const command = existsSync(SETPRIV)
+      ? [SETPRIV, "--pdeathsig", "KILL", options.program]
+      : [options.program];
     const log = openSync(options.logFile, "a");
-    this.#process = spawn(command[0] ?? options.program, [...command.slice(1), ...options.args], { stdio: ["ignore", log, log] });
+    this.#process = spawn(command[0] ?? options.program, [...command.slice(1), ...options.args], {
+      stdio: ["ignore", log, log],
+    });
     closeSync(log);
     this.#ended = new Promise((resolve) => {
       this.#process.once("exit", () => resolve());
@@ -34,21 +43,35 @@ export class Child {
   }
 
   get running(): boolean {
-    return this.#process.pid !== undefined && this.#process.exitCode === null && this.#process.signalCode === null;
+    return (
+      this.#process.pid !== undefined &&
+      this.#process.exitCode === null &&
+      this.#process.signalCode === null
+    );
   }
 
   /** An error with the last lines of the program's output. */
   failure(what: string): Error {
-    const log = readFileSync(this.#logFile, "utf8").trimEnd().split("\n").slice(-QUOTED_LOG_LINES).join("\n");
+    const log = readFileSync(this.#logFile, "utf8")
+      .trimEnd()
+      .split("\n")
+      .slice(-QUOTED_LOG_LINES)
+      .join("\n");
     return new Error(`${this.#name} ${what}; the end of its log:\n${log}`);
   }
 
-  /** SIGSTOP. Resolves when all threads have stopped. Signals wait until `resume`, except when `stop` kills the program. */
+  /**
+   * SIGSTOP. Resolves when all threads have stopped. Signals wait until `resume`, except when
+   * `stop` kills the program.
+   */
   async pause(): Promise<void> {
     this.#process.kill("SIGSTOP");
     const tasks = `/proc/${this.#process.pid}/task`;
-    const isStill = (task: string): boolean => /^State:\s+T/m.test(readFileSync(`${tasks}/${task}/status`, "utf8"));
-    while (this.running && !readdirSync(tasks).every(isStill)) await new Promise((resolve) => setTimeout(resolve, PAUSE_POLL_MS));
+    const isStill = (task: string): boolean =>
+      /^State:\s+T/m.test(readFileSync(`${tasks}/${task}/status`, "utf8"));
+    while (this.running && !readdirSync(tasks).every(isStill)) {
+      await new Promise((resolve) => setTimeout(resolve, PAUSE_POLL_MS));
+    }
   }
 
   /** SIGCONT. */

@@ -4,12 +4,12 @@ import { request } from "node:https";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
+import { systemClock } from "../../lib/runtime/clock.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
 import { startHealthServer, type HttpServer } from "../../lib/server/http-server.ts";
 import { startMetricsServer } from "../../lib/server/metrics-server.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
 import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
-import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
 import { startApiServer, type ApiServer } from "./api-server.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
@@ -17,17 +17,32 @@ const found = findApiServerBinaries();
 const missing = found.kind === "missing";
 const host = "127.0.0.1";
 
-/** Herald's own account can ask for reviews. The account prometheus can read metrics. The account stranger has no rights. */
+/**
+ * Herald's own account can ask for reviews. The account prometheus can read metrics. The account
+ * stranger has no rights.
+ */
 const MANIFEST = [
-  ...["herald", "prometheus", "stranger"].map((name) => ({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name, namespace: "default" } })),
-  clusterRole("reviewer", [{ apiGroups: ["authentication.k8s.io"], resources: ["tokenreviews"], verbs: ["create"] }, { apiGroups: ["authorization.k8s.io"], resources: ["subjectaccessreviews"], verbs: ["create"] }]),
+  ...["herald", "prometheus", "stranger"].map((name) => ({
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: { name, namespace: "default" },
+  })),
+  clusterRole("reviewer", [
+    { apiGroups: ["authentication.k8s.io"], resources: ["tokenreviews"], verbs: ["create"] },
+    { apiGroups: ["authorization.k8s.io"], resources: ["subjectaccessreviews"], verbs: ["create"] },
+  ]),
   clusterRole("scraper", [{ nonResourceURLs: ["/metrics"], verbs: ["get"] }]),
   binding("reviewer", "herald"),
   binding("scraper", "prometheus"),
 ];
 
 function clusterRole(name: string, rules: readonly unknown[]): unknown {
-  return { apiVersion: "rbac.authorization.k8s.io/v1", kind: "ClusterRole", metadata: { name }, rules };
+  return {
+    apiVersion: "rbac.authorization.k8s.io/v1",
+    kind: "ClusterRole",
+    metadata: { name },
+    rules,
+  };
 }
 
 function binding(role: string, account: string): unknown {
@@ -44,85 +59,135 @@ function connect(server: ApiServer, token: string): ReturnType<typeof createKube
   const kubeConfig = new KubeConfig();
   kubeConfig.loadFromFile(server.kubeconfig);
   kubeConfig.users = [{ name: "admin", token }];
-  return createKubeClient({ kubeConfig, userAgent: "herald-test", clock: systemClock, requestTimeoutMs: 30_000 });
+  return createKubeClient({
+    kubeConfig,
+    userAgent: "herald-test",
+    clock: systemClock,
+    requestTimeoutMs: 30_000,
+  });
 }
 
-describe.skipIf(missing)(`/metrics on a real API server${missing ? ` (${found.reason})` : ""}`, () => {
-  let server: ApiServer;
-  const closers: (() => void | Promise<void>)[] = [];
-  beforeAll(async () => {
-    server = await startApiServer();
-    closers.push(() => server.stop());
-    const { code, stderr } = await server.kubectl(["create", "-f", "-"], { input: JSON.stringify({ apiVersion: "v1", kind: "List", items: MANIFEST }) });
-    assert.equal(code, 0, stderr);
-  });
-  afterAll(async () => {
-    for (const close of closers.toReversed()) await close();
-  });
+describe.skipIf(missing)(
+  `/metrics on a real API server${missing ? ` (${found.reason})` : ""}`,
+  () => {
+    let server: ApiServer;
+    const closers: (() => void | Promise<void>)[] = [];
+    beforeAll(async () => {
+      server = await startApiServer();
+      closers.push(() => server.stop());
+      const { code, stderr } = await server.kubectl(["create", "-f", "-"], {
+        input: JSON.stringify({ apiVersion: "v1", kind: "List", items: MANIFEST }),
+      });
+      assert.equal(code, 0, stderr);
+    });
+    afterAll(async () => {
+      for (const close of closers.toReversed()) await close();
+    });
 
-  async function tokenOf(account: string): Promise<string> {
-    const { code, stdout, stderr } = await server.kubectl(["create", "token", account, "-n", "default"]);
-    assert.equal(code, 0, stderr);
-    return stdout.trim();
-  }
-
-  /** Metrics of a program that runs as this account. */
-  async function serveAs(account: string): Promise<HttpServer> {
-    const client = connect(server, await tokenOf(account));
-    const tls = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
-    assert.equal(tls.kind, "settings");
-    const free = await startHealthServer({ host, port: 0, liveness: {}, readiness: {} });
-    await free.close();
-    const guard = { client, clock: systemClock, log: silentLogger, tls: tls.settings, certificateFolder: "", names: ["herald"] };
-    const metrics = await startMetricsServer({ host, port: free.port, registry: createSharedMetrics().registry, guard });
-    assert.ok(metrics !== undefined);
-    closers.push(() => client.close(), () => metrics.close());
-    await expect.poll(() => get(metrics).catch(() => undefined)).toBeDefined();
-    return metrics;
-  }
-
-  test("a token of an account that may is answered, others hear 401 or 403 and what is missing", async () => {
-    const metrics = await serveAs("herald");
-    const allowed = await get(metrics, await tokenOf("prometheus"));
-    assert.equal(allowed.code, 200, allowed.body);
-    assert.match(allowed.body, /^metallb_k8s_client_updates_total 0$/m);
-    const denied = await get(metrics, await tokenOf("stranger"));
-    assert.equal(denied.code, 403);
-    assert.match(denied.body, /^system:serviceaccount:default:stranger may not read \/metrics: /);
-    const token = await tokenOf("prometheus");
-    assert.equal((await get(metrics, `${token.slice(0, -8)}AAAAAAAA`)).code, 401, "a token whose signature is another");
-    assert.equal((await get(metrics)).code, 401);
-  });
-
-  test("without the rights to ask, Herald says which it lacks", async () => {
-    const metrics = await serveAs("stranger");
-    const { code, body } = await get(metrics, await tokenOf("prometheus"));
-    assert.equal(code, 503);
-    assert.match(body, /create tokenreviews and subjectaccessreviews/);
-  });
-
-  test("while the API server is away, who was allowed stays so and others hear 503", async () => {
-    const metrics = await serveAs("herald");
-    const [known, unasked] = [await tokenOf("prometheus"), await tokenOf("stranger")];
-    assert.equal((await get(metrics, known)).code, 200);
-    await server.stopServer();
-    try {
-      assert.equal((await get(metrics, known)).code, 200);
-      const { code, body } = await get(metrics, unasked);
-      assert.equal(code, 503, body);
-      assert.match(body, /The API server can't be asked/);
-    } finally {
-      await server.startServer();
+    async function tokenOf(account: string): Promise<string> {
+      const { code, stdout, stderr } = await server.kubectl([
+        "create",
+        "token",
+        account,
+        "-n",
+        "default",
+      ]);
+      assert.equal(code, 0, stderr);
+      return stdout.trim();
     }
-  });
-});
+
+    /** Metrics of a program that runs as this account. */
+    async function serveAs(account: string): Promise<HttpServer> {
+      const client = connect(server, await tokenOf(account));
+      const tls = parseTlsSettings({ minVersion: "", cipherSuites: "", curvePreferences: "" });
+      assert.equal(tls.kind, "settings");
+      const free = await startHealthServer({ host, port: 0, liveness: {}, readiness: {} });
+      await free.close();
+      const guard = {
+        client,
+        clock: systemClock,
+        log: silentLogger,
+        tls: tls.settings,
+        certificateFolder: "",
+        names: ["herald"],
+      };
+      const metrics = await startMetricsServer({
+        host,
+        port: free.port,
+        registry: createSharedMetrics().registry,
+        guard,
+      });
+      assert.ok(metrics !== undefined);
+      closers.push(
+        () => client.close(),
+        () => metrics.close(),
+      );
+      await expect.poll(() => get(metrics).catch(() => undefined)).toBeDefined();
+      return metrics;
+    }
+
+    test("a token of an account that may is answered, others hear 401 or 403 and what is missing", async () => {
+      const metrics = await serveAs("herald");
+      const allowed = await get(metrics, await tokenOf("prometheus"));
+      assert.equal(allowed.code, 200, allowed.body);
+      assert.match(allowed.body, /^metallb_k8s_client_updates_total 0$/m);
+      const denied = await get(metrics, await tokenOf("stranger"));
+      assert.equal(denied.code, 403);
+      assert.match(denied.body, /^system:serviceaccount:default:stranger may not read \/metrics: /);
+      const token = await tokenOf("prometheus");
+      assert.equal(
+        (await get(metrics, `${token.slice(0, -8)}AAAAAAAA`)).code,
+        401,
+        "a token whose signature is another",
+      );
+      assert.equal((await get(metrics)).code, 401);
+    });
+
+    test("without the rights to ask, Herald says which it lacks", async () => {
+      const metrics = await serveAs("stranger");
+      const { code, body } = await get(metrics, await tokenOf("prometheus"));
+      assert.equal(code, 503);
+      assert.match(body, /create tokenreviews and subjectaccessreviews/);
+    });
+
+    test("while the API server is away, who was allowed stays so and others hear 503", async () => {
+      const metrics = await serveAs("herald");
+      const [known, unasked] = [await tokenOf("prometheus"), await tokenOf("stranger")];
+      assert.equal((await get(metrics, known)).code, 200);
+      await server.stopServer();
+      try {
+        assert.equal((await get(metrics, known)).code, 200);
+        const { code, body } = await get(metrics, unasked);
+        assert.equal(code, 503, body);
+        assert.match(body, /The API server can't be asked/);
+      } finally {
+        await server.startServer();
+      }
+    });
+  },
+);
 
 function get(server: HttpServer, token?: string): Promise<{ code: number; body: string }> {
   const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
   return new Promise((resolve, reject) => {
-    request({ host, port: server.port, path: "/metrics", headers, agent: false, rejectUnauthorized: false }, (response) => {
-      let body = "";
-      response.setEncoding("utf8").on("data", (part: string) => void (body += part)).on("end", () => resolve({ code: response.statusCode ?? 0, body }));
-    }).on("error", reject).end();
+    request(
+      {
+        host,
+        port: server.port,
+        path: "/metrics",
+        headers,
+        agent: false,
+        rejectUnauthorized: false,
+      },
+      (response) => {
+        let body = "";
+        response
+          .setEncoding("utf8")
+          .on("data", (part: string) => void (body += part))
+          .on("end", () => resolve({ code: response.statusCode ?? 0, body }));
+      },
+    )
+      .on("error", reject)
+      .end();
   });
 }

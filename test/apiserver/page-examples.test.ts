@@ -1,4 +1,7 @@
-/** Checks all YAML examples in the documentation, with a real API server, Herald's own parser, or the chart. */
+/**
+ * Checks all YAML examples in the documentation, with a real API server, Herald's own parser, or
+ * the chart.
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -13,38 +16,73 @@ import { CHECKOUT, findProgram } from "../lab/programs.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
-const pages = execFileSync("git", ["ls-files", "README.md", "docs/*.md", ":!docs/contributing"], { cwd: CHECKOUT, encoding: "utf8" }).trim().split("\n");
-const examples = pages.flatMap((page) => pageBlocks(readFileSync(join(CHECKOUT, page), "utf8"))
-  .filter(({ language }) => language === "yaml")
-  .map(({ text, file, line }) => ({ where: `${page}:${line}`, text, file })));
+const pages = execFileSync("git", ["ls-files", "README.md", "docs/*.md", ":!docs/contributing"], {
+  cwd: CHECKOUT,
+  encoding: "utf8",
+})
+  .trim()
+  .split("\n");
+const examples = pages.flatMap((page) =>
+  pageBlocks(readFileSync(join(CHECKOUT, page), "utf8"))
+    .filter(({ language }) => language === "yaml")
+    .map(({ text, file, line }) => ({ where: `${page}:${line}`, text, file })),
+);
 
 const found = findApiServerBinaries();
-const missing = found.kind === "missing" ? found.reason : findProgram("helm") === undefined ? "no helm: run 'scripts/setup helm'" : undefined;
+const missing =
+  found.kind === "missing"
+    ? found.reason
+    : findProgram("helm") === undefined
+      ? "no helm: run 'scripts/setup helm'"
+      : undefined;
 
-describe.skipIf(missing !== undefined)(`YAML of the documentation${missing === undefined ? "" : ` (${missing})`}`, () => {
-  let server: ApiServer;
+describe.skipIf(missing !== undefined)(
+  `YAML of the documentation${missing === undefined ? "" : ` (${missing})`}`,
+  () => {
+    let server: ApiServer;
 
-  beforeAll(async () => {
-    server = await startApiServer();
-    for (const args of [["create", "namespace", "metallb-system"], ["create", "-f", join(CHECKOUT, "crds")], ["wait", "--for=condition=Established", "--timeout=30s", "crd", "--all"]]) {
-      const { code, stderr } = await server.kubectl(args);
-      assert.equal(code, 0, stderr);
-    }
-  });
-  afterAll(() => server?.stop());
+    beforeAll(async () => {
+      server = await startApiServer();
+      for (const args of [
+        ["create", "namespace", "metallb-system"],
+        ["create", "-f", join(CHECKOUT, "crds")],
+        ["wait", "--for=condition=Established", "--timeout=30s", "crd", "--all"],
+      ]) {
+        const { code, stderr } = await server.kubectl(args);
+        assert.equal(code, 0, stderr);
+      }
+    });
+    afterAll(() => server?.stop());
 
-  it("exists", () => expect(examples.length).toBeGreaterThan(10));
+    it("exists", () => expect(examples.length).toBeGreaterThan(10));
 
-  // The API server here doesn't have the Gateway API.
-  it.each(examples.filter(({ text }) => text.includes("apiVersion:") && !text.includes("gateway.networking")))("$where is accepted by the API server and by Herald", async ({ text }) => {
-    const { code, stderr } = await server.kubectl(["apply", "--server-side", "--dry-run=server", "--validate=strict", "-f", "-"], { input: text });
-    expect(code, stderr).toBe(0);
-    const objects = loadAll(text) as (CustomResource & { readonly kind: string })[];
-    const ofKind = (kind: string): CustomResource[] => objects.filter((object) => object.kind === kind);
-    expect(parseConfig({ pools: ofKind("IPAddressPool"), l2Advertisements: ofKind("L2Advertisement") })).toMatchObject({ errors: [] });
-  });
+    // The API server here doesn't have the Gateway API.
+    it.each(
+      examples.filter(
+        ({ text }) => text.includes("apiVersion:") && !text.includes("gateway.networking"),
+      ),
+    )("$where is accepted by the API server and by Herald", async ({ text }) => {
+      const { code, stderr } = await server.kubectl(
+        ["apply", "--server-side", "--dry-run=server", "--validate=strict", "-f", "-"],
+        { input: text },
+      );
+      expect(code, stderr).toBe(0);
+      const objects = loadAll(text) as (CustomResource & { readonly kind: string })[];
+      const ofKind = (kind: string): CustomResource[] =>
+        objects.filter((object) => object.kind === kind);
+      expect(
+        parseConfig({
+          pools: ofKind("IPAddressPool"),
+          l2Advertisements: ofKind("L2Advertisement"),
+        }),
+      ).toMatchObject({ errors: [] });
+    });
 
-  it.each(examples.filter(({ file }) => file === "values.yaml"))("$where is accepted by the chart", ({ text }) => {
-    expect(renderChart({ values: text })).toMatchObject({ kind: "rendered" });
-  });
-});
+    it.each(examples.filter(({ file }) => file === "values.yaml"))(
+      "$where is accepted by the chart",
+      ({ text }) => {
+        expect(renderChart({ values: text })).toMatchObject({ kind: "rendered" });
+      },
+    );
+  },
+);

@@ -1,4 +1,7 @@
-/** The alerts of the chart, checked with Prometheus' own tool: each one starts for its problem, and none for a healthy cluster. */
+/**
+ * The alerts of the chart, checked with Prometheus' own tool: each one starts for its problem, and
+ * none for a healthy cluster.
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,17 +16,34 @@ type Series = Readonly<Record<string, string>>;
 interface Rule {
   readonly alert: string;
   readonly labels: Readonly<Record<string, string>>;
-  readonly annotations: { readonly summary: string; readonly description: string; readonly message: string; readonly runbook_url: string };
+  readonly annotations: {
+    readonly summary: string;
+    readonly description: string;
+    readonly message: string;
+    readonly runbook_url: string;
+  };
 }
 
-const missing = findProgram("helm") === undefined ? "helm" : spawnSync("promtool", ["--version"]).error === undefined ? undefined : "promtool";
+const missing =
+  findProgram("helm") === undefined
+    ? "helm"
+    : spawnSync("promtool", ["--version"]).error === undefined
+      ? undefined
+      : "promtool";
 const because = missing === undefined ? "" : ` (no ${missing}: run 'scripts/setup all')`;
 
 /** Labels of the metrics, as a PodMonitor adds them. */
-const OF = { speaker1: 'job="herald",namespace="lb",container="speaker",pod="speaker-1"', speaker2: 'job="herald",namespace="lb",container="speaker",pod="speaker-2"', controller: 'job="herald",namespace="lb",container="controller",pod="controller-1"' };
+const OF = {
+  speaker1: 'job="herald",namespace="lb",container="speaker",pod="speaker-1"',
+  speaker2: 'job="herald",namespace="lb",container="speaker",pod="speaker-2"',
+  controller: 'job="herald",namespace="lb",container="controller",pod="controller-1"',
+};
 const LABELS = { job: "herald", namespace: "lb" };
 
-/** Two speakers, one of which announces two addresses, and a pool that is half full. One value a minute. */
+/**
+ * Two speakers, one of which announces two addresses, and a pool that is half full. One value a
+ * minute.
+ */
 const HEALTHY: Series = {
   [`metallb_k8s_client_config_stale_bool{${OF.speaker1}}`]: "0x20",
   [`metallb_k8s_client_config_loaded_bool{${OF.speaker1}}`]: "1x20",
@@ -48,22 +68,92 @@ const HEALTHY: Series = {
 const SECOND_ADDRESS = `metallb_speaker_announced{${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"}`;
 const speaker = { ...LABELS, container: "speaker", pod: "speaker-1" };
 const controller = { ...LABELS, container: "controller", pod: "controller-1" };
-const inUse = (count: number): Series => ({ [`metallb_allocator_addresses_in_use_total{${OF.controller},pool="p"}`]: `${count}x20` });
+const inUse = (count: number): Series => ({
+  [`metallb_allocator_addresses_in_use_total{${OF.controller},pool="p"}`]: `${count}x20`,
+});
 
-/** For each alert: the metrics that differ from a healthy cluster, and the alert's labels and message. */
-const PROBLEMS: readonly (readonly [alert: string, different: Series, labels: Readonly<Record<string, string>>, message: string])[] = [
-  ["MetalLBStaleConfig", { [`metallb_k8s_client_config_stale_bool{${OF.speaker1}}`]: "1x20" }, speaker, "speaker on speaker-1 uses an old configuration, because the latest one has an error"],
-  ["MetalLBConfigNotLoaded", { [`metallb_k8s_client_config_loaded_bool{${OF.speaker1}}`]: "0x20" }, speaker, "speaker speaker-1 has had no valid configuration for more than a minute"],
-  ["MetalLBAddressPoolExhausted", inUse(100), { ...controller, pool: "p" }, "Pool p has had no free address for more than a minute"],
-  ["MetalLBAddressPoolUsage75Percent", inUse(76), { ...controller, pool: "p" }, "Pool p has more than 75% of its addresses in use"],
-  ["MetalLBAddressPoolUsage85Percent", inUse(86), { ...controller, pool: "p" }, "Pool p has more than 85% of its addresses in use"],
-  ["MetalLBAddressPoolUsage95Percent", inUse(96), { ...controller, pool: "p" }, "Pool p has more than 95% of its addresses in use"],
-  ["HeraldBFDSessionDown", { [`metallb_bfd_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "0x20" }, { ...speaker, peer: "10.0.0.1" }, "speaker on speaker-1 has had no BFD session with 10.0.0.1 for more than a minute, so failures are noticed late"],
-  ["MetalLBBGPSessionDown", { [`metallb_bgp_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "0x20" }, { ...speaker, peer: "10.0.0.1" }, "speaker on speaker-1 has had no BGP session with 10.0.0.1 for more than a minute"],
-  ["HeraldAddressWithoutLeader", { [SECOND_ADDRESS]: "_x20" }, { namespace: "lb" }, "Clients can't reach some addresses, because no node has announced them for more than a minute. Number of addresses: 1"],
-  ["HeraldSpeakersUnreachable", { [`herald_speakers_unreachable{${OF.speaker1}}`]: "1x20" }, speaker, "Speaker speaker-1 can't exchange messages with some other speakers. Open port 7947 for UDP and TCP between all nodes"],
-  ["HeraldNodeDead", { [`herald_node_deaths_total{${OF.speaker1}}`]: "3x5 4x15" }, { namespace: "lb" }, "A node stopped answering in the last 10 minutes, and its addresses moved to other nodes"],
-  ["HeraldAPIServerUnreachable", { [`herald_api_fresh{${OF.speaker1}}`]: "0x20" }, speaker, "speaker on speaker-1 has had no connection to the API server for more than 5 minutes. Addresses stay where they are, but changes have no effect"],
+/**
+ * For each alert: the metrics that differ from a healthy cluster, and the alert's labels and
+ * message.
+ */
+const PROBLEMS: readonly (readonly [
+  alert: string,
+  different: Series,
+  labels: Readonly<Record<string, string>>,
+  message: string,
+])[] = [
+  [
+    "MetalLBStaleConfig",
+    { [`metallb_k8s_client_config_stale_bool{${OF.speaker1}}`]: "1x20" },
+    speaker,
+    "speaker on speaker-1 uses an old configuration, because the latest one has an error",
+  ],
+  [
+    "MetalLBConfigNotLoaded",
+    { [`metallb_k8s_client_config_loaded_bool{${OF.speaker1}}`]: "0x20" },
+    speaker,
+    "speaker speaker-1 has had no valid configuration for more than a minute",
+  ],
+  [
+    "MetalLBAddressPoolExhausted",
+    inUse(100),
+    { ...controller, pool: "p" },
+    "Pool p has had no free address for more than a minute",
+  ],
+  [
+    "MetalLBAddressPoolUsage75Percent",
+    inUse(76),
+    { ...controller, pool: "p" },
+    "Pool p has more than 75% of its addresses in use",
+  ],
+  [
+    "MetalLBAddressPoolUsage85Percent",
+    inUse(86),
+    { ...controller, pool: "p" },
+    "Pool p has more than 85% of its addresses in use",
+  ],
+  [
+    "MetalLBAddressPoolUsage95Percent",
+    inUse(96),
+    { ...controller, pool: "p" },
+    "Pool p has more than 95% of its addresses in use",
+  ],
+  [
+    "HeraldBFDSessionDown",
+    { [`metallb_bfd_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "0x20" },
+    { ...speaker, peer: "10.0.0.1" },
+    "speaker on speaker-1 has had no BFD session with 10.0.0.1 for more than a minute, so failures are noticed late",
+  ],
+  [
+    "MetalLBBGPSessionDown",
+    { [`metallb_bgp_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "0x20" },
+    { ...speaker, peer: "10.0.0.1" },
+    "speaker on speaker-1 has had no BGP session with 10.0.0.1 for more than a minute",
+  ],
+  [
+    "HeraldAddressWithoutLeader",
+    { [SECOND_ADDRESS]: "_x20" },
+    { namespace: "lb" },
+    "Clients can't reach some addresses, because no node has announced them for more than a minute. Number of addresses: 1",
+  ],
+  [
+    "HeraldSpeakersUnreachable",
+    { [`herald_speakers_unreachable{${OF.speaker1}}`]: "1x20" },
+    speaker,
+    "Speaker speaker-1 can't exchange messages with some other speakers. Open port 7947 for UDP and TCP between all nodes",
+  ],
+  [
+    "HeraldNodeDead",
+    { [`herald_node_deaths_total{${OF.speaker1}}`]: "3x5 4x15" },
+    { namespace: "lb" },
+    "A node stopped answering in the last 10 minutes, and its addresses moved to other nodes",
+  ],
+  [
+    "HeraldAPIServerUnreachable",
+    { [`herald_api_fresh{${OF.speaker1}}`]: "0x20" },
+    speaker,
+    "speaker on speaker-1 has had no connection to the API server for more than 5 minutes. Addresses stay where they are, but changes have no effect",
+  ],
 ];
 
 describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
@@ -71,23 +161,49 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
   let rules: readonly Rule[];
 
   beforeAll(() => {
-    ({ groups } = find(renderedObjects({ values: "prometheus: {prometheusRule: {enabled: true}}" }), "PrometheusRule", "herald").spec as unknown as { groups: typeof groups });
+    ({ groups } = find(
+      renderedObjects({ values: "prometheus: {prometheusRule: {enabled: true}}" }),
+      "PrometheusRule",
+      "herald",
+    ).spec as unknown as { groups: typeof groups });
     rules = groups.flatMap((group) => group.rules);
   });
 
-  /** Checks with promtool that these alerts, and no others of the same name, are active after 10 minutes with these metrics. */
-  function expectAlerts(series: Series, expected: Readonly<Record<string, readonly unknown[]>>): void {
+  /**
+   * Checks with promtool that these alerts, and no others of the same name, are active after 10
+   * minutes with these metrics.
+   */
+  function expectAlerts(
+    series: Series,
+    expected: Readonly<Record<string, readonly unknown[]>>,
+  ): void {
     const folder = mkdtempSync(join(tmpdir(), "herald-alerts-"));
-    const alerts = Object.entries(expected).map(([alertname, exp_alerts]) => ({ eval_time: "10m", alertname, exp_alerts }));
-    const test = { interval: "1m", input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })), alert_rule_test: alerts };
+    const alerts = Object.entries(expected).map(([alertname, exp_alerts]) => ({
+      eval_time: "10m",
+      alertname,
+      exp_alerts,
+    }));
+    const test = {
+      interval: "1m",
+      input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+      alert_rule_test: alerts,
+    };
     writeFileSync(join(folder, "rules.json"), JSON.stringify({ groups }));
-    writeFileSync(join(folder, "test.json"), JSON.stringify({ rule_files: ["rules.json"], evaluation_interval: "1m", tests: [test] }));
-    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "test.json"], { cwd: folder, encoding: "utf8", timeout: 20_000 });
+    writeFileSync(
+      join(folder, "test.json"),
+      JSON.stringify({ rule_files: ["rules.json"], evaluation_interval: "1m", tests: [test] }),
+    );
+    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "test.json"], {
+      cwd: folder,
+      encoding: "utf8",
+      timeout: 20_000,
+    });
     rmSync(folder, { recursive: true });
     assert.equal(status, 0, stdout + stderr);
   }
 
-  it("are silent while all is well", () => expectAlerts(HEALTHY, Object.fromEntries(rules.map(({ alert }) => [alert, []]))));
+  it("are silent while all is well", () =>
+    expectAlerts(HEALTHY, Object.fromEntries(rules.map(({ alert }) => [alert, []]))));
 
   it("each have a test", () => {
     expect(PROBLEMS.map(([alert]) => alert).sort()).toEqual(rules.map(({ alert }) => alert).sort());
@@ -96,7 +212,17 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
   it.each(PROBLEMS)("%s starts", (alert, different, labels, message) => {
     const rule = rules.find((each) => each.alert === alert);
     assert.ok(rule !== undefined, `the chart has ${alert}`);
-    expectAlerts({ ...HEALTHY, ...different }, { [alert]: [{ exp_labels: { ...labels, ...rule.labels }, exp_annotations: { ...rule.annotations, message, description: message } }] });
+    expectAlerts(
+      { ...HEALTHY, ...different },
+      {
+        [alert]: [
+          {
+            exp_labels: { ...labels, ...rule.labels },
+            exp_annotations: { ...rule.annotations, message, description: message },
+          },
+        ],
+      },
+    );
   });
 
   it("HeraldAddressWithoutLeader waits while the metrics of a living speaker are missing", () => {
@@ -105,10 +231,19 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
   });
 
   it("link to a heading of the troubleshooting page", () => {
-    for (const { annotations: { summary, runbook_url: runbook } } of rules) {
+    for (const {
+      annotations: { summary, runbook_url: runbook },
+    } of rules) {
       expect(summary).toMatch(/^[A-Z]/);
       const [path = "", anchor] = runbook.split("#");
-      const headings = [...readFileSync(join(import.meta.dirname, "../..", path), "utf8").matchAll(/^## (.+)$/gm)].map(([, heading = ""]) => heading.toLowerCase().replaceAll(/[^a-z0-9 -]/g, "").replaceAll(" ", "-"));
+      const headings = [
+        ...readFileSync(join(import.meta.dirname, "../..", path), "utf8").matchAll(/^## (.+)$/gm),
+      ].map(([, heading = ""]) =>
+        heading
+          .toLowerCase()
+          .replaceAll(/[^a-z0-9 -]/g, "")
+          .replaceAll(" ", "-"),
+      );
       expect(headings).toContain(anchor);
     }
   });

@@ -2,7 +2,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { CHART } from "../../scripts/chart-render.ts";
-import { controllerMetrics, sharedMetrics, speakerMetrics } from "../../scripts/reference/programs.ts";
+import {
+  controllerMetrics,
+  sharedMetrics,
+  speakerMetrics,
+} from "../../scripts/reference/programs.ts";
 import { findProgram } from "../lab/programs.ts";
 import { find, renderedObjects } from "./objects.ts";
 
@@ -11,14 +15,34 @@ const hasHelm = findProgram("helm") !== undefined;
 
 describe("the dashboard", () => {
   it("uses only metrics that Herald has", () => {
-    const ours = [sharedMetrics(), controllerMetrics(), speakerMetrics()].flatMap((registry) => registry.getMetricsAsArray().map(({ name }) => name));
-    const used = new Set([...text.matchAll(/\b(?:herald|metallb)_\w+/g)].map(([name]) => name.replace(/_bucket$/, "")));
+    const ours = [sharedMetrics(), controllerMetrics(), speakerMetrics()].flatMap((registry) =>
+      registry.getMetricsAsArray().map(({ name }) => name),
+    );
+    const used = new Set(
+      [...text.matchAll(/\b(?:herald|metallb)_\w+/g)].map(([name]) => name.replace(/_bucket$/, "")),
+    );
     expect(used.size).toBeGreaterThan(10);
     expect([...used].filter((name) => !ours.includes(name))).toEqual([]);
   });
 
-  it.skipIf(!hasHelm)(`is where Grafana's sidecar finds it${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`, () => {
-    const map = find(renderedObjects({ values: "prometheus: {grafanaDashboard: {enabled: true, annotations: {grafana_folder: Network}}}" }), "ConfigMap", "herald-dashboard");
-    expect(map).toMatchObject({ metadata: { labels: { grafana_dashboard: "1" }, annotations: { grafana_folder: "Network" } }, data: { "herald.json": text } });
-  });
+  it.skipIf(!hasHelm)(
+    `is where Grafana's sidecar finds it${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`,
+    () => {
+      const map = find(
+        renderedObjects({
+          values:
+            "prometheus: {grafanaDashboard: {enabled: true, annotations: {grafana_folder: Network}}}",
+        }),
+        "ConfigMap",
+        "herald-dashboard",
+      );
+      expect(map).toMatchObject({
+        metadata: {
+          labels: { grafana_dashboard: "1" },
+          annotations: { grafana_folder: "Network" },
+        },
+        data: { "herald.json": text },
+      });
+    },
+  );
 });

@@ -21,28 +21,55 @@ export interface Rule {
 /** The fields of an object that tests read. */
 export interface Rendered {
   readonly kind: string;
-  readonly metadata: { readonly name: string; readonly namespace?: string; readonly annotations?: Readonly<Record<string, string>> };
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace?: string;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
   readonly rules?: readonly Rule[];
-  readonly spec?: Readonly<Record<string, unknown>> & { readonly replicas?: number; readonly template?: { readonly spec: { readonly containers: readonly Container[] } & Readonly<Record<string, unknown>> } };
+  readonly spec?: Readonly<Record<string, unknown>> & {
+    readonly replicas?: number;
+    readonly template?: {
+      readonly spec: { readonly containers: readonly Container[] } & Readonly<
+        Record<string, unknown>
+      >;
+    };
+  };
 }
 
-/** The chart's objects. @throws Error with Helm's message when it rejects the values. */
+/**
+ * The chart's objects.
+ *
+ * @throws Error with Helm's message when it rejects the values.
+ */
 export function renderedObjects(options: RenderOptions = {}): Rendered[] {
   const rendering = renderChart(options);
   if (rendering.kind === "refused") throw new Error(rendering.message);
   return (loadAll(rendering.text) as (Rendered | null)[]).filter((object) => object !== null);
 }
 
-/** The only object with this kind and name. @throws Error when there is none. */
+/**
+ * The only object with this kind and name.
+ *
+ * @throws Error when there is none.
+ */
 export function find(objects: readonly Rendered[], kind: string, name: string): Rendered {
   const found = objects.filter((object) => object.kind === kind && object.metadata.name === name);
-  if (found[0] === undefined || found.length > 1) throw new Error(`${found.length} of ${kind} ${name}`);
+  if (found[0] === undefined || found.length > 1) {
+    throw new Error(`${found.length} of ${kind} ${name}`);
+  }
   return found[0];
 }
 
-/** The container with Herald in a workload. @throws Error when there is none. */
+/**
+ * The container with Herald in a workload.
+ *
+ * @throws Error when there is none.
+ */
 export function containerOf(workload: Rendered): Container {
   const container = workload.spec?.template?.spec.containers[0];
-  if (container === undefined) throw new Error(`${workload.kind} ${workload.metadata.name} has no container`);
+  if (container === undefined) {
+    throw new Error(`${workload.kind} ${workload.metadata.name} has no container`);
+  }
   return container;
 }

@@ -11,21 +11,55 @@ const MONITORED = "serviceAccount: p, namespace: m";
 
 /** Values, and a part of the message. */
 const REFUSED: readonly (readonly [values: string, answer: string])[] = [
-  ["configInline: {address-pools: []}", "configInline isn't supported any more. Convert it to resources: kubectl herald convert --source VALUES-FILE"],
-  ["existingConfigMap: config", "kubectl -n metallb-system get configmap config -o yaml | kubectl herald convert --source -"],
-  ["controller: {image: {repository: example.com/herald}}", "controller.image isn't supported, because one image contains both of Herald's programs. Remove it, and set image.repository"],
+  [
+    "configInline: {address-pools: []}",
+    "configInline isn't supported any more. Convert it to resources: kubectl herald convert --source VALUES-FILE",
+  ],
+  [
+    "existingConfigMap: config",
+    "kubectl -n metallb-system get configmap config -o yaml | kubectl herald convert --source -",
+  ],
+  [
+    "controller: {image: {repository: example.com/herald}}",
+    "controller.image isn't supported, because one image contains both of Herald's programs. Remove it, and set image.repository",
+  ],
   ["image: {repository: quay.io/metallb/speaker}", "image.repository names an image of MetalLB"],
-  ["speaker: {command: /speaker}", "speaker.command isn't supported, because Herald's chart sets the command itself. Remove it."],
+  [
+    "speaker: {command: /speaker}",
+    "speaker.command isn't supported, because Herald's chart sets the command itself. Remove it.",
+  ],
   ["frrk8s: {enabled: false, external: true}", "a separate frr-k8s announces addresses by BGP"],
-  [`prometheus: {${MONITORED}, podMonitor: {enabled: true}, serviceMonitor: {enabled: true}}`, "Set one of them to false."],
-  ["prometheus: {podMonitor: {enabled: true}}", "prometheus.serviceAccount and prometheus.namespace are missing"],
-  ["speaker: {memberlist: {enabled: false}, nodeSelector: {a: b}}", "speaker.nodeSelector needs speaker.memberlist.enabled"],
-  ["tls: {cipherSuites: TLS_AES_128_GCM_SHA256}", "tls.cipherSuites applies only to TLS 1.2. Set tls.minVersion"],
+  [
+    `prometheus: {${MONITORED}, podMonitor: {enabled: true}, serviceMonitor: {enabled: true}}`,
+    "Set one of them to false.",
+  ],
+  [
+    "prometheus: {podMonitor: {enabled: true}}",
+    "prometheus.serviceAccount and prometheus.namespace are missing",
+  ],
+  [
+    "speaker: {memberlist: {enabled: false}, nodeSelector: {a: b}}",
+    "speaker.nodeSelector needs speaker.memberlist.enabled",
+  ],
+  [
+    "tls: {cipherSuites: TLS_AES_128_GCM_SHA256}",
+    "tls.cipherSuites applies only to TLS 1.2. Set tls.minVersion",
+  ],
   ["speakers: {}", "additional properties 'speakers' not allowed"],
-  ["speaker: {layer2: {fence: quorum}}", "at '/speaker/layer2': additional properties 'fence' not allowed"],
-  ["speaker: {layer2: {profile: slow}}", "at '/speaker/layer2/profile': value must be one of 'fast', 'default', 'calm'"],
-  // Helm turns --set 'speaker.excludeInterfaces.interfaces={}' into this, which matches every interface.
-  ["speaker: {excludeInterfaces: {interfaces: ['']}}", "at '/speaker/excludeInterfaces/interfaces/0'"],
+  [
+    "speaker: {layer2: {fence: quorum}}",
+    "at '/speaker/layer2': additional properties 'fence' not allowed",
+  ],
+  [
+    "speaker: {layer2: {profile: slow}}",
+    "at '/speaker/layer2/profile': value must be one of 'fast', 'default', 'calm'",
+  ],
+  // Helm turns --set 'speaker.excludeInterfaces.interfaces={}' into this, which matches every
+  // interface.
+  [
+    "speaker: {excludeInterfaces: {interfaces: ['']}}",
+    "at '/speaker/excludeInterfaces/interfaces/0'",
+  ],
   ["controller: {replicas: 0}", "at '/controller/replicas'"],
   ["controller: {webhookMode: on}", "at '/controller/webhookMode'"],
   ["crds: {validationFailurePolicy: Warn}", "at '/crds/validationFailurePolicy'"],
@@ -48,26 +82,38 @@ const TAKEN: readonly string[] = [
   "configInline: {}\nprometheus: {speakerMetricsTLSSecret: ''}",
 ];
 
-describe.skipIf(!hasHelm)(`the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`, () => {
-  it.each(REFUSED)("refuse %s", (values, answer) => {
-    const rendering = renderChart({ values });
-    expect(rendering).toMatchObject({ kind: "refused" });
-    if (rendering.kind === "refused") expect(rendering.message.replaceAll(/\s+/g, " ")).toContain(answer);
-  });
+describe.skipIf(!hasHelm)(
+  `the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`,
+  () => {
+    it.each(REFUSED)("refuse %s", (values, answer) => {
+      const rendering = renderChart({ values });
+      expect(rendering).toMatchObject({ kind: "refused" });
+      if (rendering.kind === "refused") {
+        expect(rendering.message.replaceAll(/\s+/g, " ")).toContain(answer);
+      }
+    });
 
-  it.each(TAKEN)("take %s", (values) => {
-    expect(renderChart({ values })).toMatchObject({ kind: "rendered" });
-  });
+    it.each(TAKEN)("take %s", (values) => {
+      expect(renderChart({ values })).toMatchObject({ kind: "rendered" });
+    });
 
-  it("leave nothing unchecked: every section of the schema names its properties", () => {
-    const schema: unknown = JSON.parse(readFileSync(join(import.meta.dirname, "../../charts/herald/values.schema.json"), "utf8"));
-    const open: string[] = [];
-    const visit = (value: unknown, path: string): void => {
-      if (typeof value !== "object" || value === null) return;
-      if ("properties" in value && (!("additionalProperties" in value) || value.additionalProperties !== false)) open.push(path);
-      for (const [key, inner] of Object.entries(value)) visit(inner, `${path}/${key}`);
-    };
-    visit(schema, "");
-    expect(open).toEqual([]);
-  });
-});
+    it("leave nothing unchecked: every section of the schema names its properties", () => {
+      const schema: unknown = JSON.parse(
+        readFileSync(join(import.meta.dirname, "../../charts/herald/values.schema.json"), "utf8"),
+      );
+      const open: string[] = [];
+      const visit = (value: unknown, path: string): void => {
+        if (typeof value !== "object" || value === null) return;
+        if (
+          "properties" in value &&
+          (!("additionalProperties" in value) || value.additionalProperties !== false)
+        ) {
+          open.push(path);
+        }
+        for (const [key, inner] of Object.entries(value)) visit(inner, `${path}/${key}`);
+      };
+      visit(schema, "");
+      expect(open).toEqual([]);
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** Compares the permissions that a chart gives to Herald's programs with their requests to the API server. Pure. */
+/**
+ * Compares the permissions that a chart gives to Herald's programs with their requests to the API
+ * server. Pure.
+ */
 import type { AuditedRequest } from "../kind/audit-trail.ts";
 import type { Rendered } from "./objects.ts";
 
@@ -28,31 +31,65 @@ export interface Excuse {
 
 interface Bound {
   readonly roleRef: { readonly kind: string; readonly name: string };
-  readonly subjects?: readonly { readonly kind: string; readonly name: string; readonly namespace?: string }[];
+  readonly subjects?: readonly {
+    readonly kind: string;
+    readonly name: string;
+    readonly namespace?: string;
+  }[];
 }
 
 /** All permissions of the ServiceAccounts in Deployments and DaemonSets, without duplicates. */
 export function rightsOf(objects: readonly Rendered[]): Right[] {
-  const users = new Set(objects.filter(({ kind }) => kind === "Deployment" || kind === "DaemonSet").map(({ spec }) => String((spec?.template?.spec as { serviceAccountName?: string } | undefined)?.serviceAccountName ?? "default")));
-  const rights = objects.filter(({ kind }) => kind === "RoleBinding" || kind === "ClusterRoleBinding").flatMap((binding) => {
-    const { roleRef, subjects = [] } = binding as unknown as Bound;
-    const role = objects.find(({ kind, metadata }) => kind === roleRef.kind && metadata.name === roleRef.name);
-    if (role === undefined) throw new Error(`${binding.kind} ${binding.metadata.name}: there is no ${roleRef.kind} ${roleRef.name}`);
-    const namespace = binding.kind === "RoleBinding" ? binding.metadata.namespace : undefined;
-    return subjects.filter(({ kind, name }) => kind === "ServiceAccount" && users.has(name)).flatMap(({ name }) => expand(name, role.rules ?? [], namespace));
-  });
+  const users = new Set(
+    objects
+      .filter(({ kind }) => kind === "Deployment" || kind === "DaemonSet")
+      .map(({ spec }) =>
+        String(
+          (spec?.template?.spec as { serviceAccountName?: string } | undefined)
+            ?.serviceAccountName ?? "default",
+        ),
+      ),
+  );
+  const rights = objects
+    .filter(({ kind }) => kind === "RoleBinding" || kind === "ClusterRoleBinding")
+    .flatMap((binding) => {
+      const { roleRef, subjects = [] } = binding as unknown as Bound;
+      const role = objects.find(
+        ({ kind, metadata }) => kind === roleRef.kind && metadata.name === roleRef.name,
+      );
+      if (role === undefined) {
+        throw new Error(
+          `${binding.kind} ${binding.metadata.name}: there is no ${roleRef.kind} ${roleRef.name}`,
+        );
+      }
+      const namespace = binding.kind === "RoleBinding" ? binding.metadata.namespace : undefined;
+      return subjects
+        .filter(({ kind, name }) => kind === "ServiceAccount" && users.has(name))
+        .flatMap(({ name }) => expand(name, role.rules ?? [], namespace));
+    });
   return distinct(rights);
 }
 
-function expand(user: string, rules: NonNullable<Rendered["rules"]>, namespace: string | undefined): Right[] {
+function expand(
+  user: string,
+  rules: NonNullable<Rendered["rules"]>,
+  namespace: string | undefined,
+): Right[] {
   const place = namespace === undefined ? {} : { namespace };
-  return rules.flatMap(({ verbs, apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] }) => verbs.flatMap((verb): Right[] => [
-    ...nonResourceURLs.map((url) => ({ user, verb, url })),
-    ...apiGroups.flatMap((group) => resources.flatMap((resource) => {
-      const right = { user, verb, group, resource, ...place };
-      return resourceNames.length === 0 ? [right] : resourceNames.map((name) => ({ ...right, name }));
-    })),
-  ]));
+  return rules.flatMap(
+    ({ verbs, apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] }) =>
+      verbs.flatMap((verb): Right[] => [
+        ...nonResourceURLs.map((url) => ({ user, verb, url })),
+        ...apiGroups.flatMap((group) =>
+          resources.flatMap((resource) => {
+            const right = { user, verb, group, resource, ...place };
+            return resourceNames.length === 0
+              ? [right]
+              : resourceNames.map((name) => ({ ...right, name }));
+          }),
+        ),
+      ]),
+  );
 }
 
 /** The permissions of several renderings together, without duplicates. */
@@ -61,7 +98,15 @@ export function distinct(rights: readonly Right[]): Right[] {
 }
 
 /** A permission as text: "herald-speaker: get secrets in metallb-system named x". */
-export function describeRight({ user, verb, group = "", resource, namespace, name, url }: Right): string {
+export function describeRight({
+  user,
+  verb,
+  group = "",
+  resource,
+  namespace,
+  name,
+  url,
+}: Right): string {
   const what = url ?? (group === "" ? resource : `${resource}.${group}`);
   return `${user}: ${verb} ${what}${namespace === undefined ? "" : ` in ${namespace}`}${name === undefined ? "" : ` named ${name}`}`;
 }
@@ -70,23 +115,49 @@ export function describeRight({ user, verb, group = "", resource, namespace, nam
 export interface Judgement {
   /** Requests that were denied, or that only the permissions of others allow. */
   readonly missing: readonly string[];
-  /** Permissions that no request needed. This includes cluster-wide ones that were used only in Herald's namespace. */
+  /**
+   * Permissions that no request needed. This includes cluster-wide ones that were used only in
+   * Herald's namespace.
+   */
   readonly surplus: readonly string[];
   /** Exceptions for permissions that were used, or that don't exist. */
   readonly idleExcuses: readonly string[];
 }
 
 /**
- * Compares permissions with requests. A patch that created its object (code 201, a server-side apply) also needed the verb
- * `create`.
+ * Compares permissions with requests. A patch that created its object (code 201, a server-side
+ * apply) also needed the verb `create`.
+ *
  * @param home Herald's namespace
  */
-export function compareRights({ rights, requests, home, excuses = [] }: { readonly rights: readonly Right[]; readonly requests: readonly AuditedRequest[]; readonly home: string; readonly excuses?: readonly Excuse[] }): Judgement {
+export function compareRights({
+  rights,
+  requests,
+  home,
+  excuses = [],
+}: {
+  readonly rights: readonly Right[];
+  readonly requests: readonly AuditedRequest[];
+  readonly home: string;
+  readonly excuses?: readonly Excuse[];
+}): Judgement {
   const users = new Set(rights.map(({ user }) => user));
   const needs = requests.filter(({ user }) => users.has(user)).flatMap(needsOf);
-  const missing = needs.filter((need) => need.code === HTTP_FORBIDDEN || !rights.some((right) => allows(right, need)));
+  const missing = needs.filter(
+    (need) => need.code === HTTP_FORBIDDEN || !rights.some((right) => allows(right, need)),
+  );
   const met = needs.filter(({ code }) => code !== HTTP_FORBIDDEN);
-  const unused = new Set(rights.filter((right) => !met.some((need) => allows(right, need) && (right.namespace !== undefined || need.namespace !== home))).map(describeRight));
+  const unused = new Set(
+    rights
+      .filter(
+        (right) =>
+          !met.some(
+            (need) =>
+              allows(right, need) && (right.namespace !== undefined || need.namespace !== home),
+          ),
+      )
+      .map(describeRight),
+  );
   const excused = new Set(excuses.map(({ right }) => right));
   return {
     missing: [...new Set(missing.map(describeNeed))].toSorted(),
@@ -101,13 +172,27 @@ interface Need extends Right {
 }
 
 function needsOf({ subresource, resource, ...request }: AuditedRequest): Need[] {
-  const need: Need = { ...request, ...(resource === undefined ? {} : { resource: subresource === undefined ? resource : `${resource}/${subresource}` }) };
-  const alsoCreated = request.verb === "patch" && request.code === HTTP_CREATED && subresource === undefined;
+  const need: Need = {
+    ...request,
+    ...(resource === undefined
+      ? {}
+      : { resource: subresource === undefined ? resource : `${resource}/${subresource}` }),
+  };
+  const alsoCreated =
+    request.verb === "patch" && request.code === HTTP_CREATED && subresource === undefined;
   return alsoCreated ? [need, { ...need, verb: "create" }] : [need];
 }
 
 function allows(right: Right, need: Need): boolean {
-  if (right.user !== need.user || right.verb !== need.verb || right.url !== need.url || right.resource !== need.resource || right.group !== need.group) return false;
+  if (
+    right.user !== need.user ||
+    right.verb !== need.verb ||
+    right.url !== need.url ||
+    right.resource !== need.resource ||
+    right.group !== need.group
+  ) {
+    return false;
+  }
   if (right.namespace !== undefined && right.namespace !== need.namespace) return false;
   return right.name === undefined || right.name === need.name;
 }

@@ -1,16 +1,23 @@
+import { CONDITION, NAMESPACE, type World } from "../../controller/world-fake.ts";
 /**
- * Checks that every Service has the addresses that it can have, and none that it may not have. Reads only the objects of the
- * cluster, and uses no code of the controller. The pools of tests are small, so that it can try every address.
+ * Checks that every Service has the addresses that it can have, and none that it may not have.
+ * Reads only the objects of the cluster, and uses no code of the controller. The pools of tests are
+ * small, so that it can try every address.
  */
 import { ipAddressPools, namespaces, type Service, services } from "../../lib/kube/objects.ts";
-import { CONDITION, NAMESPACE, type World } from "../../controller/world-fake.ts";
 
 /** A pool with all of its single addresses. */
 interface JudgedPool {
   readonly name: string;
   readonly members: readonly string[];
   readonly autoAssign: boolean;
-  readonly allocation: { readonly namespaces?: readonly string[]; readonly namespaceSelectors?: readonly Selector[]; readonly serviceSelectors?: readonly Selector[] } | undefined;
+  readonly allocation:
+    | {
+        readonly namespaces?: readonly string[];
+        readonly namespaceSelectors?: readonly Selector[];
+        readonly serviceSelectors?: readonly Selector[];
+      }
+    | undefined;
 }
 
 interface Selector {
@@ -43,18 +50,26 @@ export function judge(world: World): string[] {
 }
 
 /**
- * Returns the Services that must keep the addresses that they showed `before`. If one of them can't share its address with
- * `subject`, the Service that just changed, then `subject` must move.
+ * Returns the Services that must keep the addresses that they showed `before`. If one of them can't
+ * share its address with `subject`, the Service that just changed, then `subject` must move.
  */
-export function entitled(world: World, before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
+export function entitled(
+  world: World,
+  before: ReadonlyMap<string, readonly string[]>,
+  subject: string | undefined,
+): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
   return new Judge(world).entitled(before, subject);
 }
 
 /**
- * Returns the Services that got an address although an older Service, which still waits, could have it. Services that need two
- * addresses don't count.
+ * Returns the Services that got an address although an older Service, which still waits, could have
+ * it. Services that need two addresses don't count.
  */
-export function overtaken(world: World, before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): string[] {
+export function overtaken(
+  world: World,
+  before: ReadonlyMap<string, readonly string[]>,
+  subject: string | undefined,
+): string[] {
   return new Judge(world).overtaken(before, subject);
 }
 
@@ -67,52 +82,121 @@ class Judge {
   constructor(world: World) {
     this.#world = world;
     this.#services = world.client.peekAll<Service>(services);
-    this.#pools = world.client.peekAll(ipAddressPools).map(({ metadata: { name }, spec }) => judged(name, spec as PoolSpec));
-    this.#namespaceLabels = world.client.peek(namespaces, { name: "default" })?.metadata.labels ?? {};
+    this.#pools = world.client
+      .peekAll(ipAddressPools)
+      .map(({ metadata: { name }, spec }) => judged(name, spec as PoolSpec));
+    this.#namespaceLabels =
+      world.client.peek(namespaces, { name: "default" })?.metadata.labels ?? {};
   }
 
   complaints(): string[] {
-    return [...this.#services.flatMap((service) => this.#ofService(service).map((text) => `${service.metadata.name}: ${text}`)), ...this.#pools.flatMap((pool) => this.#ofPool(pool))];
+    return [
+      ...this.#services.flatMap((service) =>
+        this.#ofService(service).map((text) => `${service.metadata.name}: ${text}`),
+      ),
+      ...this.#pools.flatMap((pool) => this.#ofPool(pool)),
+    ];
   }
 
-  entitled(before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
-    const candidates = this.#services.filter((service) => isOurs(service) && this.#mayKeep(service, before, subject));
+  entitled(
+    before: ReadonlyMap<string, readonly string[]>,
+    subject: string | undefined,
+  ): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
+    const candidates = this.#services.filter(
+      (service) => isOurs(service) && this.#mayKeep(service, before, subject),
+    );
     const asRequested = ({ metadata, spec }: Service): boolean => {
       const wish = wishOf({ metadata, spec });
       const shown = before.get(metadata.name) ?? [];
       if (typeof wish === "string") return false;
-      return wish.addresses === "unreadable" || ((wish.pool === "" || this.#poolOf(shown)?.name === wish.pool) && wish.addresses.every((address) => shown.includes(address)));
+      return (
+        wish.addresses === "unreadable" ||
+        ((wish.pool === "" || this.#poolOf(shown)?.name === wish.pool) &&
+          wish.addresses.every((address) => shown.includes(address)))
+      );
     };
-    return { stay: candidates.filter(asRequested).map(({ metadata }) => metadata.name), stayOrGetMore: candidates.map(({ metadata }) => metadata.name) };
+    return {
+      stay: candidates.filter(asRequested).map(({ metadata }) => metadata.name),
+      stayOrGetMore: candidates.map(({ metadata }) => metadata.name),
+    };
   }
 
   overtaken(before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): string[] {
-    const waited = this.#services.filter((service) => isOurs(service) && service.metadata.name !== subject && before.get(service.metadata.name)?.length === 0);
+    const waited = this.#services.filter(
+      (service) =>
+        isOurs(service) &&
+        service.metadata.name !== subject &&
+        before.get(service.metadata.name)?.length === 0,
+    );
     const hungry = waited.filter((service) => shownBy(service).length === 0);
     const lucky = waited.filter((service) => shownBy(service).length === 1);
-    return lucky.flatMap((winner) => hungry.filter((loser) => isOlder(loser, winner) && this.#couldHaveInstead(loser, winner)).map((loser) => `${winner.metadata.name} got ${shownBy(winner).join()} before ${loser.metadata.name}`));
+    return lucky.flatMap((winner) =>
+      hungry
+        .filter((loser) => isOlder(loser, winner) && this.#couldHaveInstead(loser, winner))
+        .map(
+          (loser) =>
+            `${winner.metadata.name} got ${shownBy(winner).join()} before ${loser.metadata.name}`,
+        ),
+    );
   }
 
   #couldHaveInstead(loser: Service, winner: Service): boolean {
     const wish = wishOf(loser);
     const [address = ""] = shownBy(winner);
     const pool = this.#poolOf([address]);
-    if (typeof wish === "string" || wish.addresses === "unreadable" || pool === undefined || wish.families.length !== 1 || wish.families[0] !== familyOf(address)) return false;
-    const wants = wish.addresses.length > 0 ? wish.addresses.join() === address : wish.pool !== "" || pool.autoAssign;
-    const others = this.#services.filter((other) => other !== loser && other !== winner && shownBy(other).includes(address));
-    return wants && (wish.pool === "" || wish.pool === pool.name) && this.#admits(pool, loser) && others.every((other) => mayShare(loser, other));
+    if (
+      typeof wish === "string" ||
+      wish.addresses === "unreadable" ||
+      pool === undefined ||
+      wish.families.length !== 1 ||
+      wish.families[0] !== familyOf(address)
+    ) {
+      return false;
+    }
+    const wants =
+      wish.addresses.length > 0
+        ? wish.addresses.join() === address
+        : wish.pool !== "" || pool.autoAssign;
+    const others = this.#services.filter(
+      (other) => other !== loser && other !== winner && shownBy(other).includes(address),
+    );
+    return (
+      wants &&
+      (wish.pool === "" || wish.pool === pool.name) &&
+      this.#admits(pool, loser) &&
+      others.every((other) => mayShare(loser, other))
+    );
   }
 
-  #mayKeep(service: Service, before: ReadonlyMap<string, readonly string[]>, subject: string | undefined): boolean {
+  #mayKeep(
+    service: Service,
+    before: ReadonlyMap<string, readonly string[]>,
+    subject: string | undefined,
+  ): boolean {
     const { name } = service.metadata;
     const shown = before.get(name) ?? [];
     const wish = wishOf(service);
     const pool = this.#poolOf(shown);
-    if (shown.length === 0 || typeof wish === "string" || pool === undefined || !this.#admits(pool, service)) return false;
+    if (
+      shown.length === 0 ||
+      typeof wish === "string" ||
+      pool === undefined ||
+      !this.#admits(pool, service)
+    ) {
+      return false;
+    }
     const families = shown.map(familyOf);
-    if (families.some((family) => !wish.families.includes(family)) || (families.length < wish.families.length && !wish.oneIsEnough)) return false;
+    if (
+      families.some((family) => !wish.families.includes(family)) ||
+      (families.length < wish.families.length && !wish.oneIsEnough)
+    ) {
+      return false;
+    }
     return this.#services.every((other) => {
-      const isInTheWay = other !== service && (other.metadata.name !== subject || name === subject) && (before.get(other.metadata.name) ?? []).some((address) => shown.includes(address));
+      const isInTheWay =
+        other !== service &&
+        (other.metadata.name !== subject || name === subject) &&
+        (before.get(other.metadata.name) ?? []).some((address) => shown.includes(address));
       return !isInTheWay || mayShare(service, other);
     });
   }
@@ -126,18 +210,35 @@ class Judge {
     const condition = service.status?.conditions?.find(({ type }) => type === CONDITION);
     const owner = service.metadata.annotations?.[OF_POOL];
     if (!isOurs(service)) {
-      // Another program can have written an address before the Service was ours. Herald doesn't remove it if no pool has it.
-      const isClean = shown.every((address) => this.#pools.every(({ members }) => !members.includes(address)));
-      return isClean && condition === undefined && owner === undefined ? [] : [`is none of ours and shows ${shown.join()} ${condition?.reason} ${owner}`];
+      // Another program can have written an address before the Service was ours. Herald doesn't
+      // remove it if no pool has it.
+      const isClean = shown.every((address) =>
+        this.#pools.every(({ members }) => !members.includes(address)),
+      );
+      return isClean && condition === undefined && owner === undefined
+        ? []
+        : [`is none of ours and shows ${shown.join()} ${condition?.reason} ${owner}`];
     }
     const wish = wishOf(service);
     const says = `${condition?.status} ${condition?.reason}`;
-    if (typeof wish === "string") return shown.length === 0 && says === `False ${wish}` ? [] : [`can't have ${shown.join()}: ${says}`];
+    if (typeof wish === "string") {
+      return shown.length === 0 && says === `False ${wish}`
+        ? []
+        : [`can't have ${shown.join()}: ${says}`];
+    }
     if (shown.length === 0) {
-      const could = wish.addresses !== "unreadable" && this.#couldHave(service, wish, wish.addresses);
+      const could =
+        wish.addresses !== "unreadable" && this.#couldHave(service, wish, wish.addresses);
       const why = this.#whyNone(service, wish);
-      if (!why.includes(condition?.reason ?? "")) return [`shows nothing, says ${says}, and it is ${why.join(" or ")}`];
-      return [...(could ? [`goes without, says ${says}, and could have what it asks for`] : []), ...(condition?.status === "False" && owner === undefined ? [] : [`shows nothing, and ${says} ${owner}`])];
+      if (!why.includes(condition?.reason ?? "")) {
+        return [`shows nothing, says ${says}, and it is ${why.join(" or ")}`];
+      }
+      return [
+        ...(could ? [`goes without, says ${says}, and could have what it asks for`] : []),
+        ...(condition?.status === "False" && owner === undefined
+          ? []
+          : [`shows nothing, and ${says} ${owner}`]),
+      ];
     }
     return this.#ofHolder(service, wish, { shown, says, owner });
   }
@@ -148,86 +249,169 @@ class Judge {
     if (addresses.length > 0) {
       const owners = addresses.map((address) => this.#poolOf([address]));
       const [owner] = owners;
-      if (!addresses.map(familyOf).every((family) => families.includes(family))) return ["FamilyMismatch"];
+      if (!addresses.map(familyOf).every((family) => families.includes(family))) {
+        return ["FamilyMismatch"];
+      }
       if (owner === undefined || owners.includes(undefined)) return ["AddressNotInPool"];
       if (owners.some((other) => other !== owner)) return ["AddressesInDifferentPools"];
       if (named !== "" && owner.name !== named) return ["AddressNotInRequestedPool"];
       if (!this.#admits(owner, service)) return ["PoolNotAllowed"];
-      return ["AddressInUse", "SharingConflict", ...(addresses.length < families.length && !oneIsEnough ? ["NoFreeAddress", "PoolHasNoSuchFamily"] : [])];
+      return [
+        "AddressInUse",
+        "SharingConflict",
+        ...(addresses.length < families.length && !oneIsEnough
+          ? ["NoFreeAddress", "PoolHasNoSuchFamily"]
+          : []),
+      ];
     }
-    const candidates = this.#pools.filter((pool) => (named === "" ? pool.autoAssign : pool.name === named));
+    const candidates = this.#pools.filter((pool) =>
+      named === "" ? pool.autoAssign : pool.name === named,
+    );
     if (named !== "" && candidates.length === 0) return ["UnknownPool"];
     const admitting = candidates.filter((pool) => this.#admits(pool, service));
     if (admitting.length === 0) return [named === "" ? "NoPools" : "PoolNotAllowed"];
-    const has = ({ members }: JudgedPool, family: string): boolean => members.some((address) => familyOf(address) === family);
-    const suits = admitting.some((pool) => (oneIsEnough ? families.some((family) => has(pool, family)) : families.every((family) => has(pool, family))));
+    const has = ({ members }: JudgedPool, family: string): boolean =>
+      members.some((address) => familyOf(address) === family);
+    const suits = admitting.some((pool) =>
+      oneIsEnough
+        ? families.some((family) => has(pool, family))
+        : families.every((family) => has(pool, family)),
+    );
     return suits ? ["NoFreeAddress", "SharingConflict"] : ["PoolHasNoSuchFamily"];
   }
 
-  #ofHolder(service: Service, wish: Wish, { shown, says, owner }: { shown: readonly string[]; says: string; owner: string | undefined }): string[] {
+  #ofHolder(
+    service: Service,
+    wish: Wish,
+    { shown, says, owner }: { shown: readonly string[]; says: string; owner: string | undefined },
+  ): string[] {
     const complaints: string[] = [];
     const pool = this.#poolOf(shown);
     if (pool === undefined) return [`shows ${shown.join()}, which no pool has`];
-    if (pool.name !== owner) complaints.push(`shows ${shown.join()} of ${pool.name}, and says that it is of ${owner}`);
-    if (!this.#admits(pool, service)) complaints.push(`shows ${shown.join()} of ${pool.name}, which does not admit it`);
+    if (pool.name !== owner) {
+      complaints.push(`shows ${shown.join()} of ${pool.name}, and says that it is of ${owner}`);
+    }
+    if (!this.#admits(pool, service)) {
+      complaints.push(`shows ${shown.join()} of ${pool.name}, which does not admit it`);
+    }
     const families = new Set(shown.map(familyOf));
     const enough = families.size === wish.families.length || wish.oneIsEnough;
-    if (families.size !== shown.length || !enough || [...families].some((family) => !wish.families.includes(family))) complaints.push(`shows ${shown.join()}, and wants ${wish.families.join()}`);
-    for (const other of this.#services) {
-      const common = other === service ? [] : shownBy(other).filter((address) => shown.includes(address));
-      if (common.length > 0 && !mayShare(service, other)) complaints.push(`shows ${common.join()} beside ${other.metadata.name}`);
+    if (
+      families.size !== shown.length ||
+      !enough ||
+      [...families].some((family) => !wish.families.includes(family))
+    ) {
+      complaints.push(`shows ${shown.join()}, and wants ${wish.families.join()}`);
     }
-    const granted = wish.addresses !== "unreadable" && (wish.pool === "" || wish.pool === pool.name) && wish.addresses.every((address) => shown.includes(address));
-    if (says !== (granted ? "True Assigned" : "True RequestRefused")) complaints.push(`says ${says}`);
-    if (!granted && wish.addresses !== "unreadable" && this.#couldHave(service, wish, wish.addresses)) complaints.push(`shows ${shown.join()}, and could have what it asks for`);
+    for (const other of this.#services) {
+      const common =
+        other === service ? [] : shownBy(other).filter((address) => shown.includes(address));
+      if (common.length > 0 && !mayShare(service, other)) {
+        complaints.push(`shows ${common.join()} beside ${other.metadata.name}`);
+      }
+    }
+    const granted =
+      wish.addresses !== "unreadable" &&
+      (wish.pool === "" || wish.pool === pool.name) &&
+      wish.addresses.every((address) => shown.includes(address));
+    if (says !== (granted ? "True Assigned" : "True RequestRefused")) {
+      complaints.push(`says ${says}`);
+    }
+    if (
+      !granted &&
+      wish.addresses !== "unreadable" &&
+      this.#couldHave(service, wish, wish.addresses)
+    ) {
+      complaints.push(`shows ${shown.join()}, and could have what it asks for`);
+    }
     const missing = wish.families.filter((family) => !families.has(family));
-    if (granted && missing.some((family) => this.#usable(pool, family, service))) complaints.push(`shows ${shown.join()}, and ${pool.name} has ${missing.join()} too`);
+    if (granted && missing.some((family) => this.#usable(pool, family, service))) {
+      complaints.push(`shows ${shown.join()}, and ${pool.name} has ${missing.join()} too`);
+    }
     return complaints;
   }
 
   #ofPool(pool: JudgedPool): string[] {
-    const status = this.#world.client.peek(ipAddressPools, { namespace: NAMESPACE, name: pool.name })?.status as Readonly<Record<string, number>> | undefined;
-    const used = new Set(this.#services.flatMap(shownBy).filter((address) => pool.members.includes(address)));
+    const status = this.#world.client.peek(ipAddressPools, {
+      namespace: NAMESPACE,
+      name: pool.name,
+    })?.status as Readonly<Record<string, number>> | undefined;
+    const used = new Set(
+      this.#services.flatMap(shownBy).filter((address) => pool.members.includes(address)),
+    );
     return ["IPv4", "IPv6"].flatMap((family) => {
-      const [total, assigned] = [pool.members, [...used]].map((addresses) => addresses.filter((address) => familyOf(address) === family).length);
+      const [total, assigned] = [pool.members, [...used]].map(
+        (addresses) => addresses.filter((address) => familyOf(address) === family).length,
+      );
       const told = [status?.[`assigned${family}`], status?.[`available${family}`]];
-      return told[0] === assigned && told[1] === (total ?? 0) - (assigned ?? 0) ? [] : [`pool ${pool.name}: ${family} tells ${told.join(" + ")} of ${total}, ${assigned} in use`];
+      return told[0] === assigned && told[1] === (total ?? 0) - (assigned ?? 0)
+        ? []
+        : [
+            `pool ${pool.name}: ${family} tells ${told.join(" + ")} of ${total}, ${assigned} in use`,
+          ];
     });
   }
 
   #couldHave(service: Service, wish: Wish, addresses: readonly string[]): boolean {
     if (addresses.length > 0) {
-      const pool = this.#pools.find(({ members }) => addresses.every((address) => members.includes(address)));
+      const pool = this.#pools.find(({ members }) =>
+        addresses.every((address) => members.includes(address)),
+      );
       const open = wish.families.filter((family) => !addresses.map(familyOf).includes(family));
       const fits = addresses.every((address) => wish.families.includes(familyOf(address)));
-      return fits && pool !== undefined && (wish.oneIsEnough || open.every((family) => this.#usable(pool, family, service))) && (wish.pool === "" || wish.pool === pool.name) && this.#admits(pool, service) && addresses.every((address) => this.#isOpen(address, service));
+      return (
+        fits &&
+        pool !== undefined &&
+        (wish.oneIsEnough || open.every((family) => this.#usable(pool, family, service))) &&
+        (wish.pool === "" || wish.pool === pool.name) &&
+        this.#admits(pool, service) &&
+        addresses.every((address) => this.#isOpen(address, service))
+      );
     }
     return this.#pools.some((pool) => {
-      if (!(wish.pool === "" ? pool.autoAssign : wish.pool === pool.name) || !this.#admits(pool, service)) return false;
+      if (
+        !(wish.pool === "" ? pool.autoAssign : wish.pool === pool.name) ||
+        !this.#admits(pool, service)
+      ) {
+        return false;
+      }
       const has = wish.families.filter((family) => this.#usable(pool, family, service));
       return has.length === wish.families.length || (wish.oneIsEnough && has.length > 0);
     });
   }
 
   #usable(pool: JudgedPool, family: string, service: Service): boolean {
-    return pool.members.some((address) => familyOf(address) === family && this.#isOpen(address, service));
+    return pool.members.some(
+      (address) => familyOf(address) === family && this.#isOpen(address, service),
+    );
   }
 
   #isOpen(address: string, service: Service): boolean {
-    return this.#services.every((other) => other === service || !shownBy(other).includes(address) || mayShare(service, other));
+    return this.#services.every(
+      (other) => other === service || !shownBy(other).includes(address) || mayShare(service, other),
+    );
   }
 
   #admits({ allocation }: JudgedPool, { metadata }: Service): boolean {
     if (allocation === undefined) return true;
     const { namespaces: names = [], namespaceSelectors = [], serviceSelectors = [] } = allocation;
     const anywhere = names.length === 0 && namespaceSelectors.length === 0;
-    const here = anywhere || names.includes("default") || namespaceSelectors.some((selector) => matches(selector, this.#namespaceLabels));
-    return here && (serviceSelectors.length === 0 || serviceSelectors.some((selector) => matches(selector, metadata.labels ?? {})));
+    const here =
+      anywhere ||
+      names.includes("default") ||
+      namespaceSelectors.some((selector) => matches(selector, this.#namespaceLabels));
+    return (
+      here &&
+      (serviceSelectors.length === 0 ||
+        serviceSelectors.some((selector) => matches(selector, metadata.labels ?? {})))
+    );
   }
 }
 
 function judged(name: string, spec: PoolSpec): JudgedPool {
-  const members = poolMembers(spec.addresses).filter((address) => spec.avoidBuggyIPs !== true || !/\.(0|255)$/.test(address));
+  const members = poolMembers(spec.addresses).filter(
+    (address) => spec.avoidBuggyIPs !== true || !/\.(0|255)$/.test(address),
+  );
   return { name, members, autoAssign: spec.autoAssign ?? true, allocation: spec.serviceAllocation };
 }
 
@@ -236,13 +420,21 @@ export function poolMembers(addresses: readonly string[]): string[] {
   return addresses.flatMap(expand);
 }
 
-/** Entries are single addresses, `A/32` or `A/128`, and ranges in the last part, `10.0.0.1-10.0.0.3`. */
+/**
+ * Entries are single addresses, `A/32` or `A/128`, and ranges in the last part,
+ * `10.0.0.1-10.0.0.3`.
+ */
 function expand(entry: string): string[] {
   const [first = "", last = first] = entry.replace(/\/(32|128)$/, "").split("-");
   const separator = first.includes(":") ? ":" : ".";
-  const [start, end] = [first, last].map((address) => Number(address.slice(address.lastIndexOf(separator) + 1)));
+  const [start, end] = [first, last].map((address) =>
+    Number(address.slice(address.lastIndexOf(separator) + 1)),
+  );
   const stem = first.slice(0, first.lastIndexOf(separator) + 1);
-  return Array.from({ length: (end ?? 0) - (start ?? 0) + 1 }, (_, index) => `${stem}${(start ?? 0) + index}`);
+  return Array.from(
+    { length: (end ?? 0) - (start ?? 0) + 1 },
+    (_, index) => `${stem}${(start ?? 0) + index}`,
+  );
 }
 
 function isOurs({ spec }: Service): boolean {
@@ -258,13 +450,22 @@ function asked({ annotations }: Service["metadata"], suffix: string): string {
 function wishOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): Wish | string {
   const families = (spec.clusterIPs ?? []).filter((text) => text !== "None").map(familyOf);
   if (families.length === 0) return "NoClusterIp";
-  if (spec.ipFamilyPolicy === "RequireDualStack" && families.length < 2) return "NotEnoughClusterIps";
+  if (spec.ipFamilyPolicy === "RequireDualStack" && families.length < 2) {
+    return "NotEnoughClusterIps";
+  }
   const text = asked(metadata, "loadBalancerIPs");
   const listed = text === "" ? [] : text.split(",");
-  const readable = listed.every((address) => /^[0-9a-f:.]+$/.test(address)) && new Set(listed.map(familyOf)).size === listed.length;
+  const readable =
+    listed.every((address) => /^[0-9a-f:.]+$/.test(address)) &&
+    new Set(listed.map(familyOf)).size === listed.length;
   const both = listed.length > 0 && spec.loadBalancerIP !== undefined;
   const wanted = spec.loadBalancerIP === undefined ? listed : [spec.loadBalancerIP];
-  return { families, oneIsEnough: spec.ipFamilyPolicy === "PreferDualStack", pool: asked(metadata, "address-pool"), addresses: readable && !both ? wanted : "unreadable" };
+  return {
+    families,
+    oneIsEnough: spec.ipFamilyPolicy === "PreferDualStack",
+    pool: asked(metadata, "address-pool"),
+    addresses: readable && !both ? wanted : "unreadable",
+  };
 }
 
 function isOlder(a: Service, b: Service): boolean {
@@ -274,9 +475,18 @@ function isOlder(a: Service, b: Service): boolean {
 /** Whether these two may be on one address. */
 export function mayShare(a: Service, b: Service): boolean {
   const key = ({ metadata }: Service): string => asked(metadata, "allow-shared-ip");
-  const backend = ({ spec }: Service): string => (spec.externalTrafficPolicy === "Local" ? (spec.selector?.["app"] ?? "") : "");
-  const ports = ({ spec }: Service): string[] => (spec.ports ?? []).map(({ protocol, port }) => `${protocol} ${port}`);
-  return isOurs(a) && isOurs(b) && key(a) !== "" && key(a) === key(b) && backend(a) === backend(b) && !ports(a).some((port) => ports(b).includes(port));
+  const backend = ({ spec }: Service): string =>
+    spec.externalTrafficPolicy === "Local" ? (spec.selector?.["app"] ?? "") : "";
+  const ports = ({ spec }: Service): string[] =>
+    (spec.ports ?? []).map(({ protocol, port }) => `${protocol} ${port}`);
+  return (
+    isOurs(a) &&
+    isOurs(b) &&
+    key(a) !== "" &&
+    key(a) === key(b) &&
+    backend(a) === backend(b) &&
+    !ports(a).some((port) => ports(b).includes(port))
+  );
 }
 
 function shownBy({ status }: Service): string[] {

@@ -27,9 +27,17 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(resolve(dist, ".."), { recursive: true, force: true }));
 
-async function start(program: string, args: string[], env: Record<string, string> = {}): Promise<Ended> {
+async function start(
+  program: string,
+  args: string[],
+  env: Record<string, string> = {},
+): Promise<Ended> {
   try {
-    const { stdout, stderr } = await run(process.execPath, [join(dist, program), ...args], { cwd: dist, env: { PATH: process.env["PATH"] ?? "", ...env }, timeout: 15_000 });
+    const { stdout, stderr } = await run(process.execPath, [join(dist, program), ...args], {
+      cwd: dist,
+      env: { PATH: process.env["PATH"] ?? "", ...env },
+      timeout: 15_000,
+    });
     return { code: 0, stdout, stderr };
   } catch (error) {
     const { code, stdout, stderr } = error as Ended;
@@ -38,7 +46,18 @@ async function start(program: string, args: string[], env: Record<string, string
 }
 
 test("dist holds Herald's programs and koffi's binary", async () => {
-  expect(readdirSync(dist)).toEqual(expect.arrayContaining(["controller.mjs", "webhooks.mjs", "speaker.mjs", "packet-thread.mjs", "who-has.mjs", "helm-test.mjs", "certificate-program.mjs", `koffi-linux-${process.arch}`]));
+  expect(readdirSync(dist)).toEqual(
+    expect.arrayContaining([
+      "controller.mjs",
+      "webhooks.mjs",
+      "speaker.mjs",
+      "packet-thread.mjs",
+      "who-has.mjs",
+      "helm-test.mjs",
+      "certificate-program.mjs",
+      `koffi-linux-${process.arch}`,
+    ]),
+  );
 });
 
 for (const program of ["controller.mjs", "speaker.mjs"]) {
@@ -51,7 +70,16 @@ for (const program of ["controller.mjs", "speaker.mjs"]) {
   test(`${program} --help names MetalLB's flags`, async () => {
     const { code, stdout } = await start(program, ["--help"]);
     expect(code).toBe(0);
-    for (const flag of ["port", "namespace", "pod-name", "log-level", "lb-class", "health-probe-port"]) expect(stdout).toContain(`--${flag}`);
+    for (const flag of [
+      "port",
+      "namespace",
+      "pod-name",
+      "log-level",
+      "lb-class",
+      "health-probe-port",
+    ]) {
+      expect(stdout).toContain(`--${flag}`);
+    }
   });
 
   test(`${program} refuses an unknown flag by name`, async () => {
@@ -61,7 +89,9 @@ for (const program of ["controller.mjs", "speaker.mjs"]) {
   });
 
   test(`${program} refuses a bad value by flag`, async () => {
-    const { code, stdout, stderr } = await start(program, ["--port=eighty"], { METALLB_NODE_NAME: "node1" });
+    const { code, stdout, stderr } = await start(program, ["--port=eighty"], {
+      METALLB_NODE_NAME: "node1",
+    });
     expect(code).toBe(1);
     expect(stdout + stderr).toMatch(/port.*eighty|eighty.*port/);
   });
@@ -69,9 +99,13 @@ for (const program of ["controller.mjs", "speaker.mjs"]) {
 
 test("kubectl-herald runs as a program of its own, and converts a ConfigMap", async () => {
   const source = join(root, "cli/convert/golden/everything.config.yaml");
-  const { stdout } = await run(join(dist, "kubectl-herald"), ["convert", "--source", source], { cwd: dist });
+  const { stdout } = await run(join(dist, "kubectl-herald"), ["convert", "--source", source], {
+    cwd: dist,
+  });
   expect(stdout).toContain("kind: IPAddressPool");
-  expect((await run(join(dist, "kubectl-herald"), ["--version"])).stdout).toBe(`${heraldVersion}\n`);
+  expect((await run(join(dist, "kubectl-herald"), ["--version"])).stdout).toBe(
+    `${heraldVersion}\n`,
+  );
 });
 
 test("speaker.mjs names the node name that it needs", async () => {
@@ -80,41 +114,78 @@ test("speaker.mjs names the node name that it needs", async () => {
   expect(stdout + stderr).toContain("METALLB_NODE_NAME");
 });
 
-test.skipIf(process.getuid?.() !== 0)("needs root: speaker.mjs starts its packet thread from an empty directory", async () => {
-  const kubeconfig = join(dist, "../kubeconfig");
-  const cluster = { name: "none", cluster: { server: "http://127.0.0.1:9" } };
-  writeFileSync(kubeconfig, JSON.stringify({ apiVersion: "v1", kind: "Config", clusters: [cluster], contexts: [{ name: "none", context: { cluster: "none", user: "none" } }], users: [{ name: "none", user: {} }], "current-context": "none" }));
-  // A new network namespace, so that no packet leaves the machine.
-  const child = spawn("unshare", ["--net", process.execPath, join(dist, "speaker.mjs"), "--log-level=debug"], {
-    cwd: dist,
-    env: { PATH: process.env["PATH"] ?? "", KUBECONFIG: kubeconfig, METALLB_NODE_NAME: "node1", METALLB_NAMESPACE: "metallb-system" },
-    stdio: ["ignore", "pipe", "pipe"],
-  });
-  let output = "";
-  try {
-    await new Promise<void>((done, fail) => {
-      const limit = setTimeout(() => fail(new Error(`no packet thread after 15 s:\n${output}`)), 15_000);
-      const read = (chunk: Buffer): void => {
-        output += chunk.toString();
-        if (output.includes('"event":"interfaces"')) {
-          clearTimeout(limit);
-          done();
-        }
-      };
-      child.stdout.on("data", read);
-      child.stderr.on("data", read);
-      child.on("exit", (code) => fail(new Error(`ended with ${code}:\n${output}`)));
-    });
-  } finally {
-    child.removeAllListeners("exit");
-    child.kill("SIGTERM");
-  }
-  expect(output).toContain('"event":"interfaces"');
-}, 30_000);
+test.skipIf(process.getuid?.() !== 0)(
+  "needs root: speaker.mjs starts its packet thread from an empty directory",
+  async () => {
+    const kubeconfig = join(dist, "../kubeconfig");
+    const cluster = { name: "none", cluster: { server: "http://127.0.0.1:9" } };
+    writeFileSync(
+      kubeconfig,
+      JSON.stringify({
+        apiVersion: "v1",
+        kind: "Config",
+        clusters: [cluster],
+        contexts: [{ name: "none", context: { cluster: "none", user: "none" } }],
+        users: [{ name: "none", user: {} }],
+        "current-context": "none",
+      }),
+    );
+    // A new network namespace, so that no packet leaves the machine.
+    const child = spawn(
+      "unshare",
+      ["--net", process.execPath, join(dist, "speaker.mjs"), "--log-level=debug"],
+      {
+        cwd: dist,
+        env: {
+          PATH: process.env["PATH"] ?? "",
+          KUBECONFIG: kubeconfig,
+          METALLB_NODE_NAME: "node1",
+          METALLB_NAMESPACE: "metallb-system",
+        },
+        stdio: ["ignore", "pipe", "pipe"],
+      },
+    );
+    let output = "";
+    try {
+      await new Promise<void>((done, fail) => {
+        const limit = setTimeout(
+          () => fail(new Error(`no packet thread after 15 s:\n${output}`)),
+          15_000,
+        );
+        const read = (chunk: Buffer): void => {
+          output += chunk.toString();
+          if (output.includes('"event":"interfaces"')) {
+            clearTimeout(limit);
+            done();
+          }
+        };
+        child.stdout.on("data", read);
+        child.stderr.on("data", read);
+        child.on("exit", (code) => fail(new Error(`ended with ${code}:\n${output}`)));
+      });
+    } finally {
+      child.removeAllListeners("exit");
+      child.kill("SIGTERM");
+    }
+    expect(output).toContain('"event":"interfaces"');
+  },
+  30_000,
+);
 
 test("the plugin says which version of Node.js it needs", async () => {
-  const older = 'data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.19.0" } })';
-  const { code, stderr } = await run(process.execPath, ["--import", older, join(dist, "kubectl-herald"), "status"]).then(() => assert.fail("it ran"), (error: unknown) => error as Ended);
+  const older =
+    'data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.19.0" } })';
+  const { code, stderr } = await run(process.execPath, [
+    "--import",
+    older,
+    join(dist, "kubectl-herald"),
+    "status",
+  ]).then(
+    () => assert.fail("it ran"),
+    (error: unknown) => error as Ended,
+  );
   expect(code).toBe(2);
-  expect(stderr).toMatch(/^kubectl herald needs Node\.js 22 or later, but this is \S+ Install a newer version from nodejs\.org\.\n$/);
+  expect(stderr).toMatch(
+    /^kubectl herald needs Node\.js 22 or later, but this is \S+ Install a newer version from nodejs\.org\.\n$/,
+  );
 });

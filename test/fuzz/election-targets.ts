@@ -1,10 +1,9 @@
 /** Fuzz targets for the messages between speakers: all types, complete lists, and changes of lists. */
 
 import { isDeepStrictEqual } from "node:util";
-
+import type { ClaimEntry } from "../../speaker/election/claims/claims-protocol.ts";
 import { Envelopes } from "../../speaker/election/membership/envelope.ts";
 import type { Body } from "../../speaker/election/membership/message.ts";
-import type { ClaimEntry } from "../../speaker/election/claims/claims-protocol.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./targets.ts";
@@ -24,8 +23,32 @@ function list(count: number): Body {
     term: BOOT + index,
     successor: [undefined, "node-b", "node-ç"][index % 3],
   }));
-  const facts = { ready: true, fresh: false, inMajority: true, stations: [{ name: "eth0", mac: "02:00:00:00:00:01", addresses: ["192.0.2.1/24"], hasIpv6: true, isSecondary: false }] };
-  return { kind: "update", update: { publisher: "node-a", boot: BOOT, facts, isWhole: count > 20, version: 2, entries, removed: ["192.0.2.250", "fd00::ff"] } };
+  const facts = {
+    ready: true,
+    fresh: false,
+    inMajority: true,
+    stations: [
+      {
+        name: "eth0",
+        mac: "02:00:00:00:00:01",
+        addresses: ["192.0.2.1/24"],
+        hasIpv6: true,
+        isSecondary: false,
+      },
+    ],
+  };
+  return {
+    kind: "update",
+    update: {
+      publisher: "node-a",
+      boot: BOOT,
+      facts,
+      isWhole: count > 20,
+      version: 2,
+      entries,
+      removed: ["192.0.2.250", "fd00::ff"],
+    },
+  };
 }
 
 function seeds(): readonly Uint8Array[] {
@@ -51,11 +74,16 @@ const message: FuzzTarget = {
   seeds,
   run(bytes) {
     const decoded = envelopes().open("192.0.2.1", bytes);
-    if (decoded === "malformed") throw new DecodeError(decoded, { offset: 0, clause: "message between speakers" });
+    if (decoded === "malformed") {
+      throw new DecodeError(decoded, { offset: 0, clause: "message between speakers" });
+    }
     // Messages of a later version are skipped.
     if (typeof decoded === "string") return;
     const [again = bytes] = envelopes().pack(decoded);
-    check(isDeepStrictEqual(envelopes().open("192.0.2.1", again), decoded), "encoding what was decoded gives another message");
+    check(
+      isDeepStrictEqual(envelopes().open("192.0.2.1", again), decoded),
+      "encoding what was decoded gives another message",
+    );
   },
 };
 

@@ -1,13 +1,15 @@
 /** A small mutation fuzzer. The same seed gives the same inputs, and the time is limited. */
 
-import { seededRandom } from "../../lib/runtime/random.ts";
-import type { Random } from "../../lib/runtime/random.ts";
+import { type Random, seededRandom } from "../../lib/runtime/random.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./targets.ts";
 
 export interface FuzzResult {
   readonly runs: number;
-  /** Number of accepted and of rejected inputs. If all inputs are rejected, the fuzzer tests nothing. */
+  /**
+   * Number of accepted and of rejected inputs. If all inputs are rejected, the fuzzer tests
+   * nothing.
+   */
   readonly accepted: number;
   /** The first input that caused an error in the decoder. */
   readonly finding?: { readonly bytes: Uint8Array; readonly error: unknown };
@@ -17,8 +19,8 @@ export interface FuzzOptions {
   readonly seed: number;
   readonly budgetMs: number;
   /**
-   * Minimum number of inputs, whatever time they take. Tests that count need it, because machines differ in speed. The
-   * default is RUNS_PER_LOOK.
+   * Minimum number of inputs, whatever time they take. Tests that count need it, because machines
+   * differ in speed. The default is RUNS_PER_LOOK.
    */
   readonly atLeastRuns?: number;
 }
@@ -72,7 +74,11 @@ function mutate(seed: Uint8Array, random: Random): Uint8Array {
         bytes = bytes.slice(0, at);
         break;
       case 3:
-        bytes = Uint8Array.of(...bytes.subarray(0, at), ...bytes.subarray(at), ...bytes.subarray(at)).slice(0, MAX_INPUT_BYTES);
+        bytes = Uint8Array.of(
+          ...bytes.subarray(0, at),
+          ...bytes.subarray(at),
+          ...bytes.subarray(at),
+        ).slice(0, MAX_INPUT_BYTES);
         break;
       case 4:
         bytes[at] = (bytes[at] ?? 0) ^ (1 << Math.floor(random.next() * 8));

@@ -1,22 +1,25 @@
 /**
- * The fuzz targets: one per decoder for bytes from outside. A target starts with valid examples, which the fuzzer changes.
- * It throws an error, except DecodeError, if the decoder is wrong.
+ * The fuzz targets: one per decoder for bytes from outside. A target starts with valid examples,
+ * which the fuzzer changes. It throws an error, except DecodeError, if the decoder is wrong.
  */
 
 import { isDeepStrictEqual } from "node:util";
-
-import { ARP_FRAME_LENGTH, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
 import { decodeBfdPacket, encodeBfdPacket } from "../../speaker/bfd/bfd-packet.ts";
 import { BfdSession } from "../../speaker/bfd/session.ts";
+import {
+  ARP_FRAME_LENGTH,
+  decodeArpPacket,
+  encodeArpPacket,
+} from "../../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../speaker/layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../speaker/layer2/ndp-responder.ts";
 import { answerArp } from "../../speaker/layer2/responder.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { loadVectors } from "../vectors/load.ts";
-import { electionTargets } from "./election-targets.ts";
 import { bgpTargets } from "./bgp-targets.ts";
+import { electionTargets } from "./election-targets.ts";
 import { systemTargets } from "./system-targets.ts";
 
 export interface FuzzTarget {
@@ -42,7 +45,10 @@ const arp: FuzzTarget = {
   seeds: arpSeeds,
   run(bytes) {
     const encoded = encodeArpPacket(decodeArpPacket(bytes));
-    check(encoded.every((byte, index) => byte === bytes[index]) && encoded.length === ARP_FRAME_LENGTH, "encoding what was decoded gives other bytes");
+    check(
+      encoded.every((byte, index) => byte === bytes[index]) && encoded.length === ARP_FRAME_LENGTH,
+      "encoding what was decoded gives other bytes",
+    );
   },
 };
 
@@ -52,8 +58,14 @@ const responder: FuzzTarget = {
   name: "arp-responder",
   seeds: arpSeeds,
   run(bytes) {
-    const output = answerArp(bytes, { mac: OWN, macFor: (address) => (address === "192.0.2.80" ? OWN : undefined) });
-    check(output.kind === "dropped" || output.address === "192.0.2.80", "an answer for another address");
+    const output = answerArp(bytes, {
+      mac: OWN,
+      macFor: (address) => (address === "192.0.2.80" ? OWN : undefined),
+    });
+    check(
+      output.kind === "dropped" || output.address === "192.0.2.80",
+      "an answer for another address",
+    );
   },
 };
 
@@ -61,7 +73,10 @@ function ndpSeeds(): readonly Uint8Array[] {
   return loadVectors("ndp").map(({ bytes }) => bytes);
 }
 
-/** The frame with a correct checksum, if it has room for one. Otherwise, the fuzzer would never get past the checksum. */
+/**
+ * The frame with a correct checksum, if it has room for one. Otherwise, the fuzzer would never get
+ * past the checksum.
+ */
 function mended(bytes: Uint8Array): Uint8Array {
   if (bytes.length < 78) return bytes;
   const frame = bytes.slice();
@@ -69,7 +84,9 @@ function mended(bytes: Uint8Array): Uint8Array {
   const message = frame.subarray(54, 54 + (frame[18] ?? 0) * 256 + (frame[19] ?? 0));
   let sum = message.length + 58;
   for (const part of [frame.subarray(22, 54), message]) {
-    for (let index = 0; index < part.length; index += 2) sum += (part[index] ?? 0) * 256 + (part[index + 1] ?? 0);
+    for (let index = 0; index < part.length; index += 2) {
+      sum += (part[index] ?? 0) * 256 + (part[index + 1] ?? 0);
+    }
   }
   while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
   frame.set([(~sum >> 8) & 0xff, ~sum & 0xff], 56);
@@ -81,7 +98,10 @@ const ndp: FuzzTarget = {
   seeds: ndpSeeds,
   run(bytes) {
     const decoded = decodeNeighborMessage(mended(bytes));
-    check(isDeepStrictEqual(decodeNeighborMessage(encodeNeighborMessage(decoded)), decoded), "encoding what was decoded gives another message");
+    check(
+      isDeepStrictEqual(decodeNeighborMessage(encodeNeighborMessage(decoded)), decoded),
+      "encoding what was decoded gives another message",
+    );
   },
 };
 
@@ -89,10 +109,16 @@ const ndpResponder: FuzzTarget = {
   name: "ndp-responder",
   seeds: ndpSeeds,
   run(bytes) {
-    const output = answerNeighbor(mended(bytes), { mac: OWN, macFor: (address) => (address === "fd09::b" ? OWN : undefined) });
+    const output = answerNeighbor(mended(bytes), {
+      mac: OWN,
+      macFor: (address) => (address === "fd09::b" ? OWN : undefined),
+    });
     if (output.kind !== "frame") return;
     const answer = decodeNeighborMessage(output.bytes);
-    check(answer.kind === "advertisement" && answer.ethernetSource === OWN, "an answer for another address");
+    check(
+      answer.kind === "advertisement" && answer.ethernetSource === OWN,
+      "an answer for another address",
+    );
   },
 };
 
@@ -101,10 +127,26 @@ const bfd: FuzzTarget = {
   seeds: () => loadVectors("bfd").map(({ bytes }) => bytes),
   run(bytes) {
     const decoded = decodeBfdPacket(bytes);
-    check(isDeepStrictEqual(decodeBfdPacket(encodeBfdPacket(decoded)), decoded), "encoding what was decoded gives another packet");
-    const session = new BfdSession({ transmitIntervalMs: 50, receiveIntervalMs: 50, detectMultiplier: 3, passiveMode: false, minimumTtl: 255, discriminator: 1 }, seededRandom(1));
+    check(
+      isDeepStrictEqual(decodeBfdPacket(encodeBfdPacket(decoded)), decoded),
+      "encoding what was decoded gives another packet",
+    );
+    const session = new BfdSession(
+      {
+        transmitIntervalMs: 50,
+        receiveIntervalMs: 50,
+        detectMultiplier: 3,
+        passiveMode: false,
+        minimumTtl: 255,
+        discriminator: 1,
+      },
+      seededRandom(1),
+    );
     const outputs = session.handle({ kind: "packet", packet: decoded, ttl: 255 }, 0);
-    check(outputs.filter(({ kind }) => kind === "send").length <= 1, "more than one answer to a packet");
+    check(
+      outputs.filter(({ kind }) => kind === "send").length <= 1,
+      "more than one answer to a packet",
+    );
   },
 };
 
@@ -122,4 +164,14 @@ const canary: FuzzTarget = {
   },
 };
 
-export const targets: readonly FuzzTarget[] = [arp, responder, ndp, ndpResponder, bfd, ...systemTargets, ...bgpTargets, ...electionTargets, canary];
+export const targets: readonly FuzzTarget[] = [
+  arp,
+  responder,
+  ndp,
+  ndpResponder,
+  bfd,
+  ...systemTargets,
+  ...bgpTargets,
+  ...electionTargets,
+  canary,
+];

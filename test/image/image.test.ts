@@ -1,7 +1,17 @@
 /** Herald's image, unpacked from the archive that users load. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { closeSync, globSync, mkdirSync, mkdtempSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
@@ -21,13 +31,26 @@ beforeAll(() => {
 }, BUILD_TIMEOUT_MS);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Builds an image, and unpacks it. @returns what the build says, with the digest */
+/**
+ * Builds an image, and unpacks it.
+ *
+ * @returns what the build says, with the digest
+ */
 function build(architecture: string, env: Readonly<Record<string, string>> = {}): string {
-  const said = execFileSync(join(CHECKOUT, "scripts/image"), [architecture], { encoding: "utf8", env: { ...process.env, ...env } });
+  const said = execFileSync(join(CHECKOUT, "scripts/image"), [architecture], {
+    encoding: "utf8",
+    env: { ...process.env, ...env },
+  });
   const archive = archiveOf(architecture);
-  const [image] = JSON.parse(execFileSync("tar", ["-xOf", archive, "manifest.json"], { encoding: "utf8" })) as { Layers: string[] }[];
+  const [image] = JSON.parse(
+    execFileSync("tar", ["-xOf", archive, "manifest.json"], { encoding: "utf8" }),
+  ) as { Layers: string[] }[];
   mkdirSync(join(folder, architecture), { recursive: true });
-  for (const layer of image?.Layers ?? []) execFileSync("tar", ["-xz", "-C", join(folder, architecture)], { input: execFileSync("tar", ["-xOf", archive, layer], { maxBuffer: 1e9 }) });
+  for (const layer of image?.Layers ?? []) {
+    execFileSync("tar", ["-xz", "-C", join(folder, architecture)], {
+      input: execFileSync("tar", ["-xOf", archive, layer], { maxBuffer: 1e9 }),
+    });
+  }
   return said;
 }
 
@@ -37,7 +60,10 @@ function archiveOf(architecture: string): string {
 
 /** The architecture of each program and library in the image. */
 function machines(architecture: string): number[] {
-  return globSync([`${folder}/${architecture}/**/*.{node,so,so.*}`, `${folder}/${architecture}/usr/local/bin/*`]).map((path) => {
+  return globSync([
+    `${folder}/${architecture}/**/*.{node,so,so.*}`,
+    `${folder}/${architecture}/usr/local/bin/*`,
+  ]).map((path) => {
     const header = Buffer.alloc(20);
     const file = openSync(path, "r");
     readSync(file, header);
@@ -46,43 +72,100 @@ function machines(architecture: string): number[] {
   });
 }
 
-test("a second build without cached layers has the same digest", { timeout: BUILD_TIMEOUT_MS }, () => {
-  const config = join(folder, "storage.conf");
-  writeFileSync(config, `[storage]\ndriver = "overlay"\ngraphroot = "${folder}/storage"\nrunroot = "${folder}/run"\n`);
-  assert.match(firstBuild, /sha256:[\da-f]{64}/);
-  assert.equal(build(ARCHITECTURE, { CONTAINERS_STORAGE_CONF: config }), firstBuild);
-});
+test(
+  "a second build without cached layers has the same digest",
+  { timeout: BUILD_TIMEOUT_MS },
+  () => {
+    const config = join(folder, "storage.conf");
+    writeFileSync(
+      config,
+      `[storage]\ndriver = "overlay"\ngraphroot = "${folder}/storage"\nrunroot = "${folder}/run"\n`,
+    );
+    assert.match(firstBuild, /sha256:[\da-f]{64}/);
+    assert.equal(build(ARCHITECTURE, { CONTAINERS_STORAGE_CONF: config }), firstBuild);
+  },
+);
 
 test("both programs and koffi start without root, and there is no other program", (context) => {
   if (process.getuid?.() !== 0) return context.skip("needs root, for chroot");
-  const inside = (...args: string[]): string => execFileSync("chroot", ["--userspec=65534:65534", root, "/usr/local/bin/node", ...args], { encoding: "utf8" });
-  for (const program of ["controller", "speaker"]) assert.match(inside(`/opt/herald/${program}.mjs`, "--version"), new RegExp(`${program} ${heraldVersion}`));
-  assert.equal(inside("--print", `require("/opt/herald/koffi-linux-${process.arch}/linux_${process.arch}/koffi.node"); process.getuid()`), "65534\n");
-  assert.deepEqual(execFileSync("find", [root, "-type", "f", "-perm", "/111", "-not", "-name", "*.so*", "-printf", "%P\n"], { encoding: "utf8" }), "usr/local/bin/node\n");
+  const inside = (...args: string[]): string =>
+    execFileSync("chroot", ["--userspec=65534:65534", root, "/usr/local/bin/node", ...args], {
+      encoding: "utf8",
+    });
+  for (const program of ["controller", "speaker"]) {
+    assert.match(
+      inside(`/opt/herald/${program}.mjs`, "--version"),
+      new RegExp(`${program} ${heraldVersion}`),
+    );
+  }
+  assert.equal(
+    inside(
+      "--print",
+      `require("/opt/herald/koffi-linux-${process.arch}/linux_${process.arch}/koffi.node"); process.getuid()`,
+    ),
+    "65534\n",
+  );
+  assert.deepEqual(
+    execFileSync(
+      "find",
+      [root, "-type", "f", "-perm", "/111", "-not", "-name", "*.so*", "-printf", "%P\n"],
+      { encoding: "utf8" },
+    ),
+    "usr/local/bin/node\n",
+  );
 });
 
 test("the bill of materials names every package, and each has its license", () => {
-  const { components } = JSON.parse(readFileSync(archiveOf(ARCHITECTURE).replace(/tar$/, "cdx.json"), "utf8")) as { components: { name: string; version: string }[] };
+  const { components } = JSON.parse(
+    readFileSync(archiveOf(ARCHITECTURE).replace(/tar$/, "cdx.json"), "utf8"),
+  ) as { components: { name: string; version: string }[] };
   const named = components.map(({ name, version }) => `${name}@${version}`);
-  const bundled = globSync(`${root}/opt/herald/licenses/**/package.json`).map((path) => JSON.parse(readFileSync(path, "utf8")) as { name: string; version: string });
-  for (const name of ["pino", "prom-client", "koffi"]) assert.ok(bundled.some((found) => found.name === name), name);
+  const bundled = globSync(`${root}/opt/herald/licenses/**/package.json`).map(
+    (path) => JSON.parse(readFileSync(path, "utf8")) as { name: string; version: string },
+  );
+  for (const name of ["pino", "prom-client", "koffi"]) {
+    assert.ok(
+      bundled.some((found) => found.name === name),
+      name,
+    );
+  }
   for (const { name, version } of bundled) assert.ok(named.includes(`${name}@${version}`), name);
-  for (const name of [/^node-linux-.*@24/, /^libc6@/]) assert.ok(named.some((found) => name.test(found)), String(name));
-  const licenses = globSync([`${root}/opt/herald/licenses/**/LICENSE*`, `${root}/usr/share/doc/*/copyright`]);
+  for (const name of [/^node-linux-.*@24/, /^libc6@/]) {
+    assert.ok(
+      named.some((found) => name.test(found)),
+      String(name),
+    );
+  }
+  const licenses = globSync([
+    `${root}/opt/herald/licenses/**/LICENSE*`,
+    `${root}/usr/share/doc/*/copyright`,
+  ]);
   // connection-parse has only the name of its license, in package.json.
-  assert.ok(licenses.length >= bundled.length, `${licenses.length} licenses of ${bundled.length} packages`);
+  assert.ok(
+    licenses.length >= bundled.length,
+    `${licenses.length} licenses of ${bundled.length} packages`,
+  );
 });
 
-test(`the image for ${OTHER} has only programs and libraries for ${OTHER}`, { timeout: BUILD_TIMEOUT_MS }, () => {
-  build(OTHER);
-  for (const architecture of [ARCHITECTURE, OTHER]) {
-    const found = machines(architecture);
-    assert.ok(found.length > 5, `${found.length} files`);
-    assert.deepEqual(new Set(found), new Set([MACHINES[architecture]]));
-  }
-});
+test(
+  `the image for ${OTHER} has only programs and libraries for ${OTHER}`,
+  { timeout: BUILD_TIMEOUT_MS },
+  () => {
+    build(OTHER);
+    for (const architecture of [ARCHITECTURE, OTHER]) {
+      const found = machines(architecture);
+      assert.ok(found.length > 5, `${found.length} files`);
+      assert.deepEqual(new Set(found), new Set([MACHINES[architecture]]));
+    }
+  },
+);
 
 test("needs Docker: docker load takes it", (context) => {
-  if (spawnSync("docker", ["info"], { stdio: "ignore" }).status !== 0) return context.skip("no Docker engine answers");
-  assert.match(execFileSync("docker", ["load", "--input", archiveOf(ARCHITECTURE)], { encoding: "utf8" }), new RegExp(`herald:${heraldVersion}`));
+  if (spawnSync("docker", ["info"], { stdio: "ignore" }).status !== 0) {
+    return context.skip("no Docker engine answers");
+  }
+  assert.match(
+    execFileSync("docker", ["load", "--input", archiveOf(ARCHITECTURE)], { encoding: "utf8" }),
+    new RegExp(`herald:${heraldVersion}`),
+  );
 });

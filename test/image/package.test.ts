@@ -12,9 +12,14 @@ import { CHECKOUT, findProgram } from "../lab/programs.ts";
 const folder = mkdtempSync(join(tmpdir(), "herald-package-test-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-/** @returns path of the archive, in its own directory. It doesn't exist if the chart has another version than Herald. */
+/**
+ * @returns path of the archive, in its own directory. It doesn't exist if the chart has another
+ *   version than Herald.
+ */
 function packChart(name: string): string {
-  execFileSync(join(CHECKOUT, "scripts/package"), [join(folder, name), "example.org/herald"], { env: { ...process.env, GITHUB_REPOSITORY: "example/herald" } });
+  execFileSync(join(CHECKOUT, "scripts/package"), [join(folder, name), "example.org/herald"], {
+    env: { ...process.env, GITHUB_REPOSITORY: "example/herald" },
+  });
   return join(folder, name, `herald-${heraldVersion}.tgz`);
 }
 
@@ -25,14 +30,28 @@ test("packing twice gives the same bytes", () => {
 test("helm renders the archive with Herald's version and the given image", (context) => {
   const helm = findProgram("helm");
   if (helm === undefined) return context.skip("needs helm: run 'scripts/setup helm'");
-  const rendered = execFileSync(helm, ["template", "herald", packChart("rendered"), "--namespace", "metallb-system"], { encoding: "utf8", maxBuffer: 16 * 1024 * 1024 });
-  assert.ok(rendered.includes(`image: "example.org/herald:${heraldVersion}"`) || rendered.includes(`image: example.org/herald:${heraldVersion}`));
+  const rendered = execFileSync(
+    helm,
+    ["template", "herald", packChart("rendered"), "--namespace", "metallb-system"],
+    { encoding: "utf8", maxBuffer: 16 * 1024 * 1024 },
+  );
+  assert.ok(
+    rendered.includes(`image: "example.org/herald:${heraldVersion}"`) ||
+      rendered.includes(`image: example.org/herald:${heraldVersion}`),
+  );
 });
 
 test("Artifact Hub finds the sources and the changes of the release", () => {
-  const text = execFileSync("tar", ["--extract", "--to-stdout", "--file", packChart("described"), "herald/Chart.yaml"], { encoding: "utf8" });
+  const text = execFileSync(
+    "tar",
+    ["--extract", "--to-stdout", "--file", packChart("described"), "herald/Chart.yaml"],
+    { encoding: "utf8" },
+  );
   const { home, annotations } = load(text) as { home: string; annotations: Record<string, string> };
   assert.equal(home, "https://github.com/example/herald");
   const changes = load(annotations["artifacthub.io/changes"] ?? "") as unknown[];
-  assert.ok(changes.length > 0 && changes.every((change) => typeof change === "string"), JSON.stringify(changes));
+  assert.ok(
+    changes.length > 0 && changes.every((change) => typeof change === "string"),
+    JSON.stringify(changes),
+  );
 });

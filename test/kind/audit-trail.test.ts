@@ -14,27 +14,73 @@ interface Options {
 }
 
 /** A line of an audit log. */
-function line({ at = 3, code = 200, user = "system:serviceaccount:metallb-system:herald-speaker", url = "/api/v1/services?limit=500", objectRef = { resource: "services", apiVersion: "v1" } }: Options = {}): string {
-  return JSON.stringify({ stage: "ResponseComplete", verb: "list", requestURI: url, user: { username: user }, ...(url === "/version" ? {} : { objectRef }), responseStatus: { code }, requestReceivedTimestamp: new Date(at * SECOND).toISOString() });
+function line({
+  at = 3,
+  code = 200,
+  user = "system:serviceaccount:metallb-system:herald-speaker",
+  url = "/api/v1/services?limit=500",
+  objectRef = { resource: "services", apiVersion: "v1" },
+}: Options = {}): string {
+  return JSON.stringify({
+    stage: "ResponseComplete",
+    verb: "list",
+    requestURI: url,
+    user: { username: user },
+    ...(url === "/version" ? {} : { objectRef }),
+    responseStatus: { code },
+    requestReceivedTimestamp: new Date(at * SECOND).toISOString(),
+  });
 }
 
-const LISTED: AuditedRequest = { user: "herald-speaker", verb: "list", group: "", resource: "services", code: 200 };
+const LISTED: AuditedRequest = {
+  user: "herald-speaker",
+  verb: "list",
+  group: "",
+  resource: "services",
+  code: 200,
+};
 
 describe("what Herald asked for, from an audit log", () => {
   it("is summarized: each kind of request once, without the requests of others", async () => {
     const log = [
-      line(), line({ at: 4 }), "", line({ user: "system:node:node1" }), line({ user: "system:serviceaccount:metallb-system-2:herald-speaker" }), line({ url: "/version" }),
-      line({ objectRef: { apiGroup: "metallb.io", resource: "servicel2statuses", subresource: "status", namespace: "metallb-system", name: "l2-x" } }),
+      line(),
+      line({ at: 4 }),
+      "",
+      line({ user: "system:node:node1" }),
+      line({ user: "system:serviceaccount:metallb-system-2:herald-speaker" }),
+      line({ url: "/version" }),
+      line({
+        objectRef: {
+          apiGroup: "metallb.io",
+          resource: "servicel2statuses",
+          subresource: "status",
+          namespace: "metallb-system",
+          name: "l2-x",
+        },
+      }),
     ];
     assert.deepEqual(await auditedRequests(log, INSTALLED), [
       LISTED,
       { user: "herald-speaker", verb: "list", url: "/version", code: 200 },
-      { user: "herald-speaker", verb: "list", group: "metallb.io", resource: "servicel2statuses", subresource: "status", namespace: "metallb-system", name: "l2-x", code: 200 },
+      {
+        user: "herald-speaker",
+        verb: "list",
+        group: "metallb.io",
+        resource: "servicel2statuses",
+        subresource: "status",
+        namespace: "metallb-system",
+        name: "l2-x",
+        code: 200,
+      },
     ]);
   });
 
   it("leaves out what an administrator asks in a ServiceAccount's name", async () => {
-    const asked = JSON.stringify({ ...JSON.parse(line()) as object, user: { username: "admin" }, impersonatedUser: { username: "system:serviceaccount:metallb-system:herald-speaker" } });
+    const asked = JSON.stringify({
+      ...(JSON.parse(line()) as object),
+      user: { username: "admin" },
+      impersonatedUser: { username: "system:serviceaccount:metallb-system:herald-speaker" },
+    });
     assert.deepEqual(await auditedRequests([asked], INSTALLED), []);
   });
 
@@ -47,6 +93,9 @@ describe("what Herald asked for, from an audit log", () => {
     ["denied after the upgrade", 6, 403, true],
   ])("treats a request %s as it should", async (_, at, code, isTold) => {
     const steps = [...INSTALLED, { from: 4 * SECOND, to: 5 * SECOND, values: {} }];
-    assert.deepEqual(await auditedRequests([line({ at, code })], steps), isTold ? [{ ...LISTED, code }] : []);
+    assert.deepEqual(
+      await auditedRequests([line({ at, code })], steps),
+      isTold ? [{ ...LISTED, code }] : [],
+    );
   });
 });

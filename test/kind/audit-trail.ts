@@ -1,5 +1,6 @@
 /**
- * Summarizes Herald's requests to the API server. The summary is kept for the comparison with the chart's permissions.
+ * Summarizes Herald's requests to the API server. The summary is kept for the comparison with the
+ * chart's permissions.
  */
 import { createReadStream, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,12 +8,18 @@ import { createInterface } from "node:readline";
 import { HERALD_NAMESPACE } from "../lab/pods.ts";
 import { CHECKOUT } from "../lab/programs.ts";
 
-/** Directory of the trails, one file per group of tests: `NAME.jsonl`, one TrailLine per line. scripts/test.ts empties it when it starts. */
+/**
+ * Directory of the trails, one file per group of tests: `NAME.jsonl`, one TrailLine per line.
+ * scripts/test.ts empties it when it starts.
+ */
 export const TRAIL_FOLDER = join(CHECKOUT, "test-results/audit");
 
 const HTTP_FORBIDDEN = 403;
 
-/** A request of one of Herald's ServiceAccounts. Without `resource` it was for a `url` outside of the API's objects. */
+/**
+ * A request of one of Herald's ServiceAccounts. Without `resource` it was for a `url` outside of
+ * the API's objects.
+ */
 export interface AuditedRequest {
   /** Name of the ServiceAccount, in Herald's namespace. */
   readonly user: string;
@@ -31,7 +38,10 @@ export interface AuditedRequest {
 /** A line of a trail: values of the chart, or a request. */
 export type TrailLine = { readonly values: Readonly<Record<string, unknown>> } | AuditedRequest;
 
-/** An installation, upgrade, or removal of the chart with these values: its begin and end, in Unix ms. */
+/**
+ * An installation, upgrade, or removal of the chart with these values: its begin and end, in Unix
+ * ms.
+ */
 export interface ReleaseStep {
   readonly from: number;
   readonly to: number;
@@ -44,17 +54,27 @@ interface AuditEvent {
   readonly requestURI: string;
   readonly verb: string;
   readonly user: { readonly username: string };
-  readonly objectRef?: { readonly apiGroup?: string; readonly resource?: string; readonly subresource?: string; readonly namespace?: string; readonly name?: string };
+  readonly objectRef?: {
+    readonly apiGroup?: string;
+    readonly resource?: string;
+    readonly subresource?: string;
+    readonly namespace?: string;
+    readonly name?: string;
+  };
   readonly responseStatus?: { readonly code?: number };
   readonly requestReceivedTimestamp: string;
 }
 
 /**
- * Herald's requests in an audit log since the first of these steps, without duplicates. It omits denied requests during an
- * upgrade, because permissions change then.
+ * Herald's requests in an audit log since the first of these steps, without duplicates. It omits
+ * denied requests during an upgrade, because permissions change then.
+ *
  * @param log lines of JSON. Another line is an error.
  */
-export async function auditedRequests(log: Iterable<string> | AsyncIterable<string>, steps: readonly ReleaseStep[]): Promise<AuditedRequest[]> {
+export async function auditedRequests(
+  log: Iterable<string> | AsyncIterable<string>,
+  steps: readonly ReleaseStep[],
+): Promise<AuditedRequest[]> {
   const prefix = `system:serviceaccount:${HERALD_NAMESPACE}:`;
   const found = new Map<string, AuditedRequest>();
   const [first, ...upgrades] = steps;
@@ -67,22 +87,53 @@ export async function auditedRequests(log: Iterable<string> | AsyncIterable<stri
     const request = requestOf(event, event.user.username.slice(prefix.length));
     const at = Date.parse(event.requestReceivedTimestamp);
     if (first === undefined || at < first.from) continue;
-    if (request.code === HTTP_FORBIDDEN && upgrades.some(({ from, to }) => from <= at && at <= to)) continue;
+    if (
+      request.code === HTTP_FORBIDDEN &&
+      upgrades.some(({ from, to }) => from <= at && at <= to)
+    ) {
+      continue;
+    }
     found.set(JSON.stringify(request), request);
   }
   return [...found.values()];
 }
 
 /** Writes a trail, and replaces an earlier one with the same name. */
-export async function writeTrail(name: string, auditLog: string, steps: readonly ReleaseStep[]): Promise<void> {
-  const requests = await auditedRequests(createInterface({ input: createReadStream(auditLog, "utf8") }), steps);
+export async function writeTrail(
+  name: string,
+  auditLog: string,
+  steps: readonly ReleaseStep[],
+): Promise<void> {
+  const requests = await auditedRequests(
+    createInterface({ input: createReadStream(auditLog, "utf8") }),
+    steps,
+  );
   mkdirSync(TRAIL_FOLDER, { recursive: true });
-  writeFileSync(join(TRAIL_FOLDER, `${name}.jsonl`), [...steps.map(({ values }) => ({ values })), ...requests].map((line: TrailLine) => `${JSON.stringify(line)}\n`).join(""));
+  writeFileSync(
+    join(TRAIL_FOLDER, `${name}.jsonl`),
+    [...steps.map(({ values }) => ({ values })), ...requests]
+      .map((line: TrailLine) => `${JSON.stringify(line)}\n`)
+      .join(""),
+  );
 }
 
-function requestOf({ verb, requestURI, objectRef, responseStatus }: AuditEvent, user: string): AuditedRequest {
+function requestOf(
+  { verb, requestURI, objectRef, responseStatus }: AuditEvent,
+  user: string,
+): AuditedRequest {
   const code = responseStatus?.code ?? 0;
-  if (objectRef?.resource === undefined) return { user, verb, url: requestURI.replace(/\?.*$/, ""), code };
+  if (objectRef?.resource === undefined) {
+    return { user, verb, url: requestURI.replace(/\?.*$/, ""), code };
+  }
   const { apiGroup: group = "", resource, subresource, namespace, name } = objectRef;
-  return { user, verb, group, resource, ...(subresource === undefined ? {} : { subresource }), ...(namespace === undefined ? {} : { namespace }), ...(name === undefined ? {} : { name }), code };
+  return {
+    user,
+    verb,
+    group,
+    resource,
+    ...(subresource === undefined ? {} : { subresource }),
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(name === undefined ? {} : { name }),
+    code,
+  };
 }

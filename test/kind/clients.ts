@@ -1,4 +1,7 @@
-/** Services whose pods survive the failure of any node, and clients that use all of them all the time. */
+/**
+ * Services whose pods survive the failure of any node, and clients that use all of them all the
+ * time.
+ */
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, turnsOf } from "../lab/answer-watch.ts";
 import { eventually } from "../lab/eventually.ts";
@@ -23,18 +26,40 @@ export const BUDGET = { timeoutMs: 180_000 } as const;
 /** Ports of the Services. */
 const PORTS = { tcpPort: 80, udpPort: 81 } as const;
 
-/** Applies a pool, an advertisement, and the Services. Waits until each has a node that answers, and a running pod. */
+/**
+ * Applies a pool, an advertisement, and the Services. Waits until each has a node that answers, and
+ * a running pod.
+ */
 export async function setScene(lab: KindLab): Promise<Leaders> {
-  await lab.apply(`${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: CONTROL_PLANE, udp: true })}`);
-  await lab.apply(NAMES.map((name) => service({ name, backend: "shared", udp: true })).join("---\n"));
-  await lab.kubectl(["rollout", "status", "deployment/shared", "--timeout=180s"], { timeoutMs: 185_000 });
+  await lab.apply(
+    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: CONTROL_PLANE, udp: true })}`,
+  );
+  await lab.apply(
+    NAMES.map((name) => service({ name, backend: "shared", udp: true })).join("---\n"),
+  );
+  await lab.kubectl(["rollout", "status", "deployment/shared", "--timeout=180s"], {
+    timeoutMs: 185_000,
+  });
   return expectAnswersAsTold(lab, NAMES);
 }
 
-/** Waits until the speakers of these nodes (by default, all) consider exactly the other speakers alive. */
-export async function expectMembers(lab: KindLab, nodes: readonly string[] = lab.allNodes): Promise<void> {
+/**
+ * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
+ * alive.
+ */
+export async function expectMembers(
+  lab: KindLab,
+  nodes: readonly string[] = lab.allNodes,
+): Promise<void> {
   for (const node of nodes) {
-    await eventually(async () => assert.equal(await metricOf(lab, { node, program: "speaker" }, "herald_members", { state: "alive" }), nodes.length - 1), { ...BUDGET, what: `${node} knows ${nodes.length - 1} others` });
+    await eventually(
+      async () =>
+        assert.equal(
+          await metricOf(lab, { node, program: "speaker" }, "herald_members", { state: "alive" }),
+          nodes.length - 1,
+        ),
+      { ...BUDGET, what: `${node} knows ${nodes.length - 1} others` },
+    );
   }
 }
 
@@ -44,7 +69,10 @@ export function nodesOf(leaders: Leaders): Map<string, string> {
 }
 
 /** The Service of that name. */
-export function leadershipOf(leaders: Leaders, name: string): Leadership & { readonly name: string } {
+export function leadershipOf(
+  leaders: Leaders,
+  name: string,
+): Leadership & { readonly name: string } {
   const found = leaders.get(name);
   assert.ok(found !== undefined, name);
   return { name, ...found };
@@ -56,15 +84,15 @@ export interface ServiceUse {
   readonly attempts: Attempts;
   readonly answers: AnswersSeen;
   /**
-   * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during a planned move both
-   * answer. If the address didn't move, it's one node.
+   * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during
+   * a planned move both answer. If the address didn't move, it's one node.
    */
   readonly turns: readonly string[];
 }
 
 /**
- * Maximum time in which two nodes answer before one receives the other's claim. The simulation proves it
- * (docs/contributing/leadership.md).
+ * Maximum time in which two nodes answer before one receives the other's claim. The simulation
+ * proves it (docs/contributing/leadership.md).
  */
 const CONTEST_LIMIT_MS = 1000;
 
@@ -74,7 +102,10 @@ interface User {
   readonly watch: AnswerWatch;
 }
 
-/** A client per Service. It sends UDP requests, opens TCP connections, and sends ARP requests for the address. */
+/**
+ * A client per Service. It sends UDP requests, opens TCP connections, and sends ARP requests for
+ * the address.
+ */
 export class Clients {
   readonly #lab: KindLab;
   readonly #users: readonly User[];
@@ -90,11 +121,13 @@ export class Clients {
   /** Returns when each Service has answered for a second, and its leader is the one that answers. */
   static async start(lab: KindLab, leaders: Leaders): Promise<Clients> {
     const heartbeats = await Heartbeats.start(lab);
-    const users = await Promise.all([...leaders].map(async ([name, { address, node }]) => {
-      const watch = await AnswerWatch.start(lab, address);
-      await untilAnswerFrom(lab, address, node);
-      return { name, prober: await Prober.start({ lab, address, ...PORTS }), watch };
-    }));
+    const users = await Promise.all(
+      [...leaders].map(async ([name, { address, node }]) => {
+        const watch = await AnswerWatch.start(lab, address);
+        await untilAnswerFrom(lab, address, node);
+        return { name, prober: await Prober.start({ lab, address, ...PORTS }), watch };
+      }),
+    );
     return new Clients(lab, users, heartbeats);
   }
 
@@ -105,36 +138,60 @@ export class Clients {
   }
 
   /**
-   * Waits until all clients have received answers for a second, stops them, and prints their results. @param what the
-   * failure that happened
+   * Waits until all clients have received answers for a second, stops them, and prints their
+   * results.
+   *
+   * @param what the
+   *   failure that happened
    */
   async stop(what: string): Promise<ServiceUse[]> {
     await this.untilSteady();
-    const nodes = new Map(await Promise.all(this.#lab.nodes.map(async (node) => [await this.#lab.nodeMac(node), node] as const)));
-    const seen = await Promise.all(this.#users.map(async ({ name, prober, watch }) => {
-      const [attempts, answers] = await Promise.all([prober.stop(), watch.stop()]);
-      return { name, attempts, answers, turns: turnsOf(answers.begun, CONTEST_LIMIT_MS).map((mac) => nodes.get(mac) ?? mac) };
-    }));
+    const nodes = new Map(
+      await Promise.all(
+        this.#lab.nodes.map(async (node) => [await this.#lab.nodeMac(node), node] as const),
+      ),
+    );
+    const seen = await Promise.all(
+      this.#users.map(async ({ name, prober, watch }) => {
+        const [attempts, answers] = await Promise.all([prober.stop(), watch.stop()]);
+        return {
+          name,
+          attempts,
+          answers,
+          turns: turnsOf(answers.begun, CONTEST_LIMIT_MS).map((mac) => nodes.get(mac) ?? mac),
+        };
+      }),
+    );
     for (const use of seen) console.log(`${what}: ${describeUse(use)}`);
     return seen;
   }
 }
 
 function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
-  const gap = (protocol: "udp" | "tcp"): string => `${Math.round(attempts.longestGapMs(protocol, 0))} ms`;
-  return `${name} by ${turns.join(" -> ")}; lost ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests and ${attempts.failed("tcp")} of ${attempts.count("tcp")} new connections; `
-    + `longest gap between answers: UDP ${gap("udp")}, TCP ${gap("tcp")}, ARP ${Math.round(answers.longestGapMs)} ms (asked every 100 ms); the client itself stood still for ${Math.round(attempts.longestStallMs(0))} ms at most`;
+  const gap = (protocol: "udp" | "tcp"): string =>
+    `${Math.round(attempts.longestGapMs(protocol, 0))} ms`;
+  return (
+    `${name} by ${turns.join(" -> ")}; lost ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests and ${attempts.failed("tcp")} of ${attempts.count("tcp")} new connections; ` +
+    `longest gap between answers: UDP ${gap("udp")}, TCP ${gap("tcp")}, ARP ${Math.round(answers.longestGapMs)} ms (asked every 100 ms); the client itself stood still for ${Math.round(attempts.longestStallMs(0))} ms at most`
+  );
 }
 
 /**
- * Number of new connections that can fail. On a busy machine, kube-proxy loses one in some hundred, even if no address moves
- * and all ARP answers arrive within 10 ms.
+ * Number of new connections that can fail. On a busy machine, kube-proxy loses one in some hundred,
+ * even if no address moves and all ARP answers arrive within 10 ms.
  */
 const LOST_CONNECTIONS = 0.01;
 
 /** No UDP request was lost. If checked, no more new connections failed than without Herald. */
-export function expectNothingLost(seen: readonly ServiceUse[], protocols: readonly Protocol[] = ["udp"]): void {
-  const lost = seen.flatMap((use) => protocols.flatMap((protocol) => (use.attempts.failed(protocol) > mayLose(use, protocol) ? [describeUse(use)] : [])));
+export function expectNothingLost(
+  seen: readonly ServiceUse[],
+  protocols: readonly Protocol[] = ["udp"],
+): void {
+  const lost = seen.flatMap((use) =>
+    protocols.flatMap((protocol) =>
+      use.attempts.failed(protocol) > mayLose(use, protocol) ? [describeUse(use)] : [],
+    ),
+  );
   assert.deepEqual(lost, [], lost.join("\n"));
 }
 

@@ -6,11 +6,18 @@ import { KindLab } from "./kind-lab.ts";
 const LOGS = `${CHECKOUT}/test-results/kind`;
 
 /**
- * A group of tests on the kind cluster that all files share. It begins without Services, pools, and other resources.
- * @param options `name` is for the group's logs. With `herald: false`, Herald isn't installed, nor are its definitions.
+ * A group of tests on the kind cluster that all files share. It begins without Services, pools, and
+ * other resources.
+ *
+ * @param options `name` is for the group's logs. With `herald: false`, Herald isn't installed, nor
+ *   are its definitions.
  * @param define declares the tests.
  */
-export function describeOnKind(title: string, options: { readonly name: string; readonly herald?: false }, define: (lab: KindLab) => void): void {
+export function describeOnKind(
+  title: string,
+  options: { readonly name: string; readonly herald?: false },
+  define: (lab: KindLab) => void,
+): void {
   describe(title, () => {
     const lab = KindLab.find();
     let failed = true;
@@ -20,10 +27,12 @@ export function describeOnKind(title: string, options: { readonly name: string; 
       failed = false;
     };
     // Vitest repeats failed tests, but no failed hook.
-    beforeAll(() => start().catch((error: unknown) => {
-      console.error(error);
-      return start();
-    }));
+    beforeAll(() =>
+      start().catch((error: unknown) => {
+        console.error(error);
+        return start();
+      }),
+    );
     beforeEach(({ onTestFailed }) => {
       onTestFailed(() => {
         failed = true;

@@ -3,10 +3,17 @@ import { beforeEach, describe, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
 import { answererOtherThan, type Leadership } from "../lab/leaders.ts";
-import { addressOf, answeringLeader, expectAddress, expectLeader, expectSilence, leaderOf } from "../lab/observe.ts";
+import {
+  addressOf,
+  answeringLeader,
+  expectAddress,
+  expectLeader,
+  expectSilence,
+  leaderOf,
+} from "../lab/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
-import { service } from "../lab/walkthrough/manifests.ts";
 import type { Heartbeats } from "../lab/stalls.ts";
+import { service } from "../lab/walkthrough/manifests.ts";
 import { Clients, type ServiceUse, expectNothingLost } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { type KindLab, NODE2, NODE3 } from "./kind-lab.ts";
@@ -26,7 +33,11 @@ interface PodView {
 }
 
 async function podsOf(lab: KindLab, name: string): Promise<PodView[]> {
-  return (JSON.parse(await lab.kubectl(["get", "pods", "-n", "default", "-l", `app=${name}`, "-o", "json"])) as { items: PodView[] }).items;
+  return (
+    JSON.parse(
+      await lab.kubectl(["get", "pods", "-n", "default", "-l", `app=${name}`, "-o", "json"]),
+    ) as { items: PodView[] }
+  ).items;
 }
 
 interface Conditions {
@@ -37,38 +48,76 @@ interface Conditions {
 
 /** The conditions of a Service's endpoints. */
 async function conditionsOf(lab: KindLab, name: string): Promise<Conditions[]> {
-  const { items } = JSON.parse(await lab.kubectl(["get", "endpointslices", "-n", "default", "-l", `kubernetes.io/service-name=${name}`, "-o", "json"])) as { items: { endpoints?: { conditions: Conditions }[] | null }[] };
+  const { items } = JSON.parse(
+    await lab.kubectl([
+      "get",
+      "endpointslices",
+      "-n",
+      "default",
+      "-l",
+      `kubernetes.io/service-name=${name}`,
+      "-o",
+      "json",
+    ]),
+  ) as { items: { endpoints?: { conditions: Conditions }[] | null }[] };
   return items.flatMap(({ endpoints }) => endpoints ?? []).map(({ conditions }) => conditions);
 }
 
 async function applyAll(lab: KindLab, ...objects: readonly (object | string)[]): Promise<void> {
-  await lab.apply(objects.map((each) => (typeof each === "string" ? each : JSON.stringify(each))).join("\n---\n"));
+  await lab.apply(
+    objects.map((each) => (typeof each === "string" ? each : JSON.stringify(each))).join("\n---\n"),
+  );
 }
 
 /** Waits until a Deployment or DaemonSet is ready. */
 async function rolledOut(lab: KindLab, workload: string): Promise<void> {
-  await lab.kubectl(["rollout", "status", workload, "-n", "default", "--timeout=180s"], { timeoutMs: 185_000 });
+  await lab.kubectl(["rollout", "status", workload, "-n", "default", "--timeout=180s"], {
+    timeoutMs: 185_000,
+  });
 }
 
 /** Waits until there is exactly one pod, and returns its node. */
-function nodeOfOnlyPod(lab: KindLab, name: string, isWanted: (node: string) => boolean): Promise<string> {
-  return eventually(async () => {
-    const pods = await podsOf(lab, name);
-    assert.deepEqual(pods.map(({ metadata }) => metadata.deletionTimestamp), [undefined], pods.map(({ metadata, spec }) => `${metadata.name} on ${spec.nodeName}, deleted ${metadata.deletionTimestamp}`).join("; "));
-    const node = pods[0]?.spec.nodeName ?? "";
-    assert.ok(isWanted(node), node);
-    return node;
-  }, { ...BUDGET, what: `one pod of ${name}, elsewhere` });
+function nodeOfOnlyPod(
+  lab: KindLab,
+  name: string,
+  isWanted: (node: string) => boolean,
+): Promise<string> {
+  return eventually(
+    async () => {
+      const pods = await podsOf(lab, name);
+      assert.deepEqual(
+        pods.map(({ metadata }) => metadata.deletionTimestamp),
+        [undefined],
+        pods
+          .map(
+            ({ metadata, spec }) =>
+              `${metadata.name} on ${spec.nodeName}, deleted ${metadata.deletionTimestamp}`,
+          )
+          .join("; "),
+      );
+      const node = pods[0]?.spec.nodeName ?? "";
+      assert.ok(isWanted(node), node);
+      return node;
+    },
+    { ...BUDGET, what: `one pod of ${name}, elsewhere` },
+  );
 }
 
 /** The node with the pod leads and answers, and the pod receives the client's real address. */
 async function expectServedFrom(lab: KindLab, name: string, node: string): Promise<Leadership> {
   const address = await expectAddress(lab, name);
   await expectLeader(lab, name, address, node);
-  await eventually(async () => {
-    const answer = await lab.curl(CLIENT, `http://${address}/`);
-    assert.deepEqual([answer.node, answer.client], [node, CLIENT_ADDRESS], JSON.stringify(answer));
-  }, { ...BUDGET, what: `the pod on ${node} answers at ${address}` });
+  await eventually(
+    async () => {
+      const answer = await lab.curl(CLIENT, `http://${address}/`);
+      assert.deepEqual(
+        [answer.node, answer.client],
+        [node, CLIENT_ADDRESS],
+        JSON.stringify(answer),
+      );
+    },
+    { ...BUDGET, what: `the pod on ${node} answers at ${address}` },
+  );
   return { address, node, object: name };
 }
 
@@ -78,33 +127,61 @@ interface Use extends ServiceUse {
 }
 
 /** These nodes answered in this order, unless speakers were paused. */
-async function expectTurns({ name, turns, heartbeats }: Use, expected: readonly string[]): Promise<void> {
-  await heartbeats.hold(() => assert.deepEqual(turns, expected, `for ${name} answered ${turns.join(" -> ")}, instead of ${expected.join(" -> ")}`));
+async function expectTurns(
+  { name, turns, heartbeats }: Use,
+  expected: readonly string[],
+): Promise<void> {
+  await heartbeats.hold(() =>
+    assert.deepEqual(
+      turns,
+      expected,
+      `for ${name} answered ${turns.join(" -> ")}, instead of ${expected.join(" -> ")}`,
+    ),
+  );
   await heartbeats.stop();
 }
 
 /** Sets whether a pod is ready. */
 async function setReady(lab: KindLab, pod: PodView, isReady: boolean): Promise<void> {
-  const { code, stderr } = await lab.exec(pod.spec.nodeName ?? "", ["curl", "-sS", "-f", "-X", "PUT", `http://${pod.status.podIP}:8080/ready?value=${isReady}`]);
+  const { code, stderr } = await lab.exec(pod.spec.nodeName ?? "", [
+    "curl",
+    "-sS",
+    "-f",
+    "-X",
+    "PUT",
+    `http://${pod.status.podIP}:8080/ready?value=${isReady}`,
+  ]);
   assert.equal(code, 0, stderr);
 }
 
 describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) => {
   beforeEach(async () => {
-    await lab.kubectl(["delete", "deployments,daemonsets,services", "--field-selector=metadata.name!=kubernetes", "--cascade=foreground"]);
+    await lab.kubectl([
+      "delete",
+      "deployments,daemonsets,services",
+      "--field-selector=metadata.name!=kubernetes",
+      "--cascade=foreground",
+    ]);
     await applyAll(lab, `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}`);
   });
 
   describe("externalTrafficPolicy Local: the address follows the pod, and only nodes with one lead", () => {
     test("a node is drained", async () => {
-      await applyAll(lab, backends("drained", { replicas: 1, drainSeconds: DRAIN_SECONDS }), service({ name: "drained", externalTrafficPolicy: "Local", udp: true }));
+      await applyAll(
+        lab,
+        backends("drained", { replicas: 1, drainSeconds: DRAIN_SECONDS }),
+        service({ name: "drained", externalTrafficPolicy: "Local", udp: true }),
+      );
       const from = await nodeOfOnlyPod(lab, "drained", (node) => node !== "");
       await rolledOut(lab, "deployment/drained");
       const before = await expectServedFrom(lab, "drained", from);
       try {
         let to = "";
         const use = await whileUsed("drained", before, `${from} is drained`, async () => {
-          await lab.kubectl(["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"], { timeoutMs: 185_000 });
+          await lab.kubectl(
+            ["drain", from, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=180s"],
+            { timeoutMs: 185_000 },
+          );
           to = await nodeOfOnlyPod(lab, "drained", (node) => node !== "" && node !== from);
           assert.equal((await expectServedFrom(lab, "drained", to)).address, before.address);
         });
@@ -115,10 +192,17 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     });
 
     test("pods are there, and don't answer or aren't ready", async () => {
-      // Its pod on the control-plane node is always ready, but this node doesn't take part in load balancing.
-      await applyAll(lab, backends("ready"), service({ name: "ready", externalTrafficPolicy: "Local" }));
+      // Its pod on the control-plane node is always ready, but this node doesn't take part in load
+      // balancing.
+      await applyAll(
+        lab,
+        backends("ready"),
+        service({ name: "ready", externalTrafficPolicy: "Local" }),
+      );
       await rolledOut(lab, "daemonset/ready");
-      const pods = new Map((await podsOf(lab, "ready")).map((pod) => [pod.spec.nodeName ?? "", pod]));
+      const pods = new Map(
+        (await podsOf(lab, "ready")).map((pod) => [pod.spec.nodeName ?? "", pod]),
+      );
       const podOn = (node: string): PodView => pods.get(node) ?? assert.fail(node);
       const address = await expectAddress(lab, "ready");
       const frozen = await answeringLeader(lab, "ready", address);
@@ -126,7 +210,17 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
       let leader: string;
       try {
         leader = await answererOtherThan(lab, "ready", address, [frozen]);
-        assert.equal(await lab.kubectl(["get", "node", frozen, "-o", 'jsonpath={.status.conditions[?(@.type=="Ready")].status}']), "True", "Kubernetes hasn't noticed yet");
+        assert.equal(
+          await lab.kubectl([
+            "get",
+            "node",
+            frozen,
+            "-o",
+            'jsonpath={.status.conditions[?(@.type=="Ready")].status}',
+          ]),
+          "True",
+          "Kubernetes hasn't noticed yet",
+        );
       } finally {
         await lab.thaw(frozen);
       }
@@ -149,36 +243,95 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     const nameOf = (policy: string): string => `last-${policy.toLowerCase()}`;
     // Longer than the whole test, which ends the pod's program itself.
     const drainSeconds = 170;
-    await applyAll(lab, backends("last", { replicas: 1, node: NODE2, drainSeconds }), ...policies.map((policy) => service({ name: nameOf(policy), backend: "last", externalTrafficPolicy: policy })));
+    await applyAll(
+      lab,
+      backends("last", { replicas: 1, node: NODE2, drainSeconds }),
+      ...policies.map((policy) =>
+        service({ name: nameOf(policy), backend: "last", externalTrafficPolicy: policy }),
+      ),
+    );
     await rolledOut(lab, "deployment/last");
-    const addresses = await Promise.all(policies.map((policy) => expectAddress(lab, nameOf(policy))));
-    await Promise.all(policies.map((policy, index) => answeringLeader(lab, nameOf(policy), addresses[index] ?? "")));
+    const addresses = await Promise.all(
+      policies.map((policy) => expectAddress(lab, nameOf(policy))),
+    );
+    await Promise.all(
+      policies.map((policy, index) => answeringLeader(lab, nameOf(policy), addresses[index] ?? "")),
+    );
     await lab.kubectl(["scale", "deployment/last", "-n", "default", "--replicas=0"]);
-    await eventually(async () => assert.deepEqual(await conditionsOf(lab, "last-local"), [{ ready: false, serving: true, terminating: true }]), { ...BUDGET, what: "an endpoint that ends" });
-    await Promise.all(addresses.map(async (address, index) => {
-      await answeringLeader(lab, nameOf(policies[index] ?? ""), address, (node) => policies[index] === "Cluster" || node === NODE2);
-      assert.equal((await eventually(() => lab.curl(CLIENT, `http://${address}/`), { ...BUDGET, what: `an answer at ${address}` })).node, NODE2);
-    }));
-    assert.deepEqual(await conditionsOf(lab, "last-local"), [{ ready: false, serving: true, terminating: true }], "it still ends");
+    await eventually(
+      async () =>
+        assert.deepEqual(await conditionsOf(lab, "last-local"), [
+          { ready: false, serving: true, terminating: true },
+        ]),
+      { ...BUDGET, what: "an endpoint that ends" },
+    );
+    await Promise.all(
+      addresses.map(async (address, index) => {
+        await answeringLeader(
+          lab,
+          nameOf(policies[index] ?? ""),
+          address,
+          (node) => policies[index] === "Cluster" || node === NODE2,
+        );
+        assert.equal(
+          (
+            await eventually(() => lab.curl(CLIENT, `http://${address}/`), {
+              ...BUDGET,
+              what: `an answer at ${address}`,
+            })
+          ).node,
+          NODE2,
+        );
+      }),
+    );
+    assert.deepEqual(
+      await conditionsOf(lab, "last-local"),
+      [{ ready: false, serving: true, terminating: true }],
+      "it still ends",
+    );
     await lab.onNode(NODE2, ["pkill", "-KILL", "-x", "backend"]);
-    await eventually(async () => assert.deepEqual(await conditionsOf(lab, "last-local"), []), { ...BUDGET, what: "no endpoint" });
+    await eventually(async () => assert.deepEqual(await conditionsOf(lab, "last-local"), []), {
+      ...BUDGET,
+      what: "no endpoint",
+    });
     await Promise.all(addresses.map((address) => expectSilence(lab, address)));
-    assert.deepEqual(await Promise.all(policies.map((policy) => addressOf(lab, nameOf(policy)))), addresses, "the Services keep their addresses");
+    assert.deepEqual(
+      await Promise.all(policies.map((policy) => addressOf(lab, nameOf(policy)))),
+      addresses,
+      "the Services keep their addresses",
+    );
   });
 
   test("externalTrafficPolicy Cluster: the address stays and is served while every pod is replaced", async () => {
-    await applyAll(lab, backends("rolled", { replicas: 2, drainSeconds: DRAIN_SECONDS }), service({ name: "rolled", udp: true }));
+    await applyAll(
+      lab,
+      backends("rolled", { replicas: 2, drainSeconds: DRAIN_SECONDS }),
+      service({ name: "rolled", udp: true }),
+    );
     await rolledOut(lab, "deployment/rolled");
     const address = await expectAddress(lab, "rolled");
     const node = await answeringLeader(lab, "rolled", address);
     const old = (await podsOf(lab, "rolled")).map(({ metadata }) => metadata.name);
-    const use = await whileUsed("rolled", { address, node, object: "rolled" }, "every pod is replaced", async () => {
-      await lab.kubectl(["rollout", "restart", "deployment/rolled", "-n", "default"]);
-      await rolledOut(lab, "deployment/rolled");
-      await eventually(async () => assert.equal((await podsOf(lab, "rolled")).filter(({ metadata }) => old.includes(metadata.name)).length, 0), { ...BUDGET, what: "the old pods to be gone" });
-    });
-    // The client's UDP socket is one flow. kube-proxy sends it to the same pod until that pod is gone, so its losses have
-    // another reason.
+    const use = await whileUsed(
+      "rolled",
+      { address, node, object: "rolled" },
+      "every pod is replaced",
+      async () => {
+        await lab.kubectl(["rollout", "restart", "deployment/rolled", "-n", "default"]);
+        await rolledOut(lab, "deployment/rolled");
+        await eventually(
+          async () =>
+            assert.equal(
+              (await podsOf(lab, "rolled")).filter(({ metadata }) => old.includes(metadata.name))
+                .length,
+              0,
+            ),
+          { ...BUDGET, what: "the old pods to be gone" },
+        );
+      },
+    );
+    // The client's UDP socket is one flow. kube-proxy sends it to the same pod until that pod is
+    // gone, so its losses have another reason.
     expectNothingLost([use], ["tcp"]);
     await expectTurns(use, [node]);
   });
@@ -195,7 +348,12 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
   });
 
   /** Uses the Service before, during, and after an event. */
-  async function whileUsed(name: string, leadership: Leadership, what: string, happen: () => Promise<void>): Promise<Use> {
+  async function whileUsed(
+    name: string,
+    leadership: Leadership,
+    what: string,
+    happen: () => Promise<void>,
+  ): Promise<Use> {
     const clients = await Clients.start(lab, new Map([[name, leadership]]));
     await happen();
     const [use] = await clients.stop(what);

@@ -10,7 +10,18 @@ import { PageCommands } from "../lab/page-commands.ts";
 import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/pods.ts";
 import { metalLbImages } from "../peers/metallb/images.ts";
 import { METALLB_NAMESPACE, metalLbChart, metalLbValues } from "../peers/metallb/installation.ts";
-import { BUDGET, Clients, type Leaders, NAMES, type ServiceUse, expectMembers, expectNothingLost, leadershipOf, nodesOf, setScene } from "./clients.ts";
+import {
+  BUDGET,
+  Clients,
+  type Leaders,
+  NAMES,
+  type ServiceUse,
+  expectMembers,
+  expectNothingLost,
+  leadershipOf,
+  nodesOf,
+  setScene,
+} from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
 
@@ -30,12 +41,20 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     await lab.clear();
     await installMetalLb(lab);
     // The API server asks MetalLB about pools, and MetalLB can be ready before its webhook.
-    before = await eventually(() => setScene(lab), { ...BUDGET, what: "Services that MetalLB announces" });
+    before = await eventually(() => setScene(lab), {
+      ...BUDGET,
+      what: "Services that MetalLB announces",
+    });
     history?.stop();
     history = new AddressHistory(lab);
-    await eventually(() => assert.ok(NAMES.every((name) => history?.latest(name) !== undefined)), { ...BUDGET, what: "the watch shows every Service" });
+    await eventually(() => assert.ok(NAMES.every((name) => history?.latest(name) !== undefined)), {
+      ...BUDGET,
+      what: "the watch shows every Service",
+    });
     const clients = await Clients.start(lab, before);
-    const connections = await Promise.all([...before.values()].map(({ address }) => Connections.open({ lab, address, tcpPort: 80 })));
+    const connections = await Promise.all(
+      [...before.values()].map(({ address }) => Connections.open({ lab, address, tcpPort: 80 })),
+    );
     await guide.run("Switch to Herald");
     await expectMembers(lab);
     const after = await expectAnswersAsTold(lab, NAMES);
@@ -54,11 +73,18 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     await tagImage(lab, tag);
     const clients = await Clients.start(lab, before);
     await lab.startHerald({ values: { image: { tag } } });
-    await eventually(async () => {
-      const now = await podsOf(lab);
-      assert.deepEqual(now.filter((pod) => pods.includes(pod)), [], "pods that were there before");
-      assert.equal(now.length, pods.length);
-    }, { ...BUDGET, what: "the former pods to be gone" });
+    await eventually(
+      async () => {
+        const now = await podsOf(lab);
+        assert.deepEqual(
+          now.filter((pod) => pods.includes(pod)),
+          [],
+          "pods that were there before",
+        );
+        assert.equal(now.length, pods.length);
+      },
+      { ...BUDGET, what: "the former pods to be gone" },
+    );
     await expectMembers(lab);
     const after = await expectAnswersAsTold(lab, NAMES);
     await clients.heartbeats.stop();
@@ -82,7 +108,11 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     await expectMembers(lab);
     await clients.heartbeats.hold(() => expectLeader(lab, name, address, next), [node]);
     for (const use of await clients.stop(`${node} lost its power and is back`)) {
-      assert.equal(use.attempts.failedSince("udp", returns), 0, `UDP requests of ${use.name} since ${node} is back`);
+      assert.equal(
+        use.attempts.failedSince("udp", returns),
+        0,
+        `UDP requests of ${use.name} since ${node} is back`,
+      );
     }
     await clients.heartbeats.stop();
   });
@@ -90,12 +120,23 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
   test("get their addresses from MetalLB again after the way back in the guide", async () => {
     // The first try can have removed Herald.
     if (!(await lab.releases()).includes("herald")) await guide.run("Switch to Herald");
-    const pools = (): Promise<string> => lab.kubectl(["get", "ipaddresspools", "-n", METALLB_NAMESPACE, "-o", "jsonpath={.items[*].metadata.uid}"]);
+    const pools = (): Promise<string> =>
+      lab.kubectl([
+        "get",
+        "ipaddresspools",
+        "-n",
+        METALLB_NAMESPACE,
+        "-o",
+        "jsonpath={.items[*].metadata.uid}",
+      ]);
     const former = await pools();
     await lab.changeRelease(() => guide.run("Return to MetalLB"));
     // MetalLB can lose a ServiceL2Status here, so only the answers count.
     for (const { address } of before.values()) {
-      await eventually(async () => assert.equal(new Set(await lab.arping(CLIENT, address, { count: 3 })).size, 1), { ...BUDGET, what: `one node answers for ${address}` });
+      await eventually(
+        async () => assert.equal(new Set(await lab.arping(CLIENT, address, { count: 3 })).size, 1),
+        { ...BUDGET, what: `one node answers for ${address}` },
+      );
     }
     assert.deepEqual([await pools(), history?.moves()], [former, []]);
   });
@@ -103,7 +144,9 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
   /** No request was lost, no other node answered, and no Service lost its address. */
   function expectUndisturbed(seen: readonly ServiceUse[]): void {
     expectNothingLost(seen);
-    for (const { name, turns } of seen) assert.deepEqual(turns, [before.get(name)?.node], `nodes that answered for ${name}`);
+    for (const { name, turns } of seen) {
+      assert.deepEqual(turns, [before.get(name)?.node], `nodes that answered for ${name}`);
+    }
     assert.deepEqual(history?.moves(), []);
   }
 });
@@ -111,13 +154,38 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
 async function installMetalLb(lab: KindLab): Promise<void> {
   const { controller, speaker } = metalLbImages();
   for (const { reference, file } of [controller, speaker]) await lab.importProgram(reference, file);
-  await lab.helm(["install", "metallb", metalLbChart(), "--namespace", METALLB_NAMESPACE, "--create-namespace", "--wait", "--values", "-"], { input: JSON.stringify(metalLbValues()) });
+  await lab.helm(
+    [
+      "install",
+      "metallb",
+      metalLbChart(),
+      "--namespace",
+      METALLB_NAMESPACE,
+      "--create-namespace",
+      "--wait",
+      "--values",
+      "-",
+    ],
+    { input: JSON.stringify(metalLbValues()) },
+  );
 }
 
 /** Gives the current image another tag on every node. */
 async function tagImage(lab: KindLab, tag: string): Promise<void> {
-  const image = await lab.kubectl(["get", "daemonsets", "-n", HERALD_NAMESPACE, "-l", `${COMPONENT_LABEL}=speaker`, "-o", "jsonpath={.items[0].spec.template.spec.containers[0].image}"]);
-  const [from, to] = [`docker.io/library/${image}`, `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`];
+  const image = await lab.kubectl([
+    "get",
+    "daemonsets",
+    "-n",
+    HERALD_NAMESPACE,
+    "-l",
+    `${COMPONENT_LABEL}=speaker`,
+    "-o",
+    "jsonpath={.items[0].spec.template.spec.containers[0].image}",
+  ]);
+  const [from, to] = [
+    `docker.io/library/${image}`,
+    `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`,
+  ];
   for (const node of lab.allNodes) {
     await lab.onNode(node, ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", from, to]);
   }
@@ -125,5 +193,7 @@ async function tagImage(lab: KindLab, tag: string): Promise<void> {
 
 /** Names of the pods of controllers and speakers. */
 async function podsOf(lab: KindLab): Promise<string[]> {
-  return (await lab.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", "name"])).split("\n").filter((line) => line !== "");
+  return (await lab.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", "name"]))
+    .split("\n")
+    .filter((line) => line !== "");
 }

@@ -16,12 +16,24 @@ const CLIENT_ADDRESSES = { ipv4: "172.20.0.100", ipv6: "fd00:20::100" } as const
 
 /** Services for the pods of one Deployment, with their expected addresses. */
 const SERVICES = [
-  { name: "single", spec: ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"], gets: ["fd00:20::2000"] },
-  { name: "both", spec: ["ipFamilyPolicy: RequireDualStack"], gets: ["172.20.250.10", "fd00:20::2001"] },
+  {
+    name: "single",
+    spec: ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"],
+    gets: ["fd00:20::2000"],
+  },
+  {
+    name: "both",
+    spec: ["ipFamilyPolicy: RequireDualStack"],
+    gets: ["172.20.250.10", "fd00:20::2001"],
+  },
 ] as const;
 
 describeOnKind("IPv6", { name: "ipv6" }, (lab) => {
-  beforeEach(() => lab.apply(`${pool("both", ["172.20.250.10-172.20.250.60", "fd00:20::2000-fd00:20::20ff"])}${advertisement("all")}${deployment({ name: "shared", nodeName: CONTROL_PLANE })}`));
+  beforeEach(() =>
+    lab.apply(
+      `${pool("both", ["172.20.250.10-172.20.250.60", "fd00:20::2000-fd00:20::20ff"])}${advertisement("all")}${deployment({ name: "shared", nodeName: CONTROL_PLANE })}`,
+    ),
+  );
 
   test("one node answers for all addresses of a Service, and pods are reached over both families", async () => {
     for (const { name, spec, gets } of SERVICES) {
@@ -29,20 +41,41 @@ describeOnKind("IPv6", { name: "ipv6" }, (lab) => {
       await expectAddresses(lab, name, gets);
       await expectHeldBy(lab, { name, addresses: gets, node: await settledLeader(lab, name) });
       for (const address of gets) {
-        const { address: asked } = await eventually(() => lab.curl(CLIENT, urlOf(address)), { ...BUDGET, what: `${urlOf(address)} answers` });
-        assert.equal(asked.includes(":"), address.includes(":"), `${address} was passed on to ${asked}`);
+        const { address: asked } = await eventually(() => lab.curl(CLIENT, urlOf(address)), {
+          ...BUDGET,
+          what: `${urlOf(address)} answers`,
+        });
+        assert.equal(
+          asked.includes(":"),
+          address.includes(":"),
+          `${address} was passed on to ${asked}`,
+        );
       }
     }
   });
 
   test("externalTrafficPolicy Local: the node with the pod leads, and the pod sees the client's address of either family", async () => {
-    await lab.apply(app({ name: "local", nodeName: NODE1, replicas: 1, externalTrafficPolicy: "Local", serviceSpec: ["ipFamilyPolicy: RequireDualStack"] }));
+    await lab.apply(
+      app({
+        name: "local",
+        nodeName: NODE1,
+        replicas: 1,
+        externalTrafficPolicy: "Local",
+        serviceSpec: ["ipFamilyPolicy: RequireDualStack"],
+      }),
+    );
     const addresses = ["172.20.250.11", "fd00:20::2002"];
     await expectAddresses(lab, "local", addresses);
     await expectHeldBy(lab, { name: "local", addresses, node: NODE1 });
     for (const address of addresses) {
-      const { node, client } = await eventually(() => lab.curl(CLIENT, urlOf(address)), { ...BUDGET, what: `${urlOf(address)} answers` });
-      assert.deepEqual([node, client], [NODE1, address.includes(":") ? CLIENT_ADDRESSES.ipv6 : CLIENT_ADDRESSES.ipv4]);
+      const { node, client } = await eventually(() => lab.curl(CLIENT, urlOf(address)), {
+        ...BUDGET,
+        what: `${urlOf(address)} answers`,
+      });
+      assert.deepEqual(
+        [node, client],
+        [NODE1, address.includes(":") ? CLIENT_ADDRESSES.ipv6 : CLIENT_ADDRESSES.ipv4],
+      );
     }
   });
 });
@@ -52,13 +85,30 @@ function urlOf(address: string): string {
 }
 
 function expectAddresses(lab: KindLab, name: string, expected: readonly string[]): Promise<void> {
-  return eventually(async () => {
-    const { status } = await serviceOf(lab, name);
-    assert.deepEqual((status.loadBalancer.ingress ?? []).map(({ ip = "" }) => ip), expected);
-  }, { ...BUDGET, what: `${name} gets ${expected.join(" and ")}` });
+  return eventually(
+    async () => {
+      const { status } = await serviceOf(lab, name);
+      assert.deepEqual(
+        (status.loadBalancer.ingress ?? []).map(({ ip = "" }) => ip),
+        expected,
+      );
+    },
+    { ...BUDGET, what: `${name} gets ${expected.join(" and ")}` },
+  );
 }
 
 /** Waits until this node leads the Service, and only it answers for the addresses. */
-async function expectHeldBy(lab: KindLab, { name, addresses, node }: { readonly name: string; readonly addresses: readonly string[]; readonly node: string }): Promise<void> {
-  for (const address of addresses) await (address.includes(":") ? expectNeighbor(lab, address, node) : expectLeader(lab, name, address, node));
+async function expectHeldBy(
+  lab: KindLab,
+  {
+    name,
+    addresses,
+    node,
+  }: { readonly name: string; readonly addresses: readonly string[]; readonly node: string },
+): Promise<void> {
+  for (const address of addresses) {
+    await (address.includes(":")
+      ? expectNeighbor(lab, address, node)
+      : expectLeader(lab, name, address, node));
+  }
 }

@@ -1,4 +1,7 @@
-/** From a newcomer's first minutes to the uninstallation: the commands of the pages, as the pages print them. */
+/**
+ * From a newcomer's first minutes to the uninstallation: the commands of the pages, as the pages
+ * print them.
+ */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
@@ -26,35 +29,72 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     // A second try begins without Herald too.
     await lab.clear();
     await readme.run("Install it in your cluster");
-    expect(await tutorial.run("Expose an application")).toMatch(/^hello +LoadBalancer +\S+ +172\.20\.255\.240 /m);
-    await eventually(async () => {
-      const opened = await tutorial.run("Open the application");
-      assert.match(opened, /Welcome to nginx/);
-      assert.match(opened, /^Reachable: .* connected to port 80\.$/m);
-    }, { ...WITHIN, what: "an answer from the application, and a test from another node" });
-    expect(await lab.helm(["test", "herald", "--namespace", HERALD_NAMESPACE])).toMatch(/^Phase: +Succeeded$/m);
+    expect(await tutorial.run("Expose an application")).toMatch(
+      /^hello +LoadBalancer +\S+ +172\.20\.255\.240 /m,
+    );
+    await eventually(
+      async () => {
+        const opened = await tutorial.run("Open the application");
+        assert.match(opened, /Welcome to nginx/);
+        assert.match(opened, /^Reachable: .* connected to port 80\.$/m);
+      },
+      { ...WITHIN, what: "an answer from the application, and a test from another node" },
+    );
+    expect(await lab.helm(["test", "herald", "--namespace", HERALD_NAMESPACE])).toMatch(
+      /^Phase: +Succeeded$/m,
+    );
   });
 
   test("has controllers that are Ready only once their webhooks answer", async () => {
-    const { items } = JSON.parse(await lab.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=controller", "-o", "json"])) as
-      { items: { metadata: { name: string }; status: { conditions: { type: string; lastTransitionTime: string }[] } }[] };
+    const { items } = JSON.parse(
+      await lab.kubectl([
+        "get",
+        "pods",
+        "-n",
+        HERALD_NAMESPACE,
+        "-l",
+        "app.kubernetes.io/component=controller",
+        "-o",
+        "json",
+      ]),
+    ) as {
+      items: {
+        metadata: { name: string };
+        status: { conditions: { type: string; lastTransitionTime: string }[] };
+      }[];
+    };
     for (const { metadata, status } of items) {
-      const served = /"ts":"([^"]+)","event":"webhooksServed"/.exec(await lab.kubectl(["logs", metadata.name, "-n", HERALD_NAMESPACE]))?.[1] ?? assert.fail("no webhooks");
-      const ready = status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime ?? "";
+      const served =
+        /"ts":"([^"]+)","event":"webhooksServed"/.exec(
+          await lab.kubectl(["logs", metadata.name, "-n", HERALD_NAMESPACE]),
+        )?.[1] ?? assert.fail("no webhooks");
+      const ready =
+        status.conditions.find(({ type }) => type === "Ready")?.lastTransitionTime ?? "";
       // Kubernetes gives whole seconds.
-      assert.ok(Date.parse(ready) + 1000 > Date.parse(served), `${metadata.name} was Ready at ${ready}, and its webhooks answered at ${served}`);
+      assert.ok(
+        Date.parse(ready) + 1000 > Date.parse(served),
+        `${metadata.name} was Ready at ${ready}, and its webhooks answered at ${served}`,
+      );
     }
   });
 
   test("continues with the rest of the tutorial", async () => {
-    const leader = (isWanted: (node: string) => boolean): Promise<string> => eventually(async () => {
-      const node = / (\S+) +hello /.exec(await tutorial.run("Find the node that answers"))?.[1];
-      assert.ok(node !== undefined && isWanted(node), `${node ?? "no node"} answers`);
-      return node;
-    }, { ...WITHIN, what: "a leader of the Service" });
-    const service = (verb: "get" | "describe", expected: RegExp): Promise<void> => eventually(async () => {
-      assert.match(await lab.kubectl([verb, "service", "hello"]), expected);
-    }, { ...WITHIN, what: String(expected) });
+    const leader = (isWanted: (node: string) => boolean): Promise<string> =>
+      eventually(
+        async () => {
+          const node = / (\S+) +hello /.exec(await tutorial.run("Find the node that answers"))?.[1];
+          assert.ok(node !== undefined && isWanted(node), `${node ?? "no node"} answers`);
+          return node;
+        },
+        { ...WITHIN, what: "a leader of the Service" },
+      );
+    const service = (verb: "get" | "describe", expected: RegExp): Promise<void> =>
+      eventually(
+        async () => {
+          assert.match(await lab.kubectl([verb, "service", "hello"]), expected);
+        },
+        { ...WITHIN, what: String(expected) },
+      );
 
     // The first try can have changed or deleted the application.
     await lab.kubectl(["delete", "service,deployment", "hello", "--ignore-not-found"]);
@@ -82,6 +122,10 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
       guide.close();
     }
     expect(await lab.kubectl(["get", "crds", "-o", "name"])).not.toContain("metallb.io");
-    await eventually(async () => assert.equal(await lab.kubectl(["get", "pods", "-n", "metallb-system", "-o", "name"]), ""), { ...WITHIN, what: "no pods of Herald" });
+    await eventually(
+      async () =>
+        assert.equal(await lab.kubectl(["get", "pods", "-n", "metallb-system", "-o", "name"]), ""),
+      { ...WITHIN, what: "no pods of Herald" },
+    );
   });
 });

@@ -10,20 +10,42 @@ const READY_BUDGET_MS = 180_000;
 /** Runs kubectl, and fails with its message. */
 type Kubectl = (args: readonly string[]) => Promise<string>;
 
-/** Waits until the Deployments and DaemonSets in Herald's namespace are Ready. @throws Error with the pods' messages */
+/**
+ * Waits until the Deployments and DaemonSets in Herald's namespace are Ready.
+ *
+ * @throws Error with the pods' messages
+ */
 export async function waitForRelease(kubectl: Kubectl): Promise<void> {
   try {
-    await poll(async () => {
-      const lines = (await kubectl(["get", "deployments,daemonsets", "-n", HERALD_NAMESPACE, "-o", `jsonpath=${ROLLOUT}`])).split("\n").filter((line) => line !== "");
-      return lines.length > 0 && lines.every(isRolledOut);
-    }, { timeoutMs: READY_BUDGET_MS, intervalMs: 200, what: "Herald's pods to be Ready" });
+    await poll(
+      async () => {
+        const lines = (
+          await kubectl([
+            "get",
+            "deployments,daemonsets",
+            "-n",
+            HERALD_NAMESPACE,
+            "-o",
+            `jsonpath=${ROLLOUT}`,
+          ])
+        )
+          .split("\n")
+          .filter((line) => line !== "");
+        return lines.length > 0 && lines.every(isRolledOut);
+      },
+      { timeoutMs: READY_BUDGET_MS, intervalMs: 200, what: "Herald's pods to be Ready" },
+    );
   } catch (error) {
-    throw new Error(`${error instanceof Error ? error.message : String(error)}\n${await whyNotReady(kubectl)}`, { cause: error });
+    throw new Error(
+      `${error instanceof Error ? error.message : String(error)}\n${await whyNotReady(kubectl)}`,
+      { cause: error },
+    );
   }
 }
 
 /** Name, generations and counts of a workload. */
-const ROLLOUT = '{range .items[*]}{.metadata.name} {.metadata.generation} {.status.observedGeneration} {.spec.replicas}{.status.desiredNumberScheduled} {.status.readyReplicas}{.status.numberReady} {.status.updatedReplicas}{.status.updatedNumberScheduled} {.status.replicas}{.status.currentNumberScheduled}{"\\n"}{end}';
+const ROLLOUT =
+  '{range .items[*]}{.metadata.name} {.metadata.generation} {.status.observedGeneration} {.spec.replicas}{.status.desiredNumberScheduled} {.status.readyReplicas}{.status.numberReady} {.status.updatedReplicas}{.status.updatedNumberScheduled} {.status.replicas}{.status.currentNumberScheduled}{"\\n"}{end}';
 
 function isRolledOut(line: string): boolean {
   const [, generation, observed, wanted, ready, updated, current] = line.split(" ");
@@ -31,18 +53,35 @@ function isRolledOut(line: string): boolean {
 }
 
 async function whyNotReady(kubectl: Kubectl): Promise<string> {
-  const asked = await Promise.all([["get", "pods", "-o", "wide"], ["get", "events", "--sort-by=.lastTimestamp"], ["logs", "--all-containers", "--prefix", "--tail=5", "-l", "app.kubernetes.io/component"]]
-    .map((args) => kubectl([...args, "-n", HERALD_NAMESPACE]).catch((error: unknown) => String(error))));
+  const asked = await Promise.all(
+    [
+      ["get", "pods", "-o", "wide"],
+      ["get", "events", "--sort-by=.lastTimestamp"],
+      ["logs", "--all-containers", "--prefix", "--tail=5", "-l", "app.kubernetes.io/component"],
+    ].map((args) =>
+      kubectl([...args, "-n", HERALD_NAMESPACE]).catch((error: unknown) => String(error)),
+    ),
+  );
   return asked.join("\n");
 }
 
 /** The youngest archive of Herald's image for this machine. */
 export function heraldImage(): string {
   const folder = process.env["HERALD_IMAGES"] ?? join(CHECKOUT, "dist/image");
-  const found = existsSync(folder) ? readdirSync(folder).filter((file) => file.startsWith("herald-") && file.endsWith(`-${ARCHITECTURE}.tar`)).map((file) => join(folder, file)) : [];
+  const found = existsSync(folder)
+    ? readdirSync(folder)
+        .filter((file) => file.startsWith("herald-") && file.endsWith(`-${ARCHITECTURE}.tar`))
+        .map((file) => join(folder, file))
+    : [];
   const youngest = found.toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0];
-  if (youngest === undefined) throw new LabUnavailable(`${folder} holds no image of Herald for ${ARCHITECTURE}: run 'make image' first.`);
+  if (youngest === undefined) {
+    throw new LabUnavailable(
+      `${folder} holds no image of Herald for ${ARCHITECTURE}: run 'make image' first.`,
+    );
+  }
   const program = join(CHECKOUT, "dist/speaker.mjs");
-  if (existsSync(program) && statSync(program).mtimeMs > statSync(youngest).mtimeMs) throw new LabUnavailable(`${youngest} is older than dist/speaker.mjs: run 'make image' first.`);
+  if (existsSync(program) && statSync(program).mtimeMs > statSync(youngest).mtimeMs) {
+    throw new LabUnavailable(`${youngest} is older than dist/speaker.mjs: run 'make image' first.`);
+  }
   return youngest;
 }

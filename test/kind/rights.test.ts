@@ -19,7 +19,10 @@ import { type KindLab, NODE1 } from "./kind-lab.ts";
 /** Starting pods, and whatever goes through kubectl, takes its time on a busy machine. */
 const BUDGET = { timeoutMs: 180_000 } as const;
 
-/** For this time, a node gives a new address back if another machine answers. Then no node should answer. */
+/**
+ * For this time, a node gives a new address back if another machine answers. Then no node should
+ * answer.
+ */
 const GIVES_BACK_MS = 5_000;
 
 const CONTROLLER = "herald-controller";
@@ -27,53 +30,126 @@ const SPEAKER = "herald-speaker";
 const KEY = "herald-memberlist";
 const CERTIFICATE = "metallb-webhook-cert";
 
-type Question = readonly [verb: string, resource: string, where?: { readonly group?: string; readonly namespace?: string; readonly name?: string; readonly subresource?: string }];
+type Question = readonly [
+  verb: string,
+  resource: string,
+  where?: {
+    readonly group?: string;
+    readonly namespace?: string;
+    readonly name?: string;
+    readonly subresource?: string;
+  },
+];
 
 /** What the programs of this ServiceAccount need, as far as it tells one from the other. */
 const MAY: Readonly<Record<string, readonly Question[]>> = {
   [SPEAKER]: [
-    ["list", "services"], ["watch", "nodes"], ["list", "endpointslices", { group: "discovery.k8s.io" }], ["create", "events", { namespace: "default" }],
-    ["patch", "servicel2statuses", { group: "metallb.io", namespace: HERALD_NAMESPACE }], ["list", "pods", { namespace: HERALD_NAMESPACE }],
+    ["list", "services"],
+    ["watch", "nodes"],
+    ["list", "endpointslices", { group: "discovery.k8s.io" }],
+    ["create", "events", { namespace: "default" }],
+    ["patch", "servicel2statuses", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+    ["list", "pods", { namespace: HERALD_NAMESPACE }],
     ["list", "secrets", { namespace: HERALD_NAMESPACE }],
   ],
   [CONTROLLER]: [
-    ["patch", "services", { subresource: "status" }], ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }], ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERTIFICATE }],
-    ["patch", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: CONTROLLER }], ["list", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+    ["patch", "services", { subresource: "status" }],
+    ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
+    ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERTIFICATE }],
+    [
+      "patch",
+      "leases",
+      { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: CONTROLLER },
+    ],
+    ["list", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
   ],
 };
 
 /** What neither may. */
 const NEITHER_MAY: readonly Question[] = [
-  ["list", "secrets"], ["watch", "secrets"], ["list", "secrets", { namespace: "kube-system" }], ["get", "secrets", { namespace: "default", name: KEY }],
-  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }], ["create", "secrets", { namespace: "default" }],
-  ["patch", "services"], ["update", "services", { subresource: "status" }], ["delete", "services"], ["create", "services", { namespace: "default" }],
-  ["delete", "pods", { namespace: HERALD_NAMESPACE }], ["create", "pods", { namespace: HERALD_NAMESPACE }], ["create", "pods", { subresource: "exec", namespace: HERALD_NAMESPACE }], ["list", "pods", { namespace: "kube-system" }],
-  ["patch", "nodes"], ["update", "nodes", { subresource: "status" }], ["get", "nodes", { subresource: "proxy" }],
-  ["create", "leases", { group: "coordination.k8s.io", namespace: "kube-system" }], ["patch", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: "another" }],
-  ["patch", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }], ["delete", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
-  ["patch", "validatingwebhookconfigurations", { group: "admissionregistration.k8s.io", name: "another" }], ["create", "validatingwebhookconfigurations", { group: "admissionregistration.k8s.io" }],
-  ["patch", "customresourcedefinitions", { group: "apiextensions.k8s.io", name: "bgppeers.metallb.io" }], ["delete", "customresourcedefinitions", { group: "apiextensions.k8s.io" }],
-  ["create", "clusterrolebindings", { group: "rbac.authorization.k8s.io" }], ["impersonate", "users"], ["create", "serviceaccounts", { subresource: "token", namespace: HERALD_NAMESPACE }],
+  ["list", "secrets"],
+  ["watch", "secrets"],
+  ["list", "secrets", { namespace: "kube-system" }],
+  ["get", "secrets", { namespace: "default", name: KEY }],
+  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
+  ["create", "secrets", { namespace: "default" }],
+  ["patch", "services"],
+  ["update", "services", { subresource: "status" }],
+  ["delete", "services"],
+  ["create", "services", { namespace: "default" }],
+  ["delete", "pods", { namespace: HERALD_NAMESPACE }],
+  ["create", "pods", { namespace: HERALD_NAMESPACE }],
+  ["create", "pods", { subresource: "exec", namespace: HERALD_NAMESPACE }],
+  ["list", "pods", { namespace: "kube-system" }],
+  ["patch", "nodes"],
+  ["update", "nodes", { subresource: "status" }],
+  ["get", "nodes", { subresource: "proxy" }],
+  ["create", "leases", { group: "coordination.k8s.io", namespace: "kube-system" }],
+  [
+    "patch",
+    "leases",
+    { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: "another" },
+  ],
+  ["patch", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+  ["delete", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+  [
+    "patch",
+    "validatingwebhookconfigurations",
+    { group: "admissionregistration.k8s.io", name: "another" },
+  ],
+  ["create", "validatingwebhookconfigurations", { group: "admissionregistration.k8s.io" }],
+  [
+    "patch",
+    "customresourcedefinitions",
+    { group: "apiextensions.k8s.io", name: "bgppeers.metallb.io" },
+  ],
+  ["delete", "customresourcedefinitions", { group: "apiextensions.k8s.io" }],
+  ["create", "clusterrolebindings", { group: "rbac.authorization.k8s.io" }],
+  ["impersonate", "users"],
+  ["create", "serviceaccounts", { subresource: "token", namespace: HERALD_NAMESPACE }],
 ];
 
 /** What the controller may and the speaker may not. */
 const SPEAKER_MAY_NOT: readonly Question[] = [
-  ...MAY[CONTROLLER]?.filter(([, resource]) => resource !== "ipaddresspools") ?? [],
-  ["create", "secrets", { namespace: HERALD_NAMESPACE }], ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
-  ["patch", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE, subresource: "status" }],
+  ...(MAY[CONTROLLER]?.filter(([, resource]) => resource !== "ipaddresspools") ?? []),
+  ["create", "secrets", { namespace: HERALD_NAMESPACE }],
+  ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
+  [
+    "patch",
+    "ipaddresspools",
+    { group: "metallb.io", namespace: HERALD_NAMESPACE, subresource: "status" },
+  ],
 ];
 
 /** Those of these questions that the API server's authorizer answers so. */
-async function answered(lab: KindLab, answer: boolean, serviceAccount: string, questions: readonly Question[]): Promise<Question[]> {
+async function answered(
+  lab: KindLab,
+  answer: boolean,
+  serviceAccount: string,
+  questions: readonly Question[],
+): Promise<Question[]> {
   const waiting = [...questions];
   const found: Question[] = [];
   const ask = async (): Promise<void> => {
     for (let question = waiting.pop(); question !== undefined; question = waiting.pop()) {
       const [verb, resource, where = {}] = question;
       const user = `system:serviceaccount:${HERALD_NAMESPACE}:${serviceAccount}`;
-      const groups = ["system:serviceaccounts", `system:serviceaccounts:${HERALD_NAMESPACE}`, "system:authenticated"];
-      const review = { apiVersion: "authorization.k8s.io/v1", kind: "SubjectAccessReview", spec: { user, groups, resourceAttributes: { verb, resource, ...where } } };
-      const { status } = JSON.parse(await lab.kubectl(["create", "--raw", "/apis/authorization.k8s.io/v1/subjectaccessreviews", "-f", "-"], { input: JSON.stringify(review) })) as { status: { allowed: boolean } };
+      const groups = [
+        "system:serviceaccounts",
+        `system:serviceaccounts:${HERALD_NAMESPACE}`,
+        "system:authenticated",
+      ];
+      const review = {
+        apiVersion: "authorization.k8s.io/v1",
+        kind: "SubjectAccessReview",
+        spec: { user, groups, resourceAttributes: { verb, resource, ...where } },
+      };
+      const { status } = JSON.parse(
+        await lab.kubectl(
+          ["create", "--raw", "/apis/authorization.k8s.io/v1/subjectaccessreviews", "-f", "-"],
+          { input: JSON.stringify(review) },
+        ),
+      ) as { status: { allowed: boolean } };
       if (status.allowed === answer) found.push(question);
     }
   };
@@ -91,13 +167,24 @@ function processesOf(program: "controller" | "speaker"): number[] {
       return "";
     }
   };
-  return readdirSync("/proc").filter((name) => /^\d+$/.test(name) && commandOf(name).includes(`/opt/herald/${program}.mjs`)).map(Number);
+  return readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name) && commandOf(name).includes(`/opt/herald/${program}.mjs`))
+    .map(Number);
 }
 
 /** What the kernel keeps of a process: the fields of /proc/PID/status, and how its root is mounted. */
-function confinementOf(pid: number): { readonly status: Readonly<Record<string, string>>; readonly root: string } {
-  const fields = readFileSync(`/proc/${pid}/status`, "utf8").split("\n").map((line) => line.split(":\t") as [string, string]);
-  const root = readFileSync(`/proc/${pid}/mountinfo`, "utf8").split("\n").map((line) => line.split(" ")).find(([, , , , point]) => point === "/")?.[5] ?? "";
+function confinementOf(pid: number): {
+  readonly status: Readonly<Record<string, string>>;
+  readonly root: string;
+} {
+  const fields = readFileSync(`/proc/${pid}/status`, "utf8")
+    .split("\n")
+    .map((line) => line.split(":\t") as [string, string]);
+  const root =
+    readFileSync(`/proc/${pid}/mountinfo`, "utf8")
+      .split("\n")
+      .map((line) => line.split(" "))
+      .find(([, , , , point]) => point === "/")?.[5] ?? "";
   return { status: Object.fromEntries(fields), root };
 }
 
@@ -119,61 +206,164 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
 
   it("hides the members' key from a user who may look at Herald's namespace and work in another", async () => {
     const bind = (name: string, namespace: string, role: string): object => ({
-      apiVersion: "rbac.authorization.k8s.io/v1", kind: "RoleBinding", metadata: { name, namespace },
-      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: role }, subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "jane" }],
+      apiVersion: "rbac.authorization.k8s.io/v1",
+      kind: "RoleBinding",
+      metadata: { name, namespace },
+      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: role },
+      subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "jane" }],
     });
-    await lab.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items: [bind("jane", "default", "edit"), bind("jane", HERALD_NAMESPACE, "view")] }));
+    await lab.apply(
+      JSON.stringify({
+        apiVersion: "v1",
+        kind: "List",
+        items: [bind("jane", "default", "edit"), bind("jane", HERALD_NAMESPACE, "view")],
+      }),
+    );
     const asJane = (...args: string[]): Promise<string> => lab.kubectl([...args, "--as=jane"]);
-    const pods = (await eventually(() => asJane("get", "pods", "-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=speaker", "-o", "name"), { ...BUDGET, what: "Jane's rights" })).trim().split("\n");
+    const pods = (
+      await eventually(
+        () =>
+          asJane(
+            "get",
+            "pods",
+            "-n",
+            HERALD_NAMESPACE,
+            "-l",
+            "app.kubernetes.io/component=speaker",
+            "-o",
+            "name",
+          ),
+        { ...BUDGET, what: "Jane's rights" },
+      )
+    )
+      .trim()
+      .split("\n");
     assert.equal(pods.length, lab.allNodes.length);
     await asJane("create", "configmap", "hers", "-n", "default", "--dry-run=server");
     const refused: readonly string[][] = [
-      ["get", "secret", KEY], ["get", "secrets"], ["exec", pods[0] ?? "", "--", "/usr/local/bin/node", "--version"],
-      ["create", "token", SPEAKER], ["delete", pods[0] ?? ""], ["create", "configmap", "hers"],
+      ["get", "secret", KEY],
+      ["get", "secrets"],
+      ["exec", pods[0] ?? "", "--", "/usr/local/bin/node", "--version"],
+      ["create", "token", SPEAKER],
+      ["delete", pods[0] ?? ""],
+      ["create", "configmap", "hers"],
     ];
-    for (const args of refused) await assert.rejects(lab.kubectl([args[0] ?? "", "-n", HERALD_NAMESPACE, "--as=jane", ...args.slice(1)]), /forbidden/i, args.join(" "));
+    for (const args of refused) {
+      await assert.rejects(
+        lab.kubectl([args[0] ?? "", "-n", HERALD_NAMESPACE, "--as=jane", ...args.slice(1)]),
+        /forbidden/i,
+        args.join(" "),
+      );
+    }
   });
 
   it("runs the programs with only the capability for ARP, no way to get more, and a read-only file system", () => {
     const [speakers, controllers] = [processesOf("speaker"), processesOf("controller")];
-    assert.deepEqual([speakers.length, controllers.length], [lab.allNodes.length, 2], JSON.stringify({ speakers, controllers }));
-    const held = (capabilities: string): Record<string, string> => ({ CapEff: capabilities, CapPrm: capabilities, CapBnd: capabilities, CapInh: NONE, CapAmb: NONE, NoNewPrivs: "1", Seccomp: SECCOMP_FILTER });
-    for (const [processes, uid, capabilities] of [[speakers, 0, NET_RAW], [controllers, 65534, NONE]] as const) {
+    assert.deepEqual(
+      [speakers.length, controllers.length],
+      [lab.allNodes.length, 2],
+      JSON.stringify({ speakers, controllers }),
+    );
+    const held = (capabilities: string): Record<string, string> => ({
+      CapEff: capabilities,
+      CapPrm: capabilities,
+      CapBnd: capabilities,
+      CapInh: NONE,
+      CapAmb: NONE,
+      NoNewPrivs: "1",
+      Seccomp: SECCOMP_FILTER,
+    });
+    for (const [processes, uid, capabilities] of [
+      [speakers, 0, NET_RAW],
+      [controllers, 65534, NONE],
+    ] as const) {
       for (const pid of processes) {
         const { status, root } = confinementOf(pid);
-        const expected = { ...held(capabilities), Uid: Array(4).fill(uid).join("\t"), Gid: Array(4).fill(uid).join("\t") };
-        assert.deepEqual(Object.fromEntries(Object.keys(expected).map((field) => [field, status[field]])), expected);
+        const expected = {
+          ...held(capabilities),
+          Uid: Array(4).fill(uid).join("\t"),
+          Gid: Array(4).fill(uid).join("\t"),
+        };
+        assert.deepEqual(
+          Object.fromEntries(Object.keys(expected).map((field) => [field, status[field]])),
+          expected,
+        );
         assert.ok(root.split(",").includes("ro"), root);
       }
     }
   });
 
   it("shows metrics to those who may read them", async () => {
-    const address = await lab.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=controller", "-o", "jsonpath={.items[0].status.podIP}"]);
+    const address = await lab.kubectl([
+      "get",
+      "pods",
+      "-n",
+      HERALD_NAMESPACE,
+      "-l",
+      "app.kubernetes.io/component=controller",
+      "-o",
+      "jsonpath={.items[0].status.podIP}",
+    ]);
     const stranger = (await lab.kubectl(["create", "token", "default", "-n", "default"])).trim();
     for (const host of ["127.0.0.1", address]) {
-      const ask = async (...header: string[]): Promise<string> => (await lab.exec(NODE1, ["curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", ...header, `https://${host}:9120/metrics`])).stdout;
-      await eventually(async () => {
-        const asked = [await ask(), await ask("-H", `Authorization: Bearer ${stranger}`), await ask("-H", `Authorization: Bearer ${readToken(labFolder(lab.name))}`)];
-        assert.deepEqual(asked, ["401", "403", "200"], `${host}: ${asked.join(" ")}`);
-      }, { ...BUDGET, what: `/metrics of ${host} refuses and answers whom it should` });
+      const ask = async (...header: string[]): Promise<string> =>
+        (
+          await lab.exec(NODE1, [
+            "curl",
+            "-sk",
+            "-o",
+            "/dev/null",
+            "-w",
+            "%{http_code}",
+            ...header,
+            `https://${host}:9120/metrics`,
+          ])
+        ).stdout;
+      await eventually(
+        async () => {
+          const asked = [
+            await ask(),
+            await ask("-H", `Authorization: Bearer ${stranger}`),
+            await ask("-H", `Authorization: Bearer ${readToken(labFolder(lab.name))}`),
+          ];
+          assert.deepEqual(asked, ["401", "403", "200"], `${host}: ${asked.join(" ")}`);
+        },
+        { ...BUDGET, what: `/metrics of ${host} refuses and answers whom it should` },
+      );
     }
     assert.match(await metricsOf(lab, { node: NODE1, program: "speaker" }), /^herald_/m);
   });
 
   it("lets an administrator ask which host has an address, and collect what a bug report needs", async () => {
-    const spec = { type: "LoadBalancer", selector: { "app.kubernetes.io/component": "controller" }, ports: [{ port: 80, targetPort: 9120 }] };
-    await lab.apply(`${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${JSON.stringify({ apiVersion: "v1", kind: "Service", metadata: { name: "metrics", namespace: HERALD_NAMESPACE }, spec })}`);
+    const spec = {
+      type: "LoadBalancer",
+      selector: { "app.kubernetes.io/component": "controller" },
+      ports: [{ port: 80, targetPort: 9120 }],
+    };
+    await lab.apply(
+      `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${JSON.stringify({ apiVersion: "v1", kind: "Service", metadata: { name: "metrics", namespace: HERALD_NAMESPACE }, spec })}`,
+    );
     const address = "172.20.250.10";
-    const ask = async (code: number, says: RegExp): Promise<void> => eventually(async () => {
-      const result = await lab.herald(["who-has", address]);
-      assert.match(result.stdout + result.stderr, says);
-      assert.equal(result.code, code);
-    }, { ...BUDGET, what: `who-has says ${says}` });
+    const ask = async (code: number, says: RegExp): Promise<void> =>
+      eventually(
+        async () => {
+          const result = await lab.herald(["who-has", address]);
+          assert.match(result.stdout + result.stderr, says);
+          assert.equal(result.code, code);
+        },
+        { ...BUDGET, what: `who-has says ${says}` },
+      );
     // The first try can have added it.
     await lab.exec(CLIENT, ["ip", "address", "delete", `${address}/32`, "dev", "eth0"]);
     await ask(0, /^(\S+) answers for 172\.20\.250\.10, as it should\./);
-    await eventually(async () => assert.ok(Date.now() - Date.parse((await l2StatusesOf(lab, "metrics"))[0]?.status?.since ?? "") > GIVES_BACK_MS), { ...BUDGET, what: "an address that is no longer new" });
+    await eventually(
+      async () =>
+        assert.ok(
+          Date.now() - Date.parse((await l2StatusesOf(lab, "metrics"))[0]?.status?.since ?? "") >
+            GIVES_BACK_MS,
+        ),
+      { ...BUDGET, what: "an address that is no longer new" },
+    );
     await lab.exec(CLIENT, ["ip", "address", "add", `${address}/32`, "dev", "eth0"]);
     await ask(1, /^1 host outside the cluster answers for 172\.20\.250\.10, but only \S+ should/);
     await lab.exec(CLIENT, ["ip", "address", "delete", `${address}/32`, "dev", "eth0"]);
@@ -186,75 +376,211 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
       const { code, stdout, stderr } = await lab.herald(["bundle", "--filename", file]);
       assert.equal(code, 0, stderr);
       assert.match(stdout, /logs\/\S*speaker-\S+\.log/);
-      const unpacked = await lab.exec(CLIENT, ["tar", "--extract", "--gzip", "--to-stdout", "--wildcards", "--file", file, "*/logs/*", "*/versions.json"]);
-      for (const part of ["The speaker is starting", "The controller is starting", "serverVersion"]) assert.ok(unpacked.stdout.includes(part), `${part} is in the archive`);
+      const unpacked = await lab.exec(CLIENT, [
+        "tar",
+        "--extract",
+        "--gzip",
+        "--to-stdout",
+        "--wildcards",
+        "--file",
+        file,
+        "*/logs/*",
+        "*/versions.json",
+      ]);
+      for (const part of [
+        "The speaker is starting",
+        "The controller is starting",
+        "serverVersion",
+      ]) {
+        assert.ok(unpacked.stdout.includes(part), `${part} is in the archive`);
+      }
     } finally {
       rmSync(folder, { recursive: true });
     }
   });
 
   describe("needs every right that it has", () => {
-    const object = (kind: string, version: string, name: string, spec: object): string => JSON.stringify({ apiVersion: `metallb.io/${version}`, kind, metadata: { name, namespace: HERALD_NAMESPACE }, spec });
+    const object = (kind: string, version: string, name: string, spec: object): string =>
+      JSON.stringify({
+        apiVersion: `metallb.io/${version}`,
+        kind,
+        metadata: { name, namespace: HERALD_NAMESPACE },
+        spec,
+      });
     const peer = { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.100", bfdProfile: "good" };
     /** Waits until the webhook refuses this object, which is never created. */
-    const expectRefusal = (yaml: string): Promise<void> => eventually(() => assert.rejects(lab.kubectl(["create", "--dry-run=server", "-f", "-"], { input: yaml }), /denied the request/), { ...BUDGET, what: "a refusal" });
+    const expectRefusal = (yaml: string): Promise<void> =>
+      eventually(
+        () =>
+          assert.rejects(
+            lab.kubectl(["create", "--dry-run=server", "-f", "-"], { input: yaml }),
+            /denied the request/,
+          ),
+        { ...BUDGET, what: "a refusal" },
+      );
 
     it("checks resources of each kind against those that are there", async () => {
       await lab.apply(`${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}`);
       await expectRefusal(pool("bad", ["172.20.250.70-172.20.250.60"]));
       for (const good of [
-        object("L2Advertisement", "v1beta1", "second", {}), object("Community", "v1beta1", "good", { communities: [{ name: "vpn", value: "64512:1" }] }),
-        object("BFDProfile", "v1beta1", "good", {}), object("BGPAdvertisement", "v1beta1", "good", {}), object("BGPPeer", "v1beta2", "good", peer),
-      ]) await lab.apply(good);
-      await assert.rejects(lab.apply(object("BGPPeer", "v1beta2", "good", { ...peer, peerASN: 64514, myASN: 0 })), /myASN/);
-      await expectRefusal(object("Community", "v1beta1", "bad", { communities: [{ name: "vpn", value: "x" }] }));
-      await assert.rejects(lab.kubectl(["delete", "bfdprofile", "good", "-n", HERALD_NAMESPACE]), /used by BGPPeer "good"/);
+        object("L2Advertisement", "v1beta1", "second", {}),
+        object("Community", "v1beta1", "good", {
+          communities: [{ name: "vpn", value: "64512:1" }],
+        }),
+        object("BFDProfile", "v1beta1", "good", {}),
+        object("BGPAdvertisement", "v1beta1", "good", {}),
+        object("BGPPeer", "v1beta2", "good", peer),
+      ]) {
+        await lab.apply(good);
+      }
+      await assert.rejects(
+        lab.apply(object("BGPPeer", "v1beta2", "good", { ...peer, peerASN: 64514, myASN: 0 })),
+        /myASN/,
+      );
+      await expectRefusal(
+        object("Community", "v1beta1", "bad", { communities: [{ name: "vpn", value: "x" }] }),
+      );
+      await assert.rejects(
+        lab.kubectl(["delete", "bfdprofile", "good", "-n", HERALD_NAMESPACE]),
+        /used by BGPPeer "good"/,
+      );
     });
 
     it("counts events that repeat", async () => {
-      const web = app({ name: "web", replicas: 1, nodeName: NODE1, externalTrafficPolicy: "Local" });
+      const web = app({
+        name: "web",
+        replicas: 1,
+        nodeName: NODE1,
+        externalTrafficPolicy: "Local",
+      });
       await lab.apply(web);
       await expectLeader(lab, "web", await expectAddress(lab, "web"), NODE1);
-      await lab.kubectl(["patch", "service", "web", "--type=merge", "-p", '{"spec":{"type":"ClusterIP"}}']);
-      await eventually(async () => assert.deepEqual([await addressOf(lab, "web"), await l2StatusesOf(lab, "web")], [undefined, []]), { ...BUDGET, what: "the address is taken back" });
+      await lab.kubectl([
+        "patch",
+        "service",
+        "web",
+        "--type=merge",
+        "-p",
+        '{"spec":{"type":"ClusterIP"}}',
+      ]);
+      await eventually(
+        async () =>
+          assert.deepEqual(
+            [await addressOf(lab, "web"), await l2StatusesOf(lab, "web")],
+            [undefined, []],
+          ),
+        { ...BUDGET, what: "the address is taken back" },
+      );
       await lab.apply(web);
       await expectLeader(lab, "web", await expectAddress(lab, "web"), NODE1);
-      await eventually(async () => {
-        const text = await lab.kubectl(["get", "events", "-n", "default", "--field-selector=involvedObject.name=web,involvedObject.kind=Service", "-o", 'jsonpath={range .items[*]}{.reason} {.count}{"\\n"}{end}']);
-        // A paused speaker can lose the address and get it again, which it reports again.
-        for (const reason of ["IPAllocated", "nodeAssigned"]) assert.match(text, new RegExp(`^${reason} ([2-9]|[1-9]\\d+)$`, "m"));
-      }, { ...BUDGET, what: "events counted twice" });
+      await eventually(
+        async () => {
+          const text = await lab.kubectl([
+            "get",
+            "events",
+            "-n",
+            "default",
+            "--field-selector=involvedObject.name=web,involvedObject.kind=Service",
+            "-o",
+            'jsonpath={range .items[*]}{.reason} {.count}{"\\n"}{end}',
+          ]);
+          // A paused speaker can lose the address and get it again, which it reports again.
+          for (const reason of ["IPAllocated", "nodeAssigned"]) {
+            assert.match(text, new RegExp(`^${reason} ([2-9]|[1-9]\\d+)$`, "m"));
+          }
+        },
+        { ...BUDGET, what: "events counted twice" },
+      );
     });
 
-    it.skipIf(whyNoRouters() !== undefined)("reports to whom it announces a Service by BGP, and takes the reports back", async () => {
-      const router = new Frr(lab, CLIENT);
-      const reports = async (): Promise<string[]> => (await lab.kubectl(["get", "bgpsessionstates,servicebgpstatuses", "-n", HERALD_NAMESPACE, "-o", 'jsonpath={range .items[*]}{.kind} {.status.bgpStatus}{"\\n"}{end}'])).split("\n").filter((line) => line !== "").toSorted();
-      try {
-        await router.start(fileOfGuide("frr.conf"));
-        await lab.apply(object("BGPPeer", "v1beta2", "good", peer));
-        await eventually(async () => assert.ok((await reports()).some((line) => line.startsWith("ServiceBGPStatus")), (await reports()).join("\n")), { ...BUDGET, what: "a peer that receives the route" });
-        await lab.kubectl(["delete", "bgppeer", "good", "-n", HERALD_NAMESPACE]);
-        await eventually(async () => assert.deepEqual(await reports(), []), { ...BUDGET, what: "no reports without a peer" });
-      } finally {
-        await router.stop();
-      }
-    });
+    it.skipIf(whyNoRouters() !== undefined)(
+      "reports to whom it announces a Service by BGP, and takes the reports back",
+      async () => {
+        const router = new Frr(lab, CLIENT);
+        const reports = async (): Promise<string[]> =>
+          (
+            await lab.kubectl([
+              "get",
+              "bgpsessionstates,servicebgpstatuses",
+              "-n",
+              HERALD_NAMESPACE,
+              "-o",
+              'jsonpath={range .items[*]}{.kind} {.status.bgpStatus}{"\\n"}{end}',
+            ])
+          )
+            .split("\n")
+            .filter((line) => line !== "")
+            .toSorted();
+        try {
+          await router.start(fileOfGuide("frr.conf"));
+          await lab.apply(object("BGPPeer", "v1beta2", "good", peer));
+          await eventually(
+            async () =>
+              assert.ok(
+                (await reports()).some((line) => line.startsWith("ServiceBGPStatus")),
+                (await reports()).join("\n"),
+              ),
+            { ...BUDGET, what: "a peer that receives the route" },
+          );
+          await lab.kubectl(["delete", "bgppeer", "good", "-n", HERALD_NAMESPACE]);
+          await eventually(async () => assert.deepEqual(await reports(), []), {
+            ...BUDGET,
+            what: "no reports without a peer",
+          });
+        } finally {
+          await router.stop();
+        }
+      },
+    );
 
     it("makes a Lease that is missing", async () => {
-      await lab.kubectl(["delete", "lease", CONTROLLER, "-n", HERALD_NAMESPACE, "--ignore-not-found"]);
-      await eventually(async () => {
-        const { spec } = await lab.get("lease", HERALD_NAMESPACE, CONTROLLER) as { spec: { holderIdentity?: string } };
-        assert.match(spec.holderIdentity ?? "", /^herald-controller-/);
-      }, { ...BUDGET, what: "a controller that holds the Lease" });
+      await lab.kubectl([
+        "delete",
+        "lease",
+        CONTROLLER,
+        "-n",
+        HERALD_NAMESPACE,
+        "--ignore-not-found",
+      ]);
+      await eventually(
+        async () => {
+          const { spec } = (await lab.get("lease", HERALD_NAMESPACE, CONTROLLER)) as {
+            spec: { holderIdentity?: string };
+          };
+          assert.match(spec.holderIdentity ?? "", /^herald-controller-/);
+        },
+        { ...BUDGET, what: "a controller that holds the Lease" },
+      );
     });
 
     it("reads the password of a router, and makes Secrets that are missing", async () => {
-      await lab.apply(object("BGPPeer", "v1beta2", "good", { ...peer, passwordSecret: { name: "router" } }));
-      await lab.kubectl(["delete", "secret", KEY, CERTIFICATE, "-n", HERALD_NAMESPACE, "--ignore-not-found"]);
+      await lab.apply(
+        object("BGPPeer", "v1beta2", "good", { ...peer, passwordSecret: { name: "router" } }),
+      );
+      await lab.kubectl([
+        "delete",
+        "secret",
+        KEY,
+        CERTIFICATE,
+        "-n",
+        HERALD_NAMESPACE,
+        "--ignore-not-found",
+      ]);
       await lab.kubectl(["rollout", "restart", `deployment/${CONTROLLER}`, "-n", HERALD_NAMESPACE]);
       await lab.waitForHerald();
-      const owners = await eventually(async () => (await lab.get("secret", HERALD_NAMESPACE, KEY) as { metadata: { ownerReferences?: { kind: string; name: string }[] } }).metadata.ownerReferences, { ...BUDGET, what: "a new key" });
-      assert.deepEqual(owners?.map(({ kind, name }) => `${kind} ${name}`), [`Deployment ${CONTROLLER}`]);
+      const owners = await eventually(
+        async () =>
+          (
+            (await lab.get("secret", HERALD_NAMESPACE, KEY)) as {
+              metadata: { ownerReferences?: { kind: string; name: string }[] };
+            }
+          ).metadata.ownerReferences,
+        { ...BUDGET, what: "a new key" },
+      );
+      assert.deepEqual(
+        owners?.map(({ kind, name }) => `${kind} ${name}`),
+        [`Deployment ${CONTROLLER}`],
+      );
       await expectRefusal(pool("bad", ["172.20.250.70-172.20.250.60"]));
     });
   });

@@ -29,29 +29,59 @@ export function backends(name: string, options: BackendOptions = {}): object {
     spec: {
       ...(isDeployment ? { replicas: options.replicas ?? 1 } : {}),
       selector: { matchLabels: { app: name } },
-      template: { metadata: { labels }, spec: { ...place(options, isDeployment), ...options.podSpec, ...backendPod(options.drainSeconds ?? 0) } },
+      template: {
+        metadata: { labels },
+        spec: {
+          ...place(options, isDeployment),
+          ...options.podSpec,
+          ...backendPod(options.drainSeconds ?? 0),
+        },
+      },
     },
   };
 }
 
 /** The container of a backend, and the time for stopping it. */
 function backendPod(drainSeconds = 0): object {
-  const field = (name: string, fieldPath: string): object => ({ name, valueFrom: { fieldRef: { fieldPath } } });
+  const field = (name: string, fieldPath: string): object => ({
+    name,
+    valueFrom: { fieldRef: { fieldPath } },
+  });
   return {
     terminationGracePeriodSeconds: drainSeconds + 3,
-    containers: [{
-      name: "backend",
-      image: BACKEND_IMAGE,
-      imagePullPolicy: "IfNotPresent",
-      resources: RESOURCES,
-      env: [field("POD_NAME", "metadata.name"), field("NODE_NAME", "spec.nodeName"), { name: "DRAIN_SECONDS", value: String(drainSeconds) }],
-      ports: [{ name: "http", containerPort: BACKEND_PORTS.http }, { name: "udp", containerPort: BACKEND_PORTS.udp, protocol: "UDP" }],
-      readinessProbe: { httpGet: { path: "/healthz", port: BACKEND_PORTS.http }, periodSeconds: 1, timeoutSeconds: 10 },
-    }],
+    containers: [
+      {
+        name: "backend",
+        image: BACKEND_IMAGE,
+        imagePullPolicy: "IfNotPresent",
+        resources: RESOURCES,
+        env: [
+          field("POD_NAME", "metadata.name"),
+          field("NODE_NAME", "spec.nodeName"),
+          { name: "DRAIN_SECONDS", value: String(drainSeconds) },
+        ],
+        ports: [
+          { name: "http", containerPort: BACKEND_PORTS.http },
+          { name: "udp", containerPort: BACKEND_PORTS.udp, protocol: "UDP" },
+        ],
+        readinessProbe: {
+          httpGet: { path: "/healthz", port: BACKEND_PORTS.http },
+          periodSeconds: 1,
+          timeoutSeconds: 10,
+        },
+      },
+    ],
   };
 }
 
 function place({ node }: BackendOptions, isDeployment: boolean): object {
-  if (node !== undefined) return { nodeSelector: { "kubernetes.io/hostname": node }, tolerations: [{ operator: "Exists" }] };
-  return isDeployment ? {} : { tolerations: [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }] };
+  if (node !== undefined) {
+    return {
+      nodeSelector: { "kubernetes.io/hostname": node },
+      tolerations: [{ operator: "Exists" }],
+    };
+  }
+  return isDeployment
+    ? {}
+    : { tolerations: [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }] };
 }

@@ -6,8 +6,8 @@ import { programPath } from "./programs.ts";
 import { labFolder } from "./state.ts";
 
 /**
- * Watches the addresses of the Services in the default namespace, so that a test can check that an address never changed,
- * not even for a moment. It uses one watch, which ends with the API server.
+ * Watches the addresses of the Services in the default namespace, so that a test can check that an
+ * address never changed, not even for a moment. It uses one watch, which ends with the API server.
  */
 export class AddressHistory {
   readonly #argv: readonly string[];
@@ -19,8 +19,20 @@ export class AddressHistory {
 
   /** Starts the watch. It begins with the current state. */
   constructor(lab: Lab) {
-    const jsonpath = 'jsonpath={.type} {.object.metadata.name} {.object.status.loadBalancer.ingress[0].ip}{"\\n"}';
-    const kubectl = [programPath("kubectl"), `--kubeconfig=${labFolder(lab.name).kubeconfig}`, "get", "services", "-n", "default", "--watch", "--output-watch-events", "-o", jsonpath];
+    const jsonpath =
+      'jsonpath={.type} {.object.metadata.name} {.object.status.loadBalancer.ingress[0].ip}{"\\n"}';
+    const kubectl = [
+      programPath("kubectl"),
+      `--kubeconfig=${labFolder(lab.name).kubeconfig}`,
+      "get",
+      "services",
+      "-n",
+      "default",
+      "--watch",
+      "--output-watch-events",
+      "-o",
+      jsonpath,
+    ];
     this.#argv = nsenterArgv(lab.namespace("control"), kubectl);
     this.#watch();
   }
@@ -50,11 +62,16 @@ export class AddressHistory {
     return this.#seen.get(name)?.at(-1);
   }
 
-  /** One line per address that a Service lost or changed, and per address that two Services had at the same time. */
+  /**
+   * One line per address that a Service lost or changed, and per address that two Services had at
+   * the same time.
+   */
   moves(): string[] {
     const moved = [...this.#seen].flatMap(([name, addresses]) => {
       const given = addresses.findIndex((address) => address !== undefined);
-      return given >= 0 && given < addresses.length - 1 ? [`${name}: ${addresses.map((address) => address ?? "none").join(" -> ")}`] : [];
+      return given >= 0 && given < addresses.length - 1
+        ? [`${name}: ${addresses.map((address) => address ?? "none").join(" -> ")}`]
+        : [];
     });
     return [...moved, ...this.#doubled];
   }
@@ -76,7 +93,9 @@ export class AddressHistory {
     if (before === undefined) this.#seen.set(name, [address]);
     else if (before.at(-1) !== address) before.push(address);
     if (address === undefined) return;
-    const others = [...this.#seen].filter(([other, addresses]) => other !== name && addresses.at(-1) === address);
+    const others = [...this.#seen].filter(
+      ([other, addresses]) => other !== name && addresses.at(-1) === address,
+    );
     for (const [other] of others) this.#doubled.push(`${name} and ${other} show ${address}`);
   }
 }

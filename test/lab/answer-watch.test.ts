@@ -4,7 +4,10 @@ import { type AnswerSeen, longestContestMs, longestGapMs, turnsOf } from "./answ
 
 /** First answers after another MAC's answer: `b0 c100`. */
 function begun(text: string): AnswerSeen[] {
-  return text.split(" ").filter((word) => word !== "").map((word) => ({ mac: word.slice(0, 1), atMs: Number(word.slice(1)) }));
+  return text
+    .split(" ")
+    .filter((word) => word !== "")
+    .map((word) => ({ mac: word.slice(0, 1), atMs: Number(word.slice(1)) }));
 }
 
 test("who had the address, in turn", () => {
@@ -41,7 +44,9 @@ test("an address that goes back, or to a third node, has moved", () => {
 
 test("the longest gap begins with a question without an answer", () => {
   const frames = (text: string): { atMs: number; isQuestion: boolean }[] =>
-    text.split(" ").map((word) => ({ isQuestion: word.startsWith("q"), atMs: Number(word.slice(1)) }));
+    text
+      .split(" ")
+      .map((word) => ({ isQuestion: word.startsWith("q"), atMs: Number(word.slice(1)) }));
   assert.equal(longestGapMs(frames("q0 a1 q100 q200 q300 a301 q400 a402")), 201);
   assert.equal(longestGapMs(frames("q0 a1 q2000 a2001 q2100")), 1, "no questions");
   assert.equal(longestGapMs(frames("a5 q10 a10 a11")), 0);

@@ -7,8 +7,9 @@ import { programPath } from "./programs.ts";
 const QUESTION_INTERVAL = "0.1";
 
 /**
- * During a planned move, or if two nodes claim an address at the same time, both answer until one receives the other's
- * claim. A node that answered for less than this time doesn't count as a leader. Milliseconds.
+ * During a planned move, or if two nodes claim an address at the same time, both answer until one
+ * receives the other's claim. A node that answered for less than this time doesn't count as a
+ * leader. Milliseconds.
  */
 const CONTEST_MS = 150;
 
@@ -26,8 +27,8 @@ export interface AnswersSeen {
   /** The first answer of each MAC after another MAC's. */
   readonly begun: readonly AnswerSeen[];
   /**
-   * Longest time from a question without an answer to the next answer, in milliseconds. Times in which the client itself was
-   * paused don't count.
+   * Longest time from a question without an answer to the next answer, in milliseconds. Times in
+   * which the client itself was paused don't count.
    */
   readonly longestGapMs: number;
 }
@@ -44,7 +45,10 @@ export class AnswerWatch {
 
   /** Starts the requests when the capture is ready. */
   static async start(lab: Lab, address: string): Promise<AnswerWatch> {
-    const capture = await lab.capture(CLIENT, `(arp[6:2] = 2 and arp src host ${address}) or (arp[6:2] = 1 and arp dst host ${address} and not arp src host ${address})`);
+    const capture = await lab.capture(
+      CLIENT,
+      `(arp[6:2] = 2 and arp src host ${address}) or (arp[6:2] = 1 and arp dst host ${address} and not arp src host ${address})`,
+    );
     const argv = [programPath("arping"), "-i", "eth0", "-W", QUESTION_INTERVAL, "-r", address];
     const asker = spawn("nsenter", nsenterArgv(lab.namespace(CLIENT), argv), { stdio: "ignore" });
     return new AnswerWatch(asker, capture);
@@ -54,23 +58,36 @@ export class AnswerWatch {
   async stop(): Promise<AnswersSeen> {
     this.#asker.kill("SIGKILL");
     const frames = (await this.#capture.stop()).map((line) => {
-      // The MAC address in the payload counts. A speaker that answers for another one sends the frame from its own address.
+      // The MAC address in the payload counts. A speaker that answers for another one sends the
+      // frame from its own address.
       const mac = / is-at ([0-9a-f:]+)/.exec(line)?.[1];
-      return { atMs: Number.parseFloat(line) * 1000, mac: mac ?? "", isQuestion: mac === undefined };
+      return {
+        atMs: Number.parseFloat(line) * 1000,
+        mac: mac ?? "",
+        isQuestion: mac === undefined,
+      };
     });
     const answers = frames.filter(({ isQuestion }) => !isQuestion);
     const begun = answers.filter(({ mac }, index) => mac !== answers[index - 1]?.mac);
-    return { answers: answers.length, begun, macs: [...new Set(begun.map(({ mac }) => mac))], longestGapMs: longestGapMs(frames) };
+    return {
+      answers: answers.length,
+      begun,
+      macs: [...new Set(begun.map(({ mac }) => mac))],
+      longestGapMs: longestGapMs(frames),
+    };
   }
 }
 
 /** Longest time from a request to the next answer. Requests after the last answer don't count. */
-export function longestGapMs(frames: readonly { readonly atMs: number; readonly isQuestion: boolean }[]): number {
+export function longestGapMs(
+  frames: readonly { readonly atMs: number; readonly isQuestion: boolean }[],
+): number {
   let longest = 0;
   let asked: number | undefined;
   for (const { atMs, isQuestion } of frames) {
-    if (isQuestion) asked ??= atMs;
-    else if (asked !== undefined) {
+    if (isQuestion) {
+      asked ??= atMs;
+    } else if (asked !== undefined) {
       longest = Math.max(longest, atMs - asked);
       asked = undefined;
     }
@@ -79,11 +96,15 @@ export function longestGapMs(frames: readonly { readonly atMs: number; readonly 
 }
 
 /**
- * The leaders of the address, in order: the first node that answered, all nodes that answered for longer than a contest, and
- * the last one.
+ * The leaders of the address, in order: the first node that answered, all nodes that answered for
+ * longer than a contest, and the last one.
  */
 export function turnsOf(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): string[] {
-  const had = begun.filter(({ atMs }, index) => index === 0 || (begun[index + 1]?.atMs ?? Infinity) - atMs > contestMs).map(({ mac }) => mac);
+  const had = begun
+    .filter(
+      ({ atMs }, index) => index === 0 || (begun[index + 1]?.atMs ?? Infinity) - atMs > contestMs,
+    )
+    .map(({ mac }) => mac);
   return had.filter((mac, index) => mac !== had[index - 1]);
 }
 
@@ -93,8 +114,9 @@ export function longestContestMs(begun: readonly AnswerSeen[], contestMs = CONTE
   let since: number | undefined;
   for (const [index, { atMs }] of begun.entries()) {
     const next = begun[index + 1];
-    if (index > 0 && next !== undefined && next.atMs - atMs <= contestMs) since ??= atMs;
-    else {
+    if (index > 0 && next !== undefined && next.atMs - atMs <= contestMs) {
+      since ??= atMs;
+    } else {
       longest = Math.max(longest, atMs - (since ?? atMs));
       since = undefined;
     }

@@ -39,37 +39,52 @@ export interface WatchEvent<T> {
 }
 
 /**
- * Sends requests to the lab's API server from the player, which runs in the control host's namespace. It's small, because
- * the lab must not use the code that it tests.
+ * Sends requests to the lab's API server from the player, which runs in the control host's
+ * namespace. It's small, because the lab must not use the code that it tests.
  */
 export class Api {
   readonly #agent: Agent;
   readonly #token: string;
 
   constructor(folder: LabFolder) {
-    this.#agent = new Agent({ keepAlive: true, maxSockets: 16, ca: readFileSync(folder.certificate) });
+    this.#agent = new Agent({
+      keepAlive: true,
+      maxSockets: 16,
+      ca: readFileSync(folder.certificate),
+    });
     this.#token = readToken(folder);
   }
 
   /**
    * One call. A body is sent as JSON, as a strategic merge patch when the method is PATCH.
+   *
    * @throws ApiError when the API server refuses, Error when it is not there.
    */
-  async call(method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<unknown> {
+  async call(
+    method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE",
+    path: string,
+    body?: unknown,
+  ): Promise<unknown> {
     const response = await this.#open(method, path, body);
     let text = "";
     for await (const chunk of response.setEncoding("utf8")) text += String(chunk);
     const status = response.statusCode ?? 0;
-    if (status >= 300) throw new ApiError(status, `${method} ${path}: ${status} ${text.slice(0, 300)}`);
+    if (status >= 300) {
+      throw new ApiError(status, `${method} ${path}: ${status} ${text.slice(0, 300)}`);
+    }
     return text === "" ? undefined : JSON.parse(text);
   }
 
   /**
-   * Reports every object of a collection, and its changes. After a lost watch, it lists the objects again, and reports
-   * missing ones as deleted.
+   * Reports every object of a collection, and its changes. After a lost watch, it lists the objects
+   * again, and reports missing ones as deleted.
+   *
    * @param collection path such as `/api/v1/pods`.
    */
-  async follow<T extends ApiObject>(collection: string, tell: (event: WatchEvent<T>) => void): Promise<never> {
+  async follow<T extends ApiObject>(
+    collection: string,
+    tell: (event: WatchEvent<T>) => void,
+  ): Promise<never> {
     const known = new Map<string, T>();
     for (;;) {
       try {
@@ -81,14 +96,24 @@ export class Api {
     }
   }
 
-  async #listAndWatch<T extends ApiObject>(collection: string, known: Map<string, T>, tell: (event: WatchEvent<T>) => void): Promise<void> {
-    const list = (await this.call("GET", collection)) as { items: T[]; metadata: { resourceVersion: string } };
+  async #listAndWatch<T extends ApiObject>(
+    collection: string,
+    known: Map<string, T>,
+    tell: (event: WatchEvent<T>) => void,
+  ): Promise<void> {
+    const list = (await this.call("GET", collection)) as {
+      items: T[];
+      metadata: { resourceVersion: string };
+    };
     const present = new Set(list.items.map(keyOf));
     for (const [key, object] of known) {
       if (!present.has(key)) note(known, { type: "DELETED", object }, tell);
     }
     for (const object of list.items) note(known, { type: "MODIFIED", object }, tell);
-    const response = await this.#open("GET", `${collection}?watch=1&resourceVersion=${list.metadata.resourceVersion}`);
+    const response = await this.#open(
+      "GET",
+      `${collection}?watch=1&resourceVersion=${list.metadata.resourceVersion}`,
+    );
     try {
       if (response.statusCode !== 200) return;
       for await (const line of createInterface({ input: response })) {
@@ -106,11 +131,16 @@ export class Api {
       const headers: Record<string, string> = { Authorization: `Bearer ${this.#token}` };
       const text = body === undefined ? undefined : JSON.stringify(body);
       if (text !== undefined) {
-        headers["Content-Type"] = method === "PATCH" ? "application/strategic-merge-patch+json" : "application/json";
+        headers["Content-Type"] =
+          method === "PATCH" ? "application/strategic-merge-patch+json" : "application/json";
         // Node frames the body of a DELETE only when its length is given.
         headers["Content-Length"] = String(Buffer.byteLength(text));
       }
-      const call = request(`${API_SERVER_URL}${path}`, { method, headers, agent: this.#agent }, resolve);
+      const call = request(
+        `${API_SERVER_URL}${path}`,
+        { method, headers, agent: this.#agent },
+        resolve,
+      );
       call.on("error", reject);
       call.end(text);
     });
@@ -124,7 +154,11 @@ function keyOf(object: ApiObject): string {
   return object.metadata.uid ?? `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
 }
 
-function note<T extends ApiObject>(known: Map<string, T>, event: WatchEvent<T>, tell: (event: WatchEvent<T>) => void): void {
+function note<T extends ApiObject>(
+  known: Map<string, T>,
+  event: WatchEvent<T>,
+  tell: (event: WatchEvent<T>) => void,
+): void {
   const key = keyOf(event.object);
   if (event.type === "DELETED") known.delete(key);
   else known.set(key, event.object);

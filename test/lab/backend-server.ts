@@ -5,8 +5,9 @@ import { type AddressInfo, isIPv6 } from "node:net";
 import { createInterface } from "node:readline";
 
 /**
- * Answers for all ordinary pods of a node, in the network namespace of its pods: HTTP on each TCP port and an echo on each
- * UDP port. There is one process per node. It reads JSON lines from standard input, and ends when that input ends.
+ * Answers for all ordinary pods of a node, in the network namespace of its pods: HTTP on each TCP
+ * port and an echo on each UDP port. There is one process per node. It reads JSON lines from
+ * standard input, and ends when that input ends.
  */
 
 /** A command with the complete list of pods to serve. */
@@ -56,7 +57,9 @@ async function obey(order: BackendOrder): Promise<void> {
     open.delete(key);
   }
   for (const [key, endpoint] of wanted) {
-    if (!open.has(key)) open.set(key, endpoint.protocol === "TCP" ? serveHttp(endpoint) : serveUdp(endpoint));
+    if (!open.has(key)) {
+      open.set(key, endpoint.protocol === "TCP" ? serveHttp(endpoint) : serveUdp(endpoint));
+    }
   }
   await Promise.all([...open.values()].map((served) => served.settled));
   console.log(order.sequence);

@@ -1,4 +1,7 @@
-/** Debian's Chromium without a window, on a host of a lab. It's controlled with the DevTools protocol over two pipes. */
+/**
+ * Debian's Chromium without a window, on a host of a lab. It's controlled with the DevTools
+ * protocol over two pipes.
+ */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,7 +12,9 @@ import { nsenterArgv } from "./processes.ts";
 
 /** Why the tests with a browser must be skipped; undefined when they can run. */
 export function whyNoBrowser(): string | undefined {
-  return spawnSync("chromium", ["--version"]).error === undefined ? undefined : "needs Chromium: run 'scripts/setup all'";
+  return spawnSync("chromium", ["--version"]).error === undefined
+    ? undefined
+    : "needs Chromium: run 'scripts/setup all'";
 }
 
 type Parameters = Readonly<Record<string, unknown>>;
@@ -48,8 +53,23 @@ export class Browser {
   /** @param namespace the full name of a network namespace */
   static async open(namespace: string, url: string): Promise<Browser> {
     const profile = mkdtempSync(join(tmpdir(), "herald-browser-"));
-    const chromium = ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--window-size=1100,900", "--disable-background-networking", `--user-data-dir=${profile}`, "--remote-debugging-pipe"];
-    const browser = new Browser(spawn("nsenter", nsenterArgv(namespace, chromium), { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] }), profile);
+    const chromium = [
+      "chromium",
+      "--headless",
+      "--no-sandbox",
+      "--disable-gpu",
+      "--hide-scrollbars",
+      "--window-size=1100,900",
+      "--disable-background-networking",
+      `--user-data-dir=${profile}`,
+      "--remote-debugging-pipe",
+    ];
+    const browser = new Browser(
+      spawn("nsenter", nsenterArgv(namespace, chromium), {
+        stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
+      }),
+      profile,
+    );
     const { targetId } = await browser.send("Target.createTarget", { url });
     const { sessionId } = await browser.send("Target.attachToTarget", { targetId, flatten: true });
     browser.#session = String(sessionId);
@@ -57,14 +77,23 @@ export class Browser {
     return browser;
   }
 
-  /** Sends a command, and returns its result. @throws Error if the browser refuses it, or doesn't answer within 90 seconds */
+  /**
+   * Sends a command, and returns its result.
+   *
+   * @throws Error if the browser refuses it, or doesn't answer within 90 seconds
+   */
   async send(method: string, params: Parameters = {}): Promise<Readonly<Record<string, unknown>>> {
     this.#lastId += 1;
     const id = this.#lastId;
     const answer = Promise.withResolvers<Readonly<Record<string, unknown>>>();
     this.#waiting.set(id, answer);
-    const timer = setTimeout(() => answer.reject(new Error(`the browser doesn't answer ${method}`)), 90_000);
-    this.#commands.write(`${JSON.stringify({ id, method, params, ...(this.#session === undefined ? {} : { sessionId: this.#session }) })}\0`);
+    const timer = setTimeout(
+      () => answer.reject(new Error(`the browser doesn't answer ${method}`)),
+      90_000,
+    );
+    this.#commands.write(
+      `${JSON.stringify({ id, method, params, ...(this.#session === undefined ? {} : { sessionId: this.#session }) })}\0`,
+    );
     return answer.promise.finally(() => clearTimeout(timer));
   }
 
@@ -83,7 +112,9 @@ export class Browser {
   }
 
   #take({ id, method, params, result, error }: Message): void {
-    if (method === "Runtime.exceptionThrown" || method === "Log.entryAdded") this.errors.push(JSON.stringify(params));
+    if (method === "Runtime.exceptionThrown" || method === "Log.entryAdded") {
+      this.errors.push(JSON.stringify(params));
+    }
     const waiting = this.#waiting.get(id ?? 0);
     this.#waiting.delete(id ?? 0);
     if (error === undefined) waiting?.resolve(result ?? {});

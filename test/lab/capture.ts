@@ -12,11 +12,14 @@ const run = promisify(execFile);
 export interface Capture {
   /** The pcap file, kept after a failed run. */
   readonly path: string;
-  /** The frames so far, in the format of `stop`. tcpdump can be late, so call this again until the frame appears. */
+  /**
+   * The frames so far, in the format of `stop`. tcpdump can be late, so call this again until the
+   * frame appears.
+   */
   frames(): Promise<string[]>;
   /**
-   * Stops the capture, and returns its frames in tcpdump's format with `-e -n -tt`: seconds since the epoch, both MACs in
-   * lower case, type, and content.
+   * Stops the capture, and returns its frames in tcpdump's format with `-e -n -tt`: seconds since
+   * the epoch, both MACs in lower case, type, and content.
    */
   stop(): Promise<string[]>;
 }
@@ -36,21 +39,42 @@ export interface CaptureOptions {
 
 let captures = 0;
 
-/** Starts tcpdump, and returns when it's ready. @throws Error when it doesn't start. */
+/**
+ * Starts tcpdump, and returns when it's ready.
+ *
+ * @throws Error when it doesn't start.
+ */
 export async function startCapture(options: CaptureOptions): Promise<Capture> {
   mkdirSync(options.folder, { recursive: true });
   captures += 1;
   const path = join(options.folder, `${options.host}-${process.pid}-${captures}.pcap`);
-  // By default, it would run as the user tcpdump, who can't write here. With -U, it writes each frame at once.
-  const argv = [programPath("tcpdump"), "-i", options.card ?? "eth0", "-U", "-Z", "root", "--immediate-mode", "-w", path, options.filter];
-  const child = spawn("nsenter", nsenterArgv(options.namespace, argv), { stdio: ["ignore", "ignore", "pipe"] });
+  // By default, it would run as the user tcpdump, who can't write here. With -U, it writes each
+  // frame at once.
+  const argv = [
+    programPath("tcpdump"),
+    "-i",
+    options.card ?? "eth0",
+    "-U",
+    "-Z",
+    "root",
+    "--immediate-mode",
+    "-w",
+    path,
+    options.filter,
+  ];
+  const child = spawn("nsenter", nsenterArgv(options.namespace, argv), {
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   let said = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (said += text));
   child.on("error", (error) => (said += error.message));
-  await poll(() => {
-    if (child.exitCode !== null) throw new Error(`tcpdump ended: ${said}`);
-    return said.includes("listening on");
-  }, { timeoutMs: LISTEN_BUDGET_MS, intervalMs: 20, what: "tcpdump to listen" });
+  await poll(
+    () => {
+      if (child.exitCode !== null) throw new Error(`tcpdump ended: ${said}`);
+      return said.includes("listening on");
+    },
+    { timeoutMs: LISTEN_BUDGET_MS, intervalMs: 20, what: "tcpdump to listen" },
+  );
   return { path, frames: () => readFrames(path), stop: () => stopCapture(child, path) };
 }
 
@@ -65,8 +89,17 @@ async function stopCapture(child: ChildProcess, path: string): Promise<string[]>
 
 async function readFrames(path: string): Promise<string[]> {
   // The last frame in the file can be incomplete. tcpdump reports this after the complete ones.
-  const { stdout } = await run(programPath("tcpdump"), ["-r", path, "-e", "-n", "-tt"], { maxBuffer: 64 << 20 }).catch((error: unknown) => {
-    if (error instanceof Error && "stderr" in error && "stdout" in error && /truncated dump file/.test(String(error.stderr))) return { stdout: String(error.stdout) };
+  const { stdout } = await run(programPath("tcpdump"), ["-r", path, "-e", "-n", "-tt"], {
+    maxBuffer: 64 << 20,
+  }).catch((error: unknown) => {
+    if (
+      error instanceof Error &&
+      "stderr" in error &&
+      "stdout" in error &&
+      /truncated dump file/.test(String(error.stderr))
+    ) {
+      return { stdout: String(error.stdout) };
+    }
     throw error;
   });
   return stdout.split("\n").filter((line) => line !== "");

@@ -8,20 +8,39 @@ describe("the lab's command line", () => {
   });
 
   it("takes its options anywhere", () => {
-    expect(parseCommand(["partition", "node1", "--from=node2,control", "node3", "--name", "x"])).toEqual({
-      verb: "partition", args: ["node1", "node3"], name: "x", nodes: 3, ms: 300, from: ["node2", "control"],
+    expect(
+      parseCommand(["partition", "node1", "--from=node2,control", "node3", "--name", "x"]),
+    ).toEqual({
+      verb: "partition",
+      args: ["node1", "node3"],
+      name: "x",
+      nodes: 3,
+      ms: 300,
+      from: ["node2", "control"],
     });
   });
 
   it("knows how long and how much", () => {
-    expect(parseCommand(["pause", "node1", "--ms", "50"])).toMatchObject({ verb: "pause", args: ["node1"], ms: 50 });
+    expect(parseCommand(["pause", "node1", "--ms", "50"])).toMatchObject({
+      verb: "pause",
+      args: ["node1"],
+      ms: 50,
+    });
     expect(parseCommand(["loss", "2.5"])).toMatchObject({ verb: "loss", args: ["2.5"] });
   });
 
   it("leaves to kubectl and exec what follows their first argument", () => {
-    expect(parseCommand(["kubectl", "--name", "x", "get", "pods", "--name", "y"])).toMatchObject({ name: "x", args: ["get", "pods", "--name", "y"] });
-    expect(parseCommand(["exec", "client", "curl", "--name", "y"])).toMatchObject({ name: "lab", args: ["client", "curl", "--name", "y"] });
-    expect(parseCommand(["kubectl", "-n", "a", "get", "--help"])).toMatchObject({ args: ["-n", "a", "get", "--help"] });
+    expect(parseCommand(["kubectl", "--name", "x", "get", "pods", "--name", "y"])).toMatchObject({
+      name: "x",
+      args: ["get", "pods", "--name", "y"],
+    });
+    expect(parseCommand(["exec", "client", "curl", "--name", "y"])).toMatchObject({
+      name: "lab",
+      args: ["client", "curl", "--name", "y"],
+    });
+    expect(parseCommand(["kubectl", "-n", "a", "get", "--help"])).toMatchObject({
+      args: ["-n", "a", "get", "--help"],
+    });
   });
 
   it.each([

@@ -60,6 +60,7 @@ export interface LabCommand {
 /**
  * Reads the command line. Options of the lab come before the first argument of kubectl and exec,
  * and anywhere in the other commands.
+ *
  * @throws LabUnavailable with a sentence that says what is wrong.
  */
 export function parseCommand(argv: readonly string[]): LabCommand {
@@ -68,7 +69,9 @@ export function parseCommand(argv: readonly string[]): LabCommand {
   const rest = [...argv];
   while (rest.length > 0) {
     const word = rest.shift() ?? "";
-    if (["-h", "--help"].includes(word) && words.length === 0) return { verb: "help", args: [], name: "lab", nodes: 3, ms: 300 };
+    if (["-h", "--help"].includes(word) && words.length === 0) {
+      return { verb: "help", args: [], name: "lab", nodes: 3, ms: 300 };
+    }
     const [, option, inline] = /^--(name|nodes|from|ms)(?:=(.*))?$/.exec(word) ?? [];
     if (option !== undefined) {
       const value = inline ?? rest.shift();
@@ -83,17 +86,36 @@ export function parseCommand(argv: readonly string[]): LabCommand {
   const [verb = "help", ...args] = words;
   checkWords(verb, args);
   const from = options.get("from")?.split(",");
-  return { verb, args, name: options.get("name") ?? "lab", nodes: Number(options.get("nodes") ?? 3), ms: Number(options.get("ms") ?? 300), ...(from ? { from } : {}) };
+  return {
+    verb,
+    args,
+    name: options.get("name") ?? "lab",
+    nodes: Number(options.get("nodes") ?? 3),
+    ms: Number(options.get("ms") ?? 300),
+    ...(from ? { from } : {}),
+  };
 }
 
 function checkWords(verb: string, args: readonly string[]): asserts verb is LabVerb {
-  if (!Object.hasOwn(VERBS, verb)) throw new LabUnavailable(`Unknown command '${verb}'. 'scripts/lab help' lists all commands.`);
+  if (!Object.hasOwn(VERBS, verb)) {
+    throw new LabUnavailable(`Unknown command '${verb}'. 'scripts/lab help' lists all commands.`);
+  }
   const shape = VERBS[verb as LabVerb];
   const first = args[0];
-  if (shape === "none" && first !== undefined) throw new LabUnavailable(`'${verb}' doesn't accept '${first}'. See 'scripts/lab help'.`);
-  if (shape === "some" && first === undefined) throw new LabUnavailable(`'${verb}' needs ${verb === "loss" ? "a number, such as 2" : "the name of a node, such as node1"}.`);
-  if (verb === "loss" && (args.length !== 1 || !/^\d+(\.\d+)?$/.test(first ?? ""))) throw new LabUnavailable("'loss' takes one number, such as 2.");
-  if (verb === "exec" && first === undefined) throw new LabUnavailable("'exec' needs the name of a host, such as client.");
+  if (shape === "none" && first !== undefined) {
+    throw new LabUnavailable(`'${verb}' doesn't accept '${first}'. See 'scripts/lab help'.`);
+  }
+  if (shape === "some" && first === undefined) {
+    throw new LabUnavailable(
+      `'${verb}' needs ${verb === "loss" ? "a number, such as 2" : "the name of a node, such as node1"}.`,
+    );
+  }
+  if (verb === "loss" && (args.length !== 1 || !/^\d+(\.\d+)?$/.test(first ?? ""))) {
+    throw new LabUnavailable("'loss' takes one number, such as 2.");
+  }
+  if (verb === "exec" && first === undefined) {
+    throw new LabUnavailable("'exec' needs the name of a host, such as client.");
+  }
   if (shape.includes("|") && (args.length !== 1 || !shape.split("|").includes(first ?? ""))) {
     throw new LabUnavailable(`'${verb}' needs ${shape.replace("|", " or ")}.`);
   }

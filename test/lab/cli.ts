@@ -68,7 +68,9 @@ async function up({ name, nodes }: LabCommand): Promise<number> {
   const start = performance.now();
   const lab = await Lab.up({ name, nodes, stays: true });
   console.log(await lab.kubectl(["get", "nodes"]));
-  console.log(`The lab '${name}' is up after ${((performance.now() - start) / 1000).toFixed(1)} s. Continue with:\n${nextSteps(name)}`);
+  console.log(
+    `The lab '${name}' is up after ${((performance.now() - start) / 1000).toFixed(1)} s. Continue with:\n${nextSteps(name)}`,
+  );
   return 0;
 }
 
@@ -82,7 +84,9 @@ function nextSteps(name: string): string {
     [`down${option}`, "remove the lab"],
   ] as const;
   const width = Math.max(...steps.map(([command]) => command.length));
-  return steps.map(([command, purpose]) => `  scripts/lab ${command.padEnd(width)}  ${purpose}`).join("\n");
+  return steps
+    .map(([command, purpose]) => `  scripts/lab ${command.padEnd(width)}  ${purpose}`)
+    .join("\n");
 }
 
 async function status(name: string): Promise<number> {
@@ -102,28 +106,53 @@ async function herald(name: string, action: string | undefined): Promise<number>
 
 /** The command has the terminal, so that shells and editors work in it. */
 function inHost(name: string, host: string, argv: readonly string[]): number {
-  return inTerminal("nsenter", nsenterArgv(running(name).namespace(host), argv.length > 0 ? argv : ["bash"]));
+  return inTerminal(
+    "nsenter",
+    nsenterArgv(running(name).namespace(host), argv.length > 0 ? argv : ["bash"]),
+  );
 }
 
-/** Finds Herald's plugin in dist/. Plugins read the environment, because kubectl doesn't pass them its own flags. */
+/**
+ * Finds Herald's plugin in dist/. Plugins read the environment, because kubectl doesn't pass them
+ * its own flags.
+ */
 function kubectl(name: string, args: readonly string[]): number {
   const cluster = running(name);
-  return inTerminal("nsenter", nsenterArgv(cluster.namespace("control"), [programPath("kubectl"), ...args]), { KUBECONFIG: cluster.folder.kubeconfig });
+  return inTerminal(
+    "nsenter",
+    nsenterArgv(cluster.namespace("control"), [programPath("kubectl"), ...args]),
+    { KUBECONFIG: cluster.folder.kubeconfig },
+  );
 }
 
-function inTerminal(program: string, argv: readonly string[], environment: Readonly<Record<string, string>> = {}): number {
-  const PATH = [join(CHECKOUT, "dist"), join(CHECKOUT, "node_modules/.bin"), searchPath()].join(delimiter);
-  return spawnSync(program, argv, { stdio: "inherit", env: { ...process.env, PATH, ...environment } }).status ?? 1;
+function inTerminal(
+  program: string,
+  argv: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+): number {
+  const PATH = [join(CHECKOUT, "dist"), join(CHECKOUT, "node_modules/.bin"), searchPath()].join(
+    delimiter,
+  );
+  return (
+    spawnSync(program, argv, { stdio: "inherit", env: { ...process.env, PATH, ...environment } })
+      .status ?? 1
+  );
 }
 
 function logs(name: string, wanted: readonly string[]): number {
   const folder = Cluster.find(name)?.folder.logs;
-  if (folder === undefined || !existsSync(folder)) throw new LabUnavailable(`There is no lab '${name}'.`);
-  const files = readdirSync(folder).map((file) => file.slice(0, -".log".length)).sort();
+  if (folder === undefined || !existsSync(folder)) {
+    throw new LabUnavailable(`There is no lab '${name}'.`);
+  }
+  const files = readdirSync(folder)
+    .map((file) => file.slice(0, -".log".length))
+    .sort();
   if (wanted.length === 0) console.log(files.join("\n"));
   for (const what of wanted) {
     const matching = files.filter((file) => file.startsWith(what));
-    if (matching.length === 0) throw new LabUnavailable(`There is no log '${what}'; there are ${files.join(", ")}.`);
+    if (matching.length === 0) {
+      throw new LabUnavailable(`There is no log '${what}'; there are ${files.join(", ")}.`);
+    }
     for (const file of matching) process.stdout.write(readFileSync(join(folder, `${file}.log`)));
   }
   return 0;
@@ -140,7 +169,11 @@ function driver(name: string): Lab {
 function running(name: string): Cluster {
   checkLabPossible();
   const cluster = Cluster.find(name);
-  if (!cluster?.isAlive()) throw new LabUnavailable(`No lab named '${name}' is running. Start it with 'scripts/lab up${name === "lab" ? "" : ` --name ${name}`}'.`);
+  if (!cluster?.isAlive()) {
+    throw new LabUnavailable(
+      `No lab named '${name}' is running. Start it with 'scripts/lab up${name === "lab" ? "" : ` --name ${name}`}'.`,
+    );
+  }
   return cluster;
 }
 

@@ -6,8 +6,8 @@ import { nsenterArgv } from "./processes.ts";
 import { NODE } from "./programs.ts";
 
 /**
- * One of our programs on the lab's client, or in another network namespace. It has its own process, so that nothing delays it. It prints
- * JSON lines, and ends when its standard input ends.
+ * One of our programs on the lab's client, or in another network namespace. It has its own process,
+ * so that nothing delays it. It prints JSON lines, and ends when its standard input ends.
  */
 export class ClientProgram<Line> {
   /** The output so far. */
@@ -24,20 +24,43 @@ export class ClientProgram<Line> {
     this.#ended = once(read, "close");
   }
 
-  /** Starts the program (a file with its full path), by default on the client, and returns when it has printed something. */
-  static async start<Line>(lab: Lab, file: string, args: readonly string[], namespace = lab.namespace(CLIENT)): Promise<ClientProgram<Line>> {
+  /**
+   * Starts the program (a file with its full path), by default on the client, and returns when it
+   * has printed something.
+   */
+  static async start<Line>(
+    lab: Lab,
+    file: string,
+    args: readonly string[],
+    namespace = lab.namespace(CLIENT),
+  ): Promise<ClientProgram<Line>> {
     const argv = nsenterArgv(namespace, [NODE, file, ...args]);
-    const program = new ClientProgram<Line>(spawn("nsenter", argv, { stdio: ["pipe", "pipe", "inherit"] }));
+    const program = new ClientProgram<Line>(
+      spawn("nsenter", argv, { stdio: ["pipe", "pipe", "inherit"] }),
+    );
     await program.until(({ length }) => length > 0, 60_000);
     return program;
   }
 
-  /** Waits until the output meets a condition. @throws Error after the timeout in milliseconds */
+  /**
+   * Waits until the output meets a condition.
+   *
+   * @throws Error after the timeout in milliseconds
+   */
   async until(done: (lines: readonly Line[]) => boolean, timeoutMs: number): Promise<void> {
     const end = performance.now() + timeoutMs;
     for (let begin = performance.now(); !done(this.lines); begin = performance.now()) {
-      if (this.#child.exitCode !== null) throw new Error(`the program on the client ended with ${this.#child.exitCode}`);
-      if (begin > end) throw new Error(`waited ${timeoutMs / 1000} s for the program on the client; its last lines: ${this.lines.slice(-5).map((line) => JSON.stringify(line)).join(" ")}`);
+      if (this.#child.exitCode !== null) {
+        throw new Error(`the program on the client ended with ${this.#child.exitCode}`);
+      }
+      if (begin > end) {
+        throw new Error(
+          `waited ${timeoutMs / 1000} s for the program on the client; its last lines: ${this.lines
+            .slice(-5)
+            .map((line) => JSON.stringify(line))
+            .join(" ")}`,
+        );
+      }
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
   }

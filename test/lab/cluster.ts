@@ -1,15 +1,45 @@
 import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
+import {
+  startApiServer,
+  startControlPlane,
+  startControllerManager,
+  startKubeProxy,
+  stopApiServer,
+} from "./control-plane.ts";
 import { CONTROL_HOST, MAX_NODES, hostsOf, namespaceOf, nodeNames } from "./hosts.ts";
-import { startApiServer, startControlPlane, startControllerManager, startKubeProxy, stopApiServer } from "./control-plane.ts";
 import { dropApi, dropMatching, mendLink, setLoss, silenceSwitch } from "./link-faults.ts";
 import type { PlayerOrder } from "./player.ts";
 import { pause, poll } from "./poll.ts";
-import { ProcessTable, endProcess, isSameProcess, killNamespace, ownIdentity, signalProcess } from "./processes.ts";
+import {
+  ProcessTable,
+  endProcess,
+  isSameProcess,
+  killNamespace,
+  ownIdentity,
+  signalProcess,
+} from "./processes.ts";
 import { LabUnavailable, NODE, checkLabPossible } from "./programs.ts";
-import { type LabFolder, type LabState, labFolder, readState, removeFolder, writeState } from "./state.ts";
-import { buildNetwork, forgetState, healPartition, listNamespaces, partition, podsHost, reconfigureHost, removeNetwork, setCable } from "./topology.ts";
+import {
+  type LabFolder,
+  type LabState,
+  labFolder,
+  readState,
+  removeFolder,
+  writeState,
+} from "./state.ts";
+import {
+  buildNetwork,
+  forgetState,
+  healPartition,
+  listNamespaces,
+  partition,
+  podsHost,
+  reconfigureHost,
+  removeNetwork,
+  setCable,
+} from "./topology.ts";
 
 const STOP_GRACE_MS = 3000;
 const PLAYER_BUDGET_MS = 60_000;
@@ -27,12 +57,17 @@ export class Cluster {
   }
 
   /**
-   * Creates a lab, and starts its control plane, kube-proxies, and player. First removes the rest of a dead lab with the
-   * same name. The nodes become Ready a moment later.
+   * Creates a lab, and starts its control plane, kube-proxies, and player. First removes the rest
+   * of a dead lab with the same name. The nodes become Ready a moment later.
+   *
    * @param options a lab that doesn't stay counts as dead when this process has ended.
    * @throws LabUnavailable when this machine can't run it, or a lab with this name is running.
    */
-  static async create(name: string, nodeCount: number, options: { readonly stays: boolean }): Promise<Cluster> {
+  static async create(
+    name: string,
+    nodeCount: number,
+    options: { readonly stays: boolean },
+  ): Promise<Cluster> {
     const folder = await Cluster.makeWay(name, nodeCount);
     const owner = ownIdentity();
     const cluster = new Cluster(folder, { name, nodeCount, owner });
@@ -41,20 +76,35 @@ export class Cluster {
       await buildNetwork(name, hostsOf(nodeCount));
       await startControlPlane(folder, cluster.state, cluster.processes);
       cluster.#startPlayer();
-      for (const node of nodeNames(nodeCount)) startKubeProxy(folder, cluster.state, cluster.processes, node);
-      await poll(() => cluster.#order({ kind: "ping" }).then(() => true, () => false), { timeoutMs: PLAYER_BUDGET_MS, intervalMs: 50, what: "the player" });
+      for (const node of nodeNames(nodeCount)) {
+        startKubeProxy(folder, cluster.state, cluster.processes, node);
+      }
+      await poll(
+        () =>
+          cluster.#order({ kind: "ping" }).then(
+            () => true,
+            () => false,
+          ),
+        { timeoutMs: PLAYER_BUDGET_MS, intervalMs: 50, what: "the player" },
+      );
     } catch (error) {
       await cluster.stop();
       // Without an owner, the lab counts as dead, and the next one with this name replaces it.
       writeState(folder, { name, nodeCount });
       throw error;
     }
-    writeState(folder, { name, nodeCount, ...(options.stays ? {} : { owner }), readyAt: new Date().toISOString() });
+    writeState(folder, {
+      name,
+      nodeCount,
+      ...(options.stays ? {} : { owner }),
+      readyAt: new Date().toISOString(),
+    });
     return cluster;
   }
 
   /**
    * Removes what a dead lab of that name left behind, and returns the directory for the new one.
+   *
    * @throws LabUnavailable when this machine cannot run it, or a lab of that name is running.
    */
   protected static async makeWay(name: string, nodeCount: number): Promise<LabFolder> {
@@ -63,7 +113,11 @@ export class Cluster {
       throw new LabUnavailable(`A lab has 1 to ${MAX_NODES} nodes.`);
     }
     const existing = Cluster.find(name);
-    if (existing?.isInUse()) throw new LabUnavailable(`A lab named '${name}' is already running. Stop it with 'scripts/lab down --name ${name}', or choose another name.`);
+    if (existing?.isInUse()) {
+      throw new LabUnavailable(
+        `A lab named '${name}' is already running. Stop it with 'scripts/lab down --name ${name}', or choose another name.`,
+      );
+    }
     await Cluster.remove(name);
     return labFolder(name);
   }
@@ -83,9 +137,7 @@ export class Cluster {
     removeFolder(folder);
   }
 
-  /**
-   * Whether the main programs of the lab are running. The API server can be stopped on purpose.
-   */
+  /** Whether the main programs of the lab are running. The API server can be stopped on purpose. */
   isAlive(): boolean {
     return this.processes.isRunning("etcd") && this.processes.isRunning("player");
   }
@@ -93,15 +145,24 @@ export class Cluster {
   /** Whether the lab is in use: it's running or starting, and its owner is alive. */
   isInUse(): boolean {
     const { owner, readyAt } = this.state;
-    return owner === undefined ? this.isAlive() : isSameProcess(owner) && (readyAt === undefined || this.isAlive());
+    return owner === undefined
+      ? this.isAlive()
+      : isSameProcess(owner) && (readyAt === undefined || this.isAlive());
   }
 
   /** Ends the lab but leaves its directory, with the logs. */
   async stop(): Promise<void> {
     const records = this.processes.list();
-    // First the programs that could start others. etcd comes last, so that the logs contain no errors.
-    for (const name of ["player", "controller-manager", "apiserver"]) await this.processes.stop(name, 0);
-    await Promise.all(records.map((record) => endProcess(record, isSameProcess(record) && record.name !== "etcd" ? STOP_GRACE_MS : 0)));
+    // First the programs that could start others. etcd comes last, so that the logs contain no
+    // errors.
+    for (const name of ["player", "controller-manager", "apiserver"]) {
+      await this.processes.stop(name, 0);
+    }
+    await Promise.all(
+      records.map((record) =>
+        endProcess(record, isSameProcess(record) && record.name !== "etcd" ? STOP_GRACE_MS : 0),
+      ),
+    );
     for (const record of records) this.processes.forget(record.name);
     await removeNetwork(this.state.name);
   }
@@ -115,7 +176,10 @@ export class Cluster {
     startControllerManager(this.folder, this.state, this.processes);
   }
 
-  /** Simulates a power failure: first cuts the network, so that no message leaves, and then kills all processes. */
+  /**
+   * Simulates a power failure: first cuts the network, so that no message leaves, and then kills
+   * all processes.
+   */
   async powerOff(node: string): Promise<void> {
     this.#expectNode(node);
     await setCable(this.state.name, node, "down");
@@ -138,7 +202,9 @@ export class Cluster {
 
   /**
    * Cuts these nodes off from the others at the switch.
-   * @param from hosts that they can't reach any more. The default is every host outside of the group.
+   *
+   * @param from hosts that they can't reach any more. The default is every host outside of the
+   *   group.
    */
   async partition(nodes: readonly string[], from?: readonly string[]): Promise<void> {
     for (const node of nodes) this.#expectNode(node);
@@ -150,7 +216,9 @@ export class Cluster {
   }
 
   /**
-   * Pauses the speaker of a node (SIGSTOP) for this time, and returns when it continues. @throws Error when there is no
+   * Pauses the speaker of a node (SIGSTOP) for this time, and returns when it continues.
+   *
+   * @throws Error when there is no
    * speaker
    */
   async pauseSpeaker(node: string, ms: number): Promise<void> {
@@ -161,13 +229,19 @@ export class Cluster {
     signalProcess(record, "SIGCONT");
   }
 
-  /** Drops all packets between a node and the API server. The connections stay open, but receive nothing. */
+  /**
+   * Drops all packets between a node and the API server. The connections stay open, but receive
+   * nothing.
+   */
   async dropApi(node: string): Promise<void> {
     this.#expectNode(node);
     await dropApi(this.state.name, node);
   }
 
-  /** Drops this share of the frames on the links of these hosts, in both directions. The default is all hosts. 0 ends it. */
+  /**
+   * Drops this share of the frames on the links of these hosts, in both directions. The default is
+   * all hosts. 0 ends it.
+   */
   async lossPercent(percent: number, hosts: readonly string[] = this.hostNames()): Promise<void> {
     for (const host of hosts) this.#expectHost(host);
     await setLoss(this.state.name, percent, hosts);
@@ -178,7 +252,10 @@ export class Cluster {
     await silenceSwitch(this.state.name, this.hostNames(), ms);
   }
 
-  /** Drops the forwarded frames that match one of these nft expressions. An empty list ends this fault. */
+  /**
+   * Drops the forwarded frames that match one of these nft expressions. An empty list ends this
+   * fault.
+   */
   async dropMatching(matches: readonly string[]): Promise<void> {
     await dropMatching(this.state.name, matches);
   }
@@ -193,7 +270,9 @@ export class Cluster {
     await mendLink(name, node);
     await setCable(name, node, "up");
     await reconfigureHost(name, hostsOf(this.state.nodeCount), node);
-    if (!this.processes.isRunning(`kube-proxy-${node}`)) startKubeProxy(this.folder, this.state, this.processes, node);
+    if (!this.processes.isRunning(`kube-proxy-${node}`)) {
+      startKubeProxy(this.folder, this.state, this.processes, node);
+    }
     await this.#order({ kind: "speaker", node, action: "start" });
     await this.#order({ kind: "power", node, on: true });
     await this.#order({ kind: "reach", node, on: true });
@@ -206,31 +285,49 @@ export class Cluster {
 
   /**
    * Full name of the namespace of a host, of the switch, or of a node's pods (`node1-pods`).
+   *
    * @throws LabUnavailable when there is no such host.
    */
   namespace(host: string): string {
     const known = [...this.hostNames(), ...this.hostNames().map(podsHost), "switch"];
-    if (!known.includes(host)) throw new LabUnavailable(`There is no host '${host}': the lab has ${this.hostNames().join(", ")}.`);
+    if (!known.includes(host)) {
+      throw new LabUnavailable(
+        `There is no host '${host}': the lab has ${this.hostNames().join(", ")}.`,
+      );
+    }
     return namespaceOf(this.state.name, host);
   }
 
   /** One line per program and namespace, for people. */
   async status(): Promise<string> {
-    const programs = this.processes.list().map((record) => `  ${record.name}: ${isSameProcess(record) ? `pid ${record.pid}` : "ended"}`);
+    const programs = this.processes
+      .list()
+      .map(
+        (record) => `  ${record.name}: ${isSameProcess(record) ? `pid ${record.pid}` : "ended"}`,
+      );
     const namespaces = await listNamespaces(this.state.name);
     const verdict = this.isInUse() ? "running" : "dead; the next 'up' or 'down' cleans it up";
-    return [`lab ${this.state.name}: ${verdict}, ${this.state.nodeCount} nodes, ${namespaces.length} namespaces, folder ${this.folder.path}`, ...programs].join("\n");
+    return [
+      `lab ${this.state.name}: ${verdict}, ${this.state.nodeCount} nodes, ${namespaces.length} namespaces, folder ${this.folder.path}`,
+      ...programs,
+    ].join("\n");
   }
 
   #startPlayer(): void {
     const namespace = namespaceOf(this.state.name, CONTROL_HOST);
-    this.processes.start({ name: "player", namespace, argv: [NODE, join(import.meta.dirname, "player.ts"), this.state.name] });
+    this.processes.start({
+      name: "player",
+      namespace,
+      argv: [NODE, join(import.meta.dirname, "player.ts"), this.state.name],
+    });
   }
 
   /** @throws LabUnavailable when there is no such node. */
   #expectNode(node: string): void {
     const nodes = nodeNames(this.state.nodeCount);
-    if (!nodes.includes(node)) throw new LabUnavailable(`There is no node '${node}': the lab has ${nodes.join(", ")}.`);
+    if (!nodes.includes(node)) {
+      throw new LabUnavailable(`There is no node '${node}': the lab has ${nodes.join(", ")}.`);
+    }
   }
 
   #expectHost(host: string): void {
@@ -241,10 +338,17 @@ export class Cluster {
   async #order(order: PlayerOrder): Promise<void> {
     if (!existsSync(this.folder.playerSocket)) throw new Error("the lab's player does not run");
     const answer = await new Promise<string>((resolve, reject) => {
-      const call = request({ socketPath: this.folder.playerSocket, method: "POST", path: "/" }, (response) => {
-        let text = "";
-        response.setEncoding("utf8").on("data", (chunk: string) => (text += chunk)).on("end", () => resolve(text)).on("error", reject);
-      });
+      const call = request(
+        { socketPath: this.folder.playerSocket, method: "POST", path: "/" },
+        (response) => {
+          let text = "";
+          response
+            .setEncoding("utf8")
+            .on("data", (chunk: string) => (text += chunk))
+            .on("end", () => resolve(text))
+            .on("error", reject);
+        },
+      );
       call.on("error", reject).end(JSON.stringify(order));
     });
     const { error } = JSON.parse(answer) as { error?: string };

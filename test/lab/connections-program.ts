@@ -1,7 +1,7 @@
 /**
- * Keeps TCP connections to a Service open, and uses each of them twice a second (HTTP with keep-alive). Prints `["open",
- * number]` when all are open, and `["closed", number, code]` for each one that closes early. Usage: node
- * connections-program.ts ADDRESS PORT COUNT
+ * Keeps TCP connections to a Service open, and uses each of them twice a second (HTTP with
+ * keep-alive). Prints `["open", number]` when all are open, and `["closed", number, code]` for each
+ * one that closes early. Usage: node connections-program.ts ADDRESS PORT COUNT
  */
 import { connect } from "node:net";
 import type { ConnectionEvent } from "./connections.ts";
@@ -11,7 +11,8 @@ const REQUEST_INTERVAL_MS = 500;
 const SILENCE_MS = 10_000;
 
 const [address = "", port, count] = process.argv.slice(2);
-const print = (event: ConnectionEvent): void => void process.stdout.write(`${JSON.stringify(event)}\n`);
+const print = (event: ConnectionEvent): void =>
+  void process.stdout.write(`${JSON.stringify(event)}\n`);
 let open = 0;
 let ending = false;
 

@@ -17,12 +17,28 @@ export class Connections {
   }
 
   /** Opens them, and returns when all are open. */
-  static async open({ lab, address, tcpPort }: { readonly lab: Lab; readonly address: string; readonly tcpPort: number }): Promise<Connections> {
-    return new Connections(await ClientProgram.start(lab, join(import.meta.dirname, "connections-program.ts"), [address, String(tcpPort), String(CONNECTIONS)]));
+  static async open({
+    lab,
+    address,
+    tcpPort,
+  }: {
+    readonly lab: Lab;
+    readonly address: string;
+    readonly tcpPort: number;
+  }): Promise<Connections> {
+    return new Connections(
+      await ClientProgram.start(lab, join(import.meta.dirname, "connections-program.ts"), [
+        address,
+        String(tcpPort),
+        String(CONNECTIONS),
+      ]),
+    );
   }
 
   /** Closes them, and returns the errors of those that closed before. */
   async stop(): Promise<string[]> {
-    return (await this.#program.stop()).flatMap((event) => (event[0] === "closed" ? [event[2]] : []));
+    return (await this.#program.stop()).flatMap((event) =>
+      event[0] === "closed" ? [event[2]] : [],
+    );
   }
 }

@@ -4,8 +4,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { join } from "node:path";
 import { CONTROL_HOST, POD_RANGES, SERVICE_RANGES, hostsOf, namespaceOf } from "./hosts.ts";
 import { poll } from "./poll.ts";
-import type { ProcessTable } from "./processes.ts";
-import { nsenterArgv } from "./processes.ts";
+import { nsenterArgv, type ProcessTable } from "./processes.ts";
 import { programPath, searchPath } from "./programs.ts";
 import type { LabFolder, LabState } from "./state.ts";
 
@@ -19,35 +18,62 @@ const STOP_GRACE_MS = 300;
 const START_BUDGET_MS = 120_000;
 
 /** Starts etcd, the API server, and the controller manager. Returns when the API is ready. */
-export async function startControlPlane(folder: LabFolder, state: LabState, processes: ProcessTable): Promise<void> {
+export async function startControlPlane(
+  folder: LabFolder,
+  state: LabState,
+  processes: ProcessTable,
+): Promise<void> {
   writeCredentials(folder);
   const namespace = namespaceOf(state.name, CONTROL_HOST);
-  processes.start({ name: "etcd", namespace, argv: etcdArgv(folder), env: { ETCD_UNSUPPORTED_ARCH: process.arch } });
+  processes.start({
+    name: "etcd",
+    namespace,
+    argv: etcdArgv(folder),
+    env: { ETCD_UNSUPPORTED_ARCH: process.arch },
+  });
   await startApiServer(folder, state, processes);
   writeKubeconfig({ folder, path: folder.kubeconfig, token: readToken(folder) });
   startControllerManager(folder, state, processes);
 }
 
 /** Starts the controller manager, which waits for the API server by itself. */
-export function startControllerManager(folder: LabFolder, state: LabState, processes: ProcessTable): void {
+export function startControllerManager(
+  folder: LabFolder,
+  state: LabState,
+  processes: ProcessTable,
+): void {
   const namespace = namespaceOf(state.name, CONTROL_HOST);
-  if (!processes.isRunning("controller-manager")) processes.start({ name: "controller-manager", namespace, argv: controllerManagerArgv(folder) });
+  if (!processes.isRunning("controller-manager")) {
+    processes.start({ name: "controller-manager", namespace, argv: controllerManagerArgv(folder) });
+  }
 }
 
 /** Starts the API server with the existing etcd, and waits until it's ready. */
-export async function startApiServer(folder: LabFolder, state: LabState, processes: ProcessTable): Promise<void> {
+export async function startApiServer(
+  folder: LabFolder,
+  state: LabState,
+  processes: ProcessTable,
+): Promise<void> {
   const namespace = namespaceOf(state.name, CONTROL_HOST);
-  if (!processes.isRunning("apiserver")) processes.start({ name: "apiserver", namespace, argv: apiServerArgv(folder) });
-  await poll(() => {
-    if (!processes.isRunning("apiserver")) throw new Error(`the API server ended; see ${processes.logPath("apiserver")}`);
-    return isApiReady(folder, namespace);
-  }, { timeoutMs: START_BUDGET_MS, intervalMs: 150, what: "the API server to be ready" });
+  if (!processes.isRunning("apiserver")) {
+    processes.start({ name: "apiserver", namespace, argv: apiServerArgv(folder) });
+  }
+  await poll(
+    () => {
+      if (!processes.isRunning("apiserver")) {
+        throw new Error(`the API server ended; see ${processes.logPath("apiserver")}`);
+      }
+      return isApiReady(folder, namespace);
+    },
+    { timeoutMs: START_BUDGET_MS, intervalMs: 150, what: "the API server to be ready" },
+  );
 }
 
 /**
- * Stops the API server and the controller manager. In a cluster, the controller manager ends when it can't renew its Lease.
- * Here it has none, and would need up to half a minute to notice that the API server is back. Until then, it would consider
- * every Node lost. etcd and everything else continue to run.
+ * Stops the API server and the controller manager. In a cluster, the controller manager ends when
+ * it can't renew its Lease. Here it has none, and would need up to half a minute to notice that the
+ * API server is back. Until then, it would consider every Node lost. etcd and everything else
+ * continue to run.
  */
 export async function stopApiServer(processes: ProcessTable): Promise<void> {
   await processes.stop("controller-manager", 0);
@@ -55,18 +81,30 @@ export async function stopApiServer(processes: ProcessTable): Promise<void> {
 }
 
 /** Starts the kube-proxy of a node. */
-export function startKubeProxy(folder: LabFolder, state: LabState, processes: ProcessTable, node: string): void {
+export function startKubeProxy(
+  folder: LabFolder,
+  state: LabState,
+  processes: ProcessTable,
+  node: string,
+): void {
   processes.start({
     name: `kube-proxy-${node}`,
     namespace: namespaceOf(state.name, node),
     env: { PATH: searchPath() },
     argv: [
-      programPath("kube-proxy"), `--kubeconfig=${folder.kubeconfig}`, `--hostname-override=${node}`, "--proxy-mode=iptables",
+      programPath("kube-proxy"),
+      `--kubeconfig=${folder.kubeconfig}`,
+      `--hostname-override=${node}`,
+      "--proxy-mode=iptables",
       `--cluster-cidr=${POD_RANGES}`,
       // Otherwise, it would change limits of the whole machine.
-      "--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0",
-      // Handles a new Service after a tenth of a second. The default of one second saves work in large clusters.
-      "--iptables-min-sync-period=100ms", "--v=1",
+      "--conntrack-max-per-core=0",
+      "--conntrack-tcp-timeout-established=0",
+      "--conntrack-tcp-timeout-close-wait=0",
+      // Handles a new Service after a tenth of a second. The default of one second saves work in
+      // large clusters.
+      "--iptables-min-sync-period=100ms",
+      "--v=1",
     ],
   });
 }
@@ -77,8 +115,23 @@ export const API_SERVER_URL = `https://${API_ADDRESS}:6443`;
 function isApiReady(folder: LabFolder, namespace: string): boolean {
   if (!existsSync(folder.certificate)) return false;
   try {
-    const curl = [programPath("curl"), "-sf", "--max-time", "2", "--cacert", folder.certificate, "-H", `Authorization: Bearer ${readToken(folder)}`, `${API_SERVER_URL}/readyz`];
-    return execFileSync("nsenter", nsenterArgv(namespace, curl), { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] }) === "ok";
+    const curl = [
+      programPath("curl"),
+      "-sf",
+      "--max-time",
+      "2",
+      "--cacert",
+      folder.certificate,
+      "-H",
+      `Authorization: Bearer ${readToken(folder)}`,
+      `${API_SERVER_URL}/readyz`,
+    ];
+    return (
+      execFileSync("nsenter", nsenterArgv(namespace, curl), {
+        encoding: "utf8",
+        stdio: ["ignore", "pipe", "ignore"],
+      }) === "ok"
+    );
   } catch {
     return false;
   }
@@ -86,35 +139,60 @@ function isApiReady(folder: LabFolder, namespace: string): boolean {
 
 function etcdArgv(folder: LabFolder): string[] {
   return [
-    programPath("etcd"), "--data-dir", folder.etcd, "--unsafe-no-fsync", "--log-level=warn",
-    "--listen-client-urls", ETCD_CLIENT, "--advertise-client-urls", ETCD_CLIENT,
-    "--listen-peer-urls", "http://127.0.0.1:2380",
+    programPath("etcd"),
+    "--data-dir",
+    folder.etcd,
+    "--unsafe-no-fsync",
+    "--log-level=warn",
+    "--listen-client-urls",
+    ETCD_CLIENT,
+    "--advertise-client-urls",
+    ETCD_CLIENT,
+    "--listen-peer-urls",
+    "http://127.0.0.1:2380",
   ];
 }
 
 function apiServerArgv(folder: LabFolder): string[] {
   const key = join(folder.path, "service-accounts.key");
   return [
-    programPath("kube-apiserver"), `--etcd-servers=${ETCD_CLIENT}`,
-    `--cert-dir=${join(folder.path, "certificates")}`, `--token-auth-file=${join(folder.path, "tokens.csv")}`,
-    "--service-account-issuer=https://kubernetes.default.svc", `--service-account-key-file=${key}`, `--service-account-signing-key-file=${key}`,
+    programPath("kube-apiserver"),
+    `--etcd-servers=${ETCD_CLIENT}`,
+    `--cert-dir=${join(folder.path, "certificates")}`,
+    `--token-auth-file=${join(folder.path, "tokens.csv")}`,
+    "--service-account-issuer=https://kubernetes.default.svc",
+    `--service-account-key-file=${key}`,
+    `--service-account-signing-key-file=${key}`,
     `--service-cluster-ip-range=${SERVICE_RANGES}`,
-    `--advertise-address=${API_ADDRESS}`, `--bind-address=${API_ADDRESS}`, "--authorization-mode=RBAC",
+    `--advertise-address=${API_ADDRESS}`,
+    `--bind-address=${API_ADDRESS}`,
+    "--authorization-mode=RBAC",
     // The lab's pods get no tokens.
     "--disable-admission-plugins=ServiceAccount",
     // Webhooks are called at pod addresses, to which the control host has routes.
-    "--enable-aggregator-routing=true", "--allow-privileged=true", "--shutdown-delay-duration=0s", "--v=1",
+    "--enable-aggregator-routing=true",
+    "--allow-privileged=true",
+    "--shutdown-delay-duration=0s",
+    "--v=1",
   ];
 }
 
 function controllerManagerArgv(folder: LabFolder): string[] {
   return [
-    programPath("kube-controller-manager"), `--kubeconfig=${folder.kubeconfig}`, "--leader-elect=false",
+    programPath("kube-controller-manager"),
+    `--kubeconfig=${folder.kubeconfig}`,
+    "--leader-elect=false",
     // The lab gives nodes their pod ranges itself.
-    "--controllers=*,-nodeipam", `--service-account-private-key-file=${join(folder.path, "service-accounts.key")}`,
-    `--root-ca-file=${folder.certificate}`, `--node-monitor-grace-period=${NODE_GRACE_SECONDS}s`, "--node-monitor-period=1s",
+    "--controllers=*,-nodeipam",
+    `--service-account-private-key-file=${join(folder.path, "service-accounts.key")}`,
+    `--root-ca-file=${folder.certificate}`,
+    `--node-monitor-grace-period=${NODE_GRACE_SECONDS}s`,
+    "--node-monitor-period=1s",
     // Updates endpoints at once, because tests often wait for them.
-    "--endpointslice-updates-batch-period=0s", "--kube-api-qps=100", "--kube-api-burst=200", "--v=1",
+    "--endpointslice-updates-batch-period=0s",
+    "--kube-api-qps=100",
+    "--kube-api-burst=200",
+    "--v=1",
   ];
 }
 
@@ -122,9 +200,15 @@ function writeCredentials(folder: LabFolder): void {
   mkdirSync(join(folder.path, "certificates"), { recursive: true });
   const token = randomBytes(24).toString("hex");
   writeFileSync(folder.token, token, { mode: 0o600 });
-  writeFileSync(join(folder.path, "tokens.csv"), `${token},lab-admin,lab-admin,system:masters\n`, { mode: 0o600 });
+  writeFileSync(join(folder.path, "tokens.csv"), `${token},lab-admin,lab-admin,system:masters\n`, {
+    mode: 0o600,
+  });
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-  writeFileSync(join(folder.path, "service-accounts.key"), privateKey.export({ type: "pkcs1", format: "pem" }), { mode: 0o600 });
+  writeFileSync(
+    join(folder.path, "service-accounts.key"),
+    privateKey.export({ type: "pkcs1", format: "pem" }),
+    { mode: 0o600 },
+  );
 }
 
 /** Token of the lab's administrator. */
@@ -133,13 +217,26 @@ export function readToken(folder: LabFolder): string {
 }
 
 /** The API server creates its own certificate when it first starts, so this comes later. */
-export function writeKubeconfig({ folder, path, token }: { readonly folder: LabFolder; readonly path: string; readonly token: string }): void {
+export function writeKubeconfig({
+  folder,
+  path,
+  token,
+}: {
+  readonly folder: LabFolder;
+  readonly path: string;
+  readonly token: string;
+}): void {
   const certificate = readFileSync(folder.certificate).toString("base64");
   const config = {
     apiVersion: "v1",
     kind: "Config",
     "current-context": "lab",
-    clusters: [{ name: "lab", cluster: { server: API_SERVER_URL, "certificate-authority-data": certificate } }],
+    clusters: [
+      {
+        name: "lab",
+        cluster: { server: API_SERVER_URL, "certificate-authority-data": certificate },
+      },
+    ],
     users: [{ name: "admin", user: { token } }],
     contexts: [{ name: "lab", context: { cluster: "lab", user: "admin" } }],
   };

@@ -12,43 +12,68 @@ export interface OnLabOptions {
 }
 
 /**
- * A group of tests with its own lab, in which Herald is running. If this machine can't run a lab, the group is skipped, and
- * its title contains the reason. If a test fails, the logs and captures are kept.
+ * A group of tests with its own lab, in which Herald is running. If this machine can't run a lab,
+ * the group is skipped, and its title contains the reason. If a test fails, the logs and captures
+ * are kept.
+ *
  * @param define declares the tests. Its argument returns the lab when they run.
  */
-export function describeOnLab(title: string, options: OnLabOptions, define: (lab: () => Lab) => void): void {
+export function describeOnLab(
+  title: string,
+  options: OnLabOptions,
+  define: (lab: () => Lab) => void,
+): void {
   const reason = whyNoLab();
-  describe.skipIf(reason !== undefined)(reason === undefined ? title : `${title} (${reason})`, () => {
-    let running: Lab | undefined;
-    // Set until the lab is ready, so that the logs of a failed start are kept too.
-    let failed = true;
-    const start = async (): Promise<void> => {
-      running = await Lab.up({ name: options.name, nodes: options.nodes });
-      await running.startHerald(options.herald);
-      failed = false;
-    };
-    // Vitest repeats failed tests, but no failed hook.
-    beforeAll(() => start().catch(async (error: unknown) => {
-      console.error(error);
-      await running?.down({ failed });
-      await start();
-    }));
-    beforeEach(({ onTestFailed }) => {
-      onTestFailed(() => {
-        failed = true;
+  describe.skipIf(reason !== undefined)(
+    reason === undefined ? title : `${title} (${reason})`,
+    () => {
+      let running: Lab | undefined;
+      // Set until the lab is ready, so that the logs of a failed start are kept too.
+      let failed = true;
+      const start = async (): Promise<void> => {
+        running = await Lab.up({ name: options.name, nodes: options.nodes });
+        await running.startHerald(options.herald);
+        failed = false;
+      };
+      // Vitest repeats failed tests, but no failed hook.
+      beforeAll(() =>
+        start().catch(async (error: unknown) => {
+          console.error(error);
+          await running?.down({ failed });
+          await start();
+        }),
+      );
+      beforeEach(({ onTestFailed }) => {
+        onTestFailed(() => {
+          failed = true;
+        });
       });
-    });
-    afterAll(async () => running?.down({ failed }));
-    define(() => {
-      assert.ok(running, "the lab runs");
-      return running;
-    });
-  });
+      afterAll(async () => running?.down({ failed }));
+      define(() => {
+        assert.ok(running, "the lab runs");
+        return running;
+      });
+    },
+  );
 }
 
 /** Deletes all Services, Deployments, pools, and advertisements for the next test. */
 export async function clear(lab: Lab): Promise<void> {
-  await lab.kubectl(["delete", "services", "-n", "default", "--field-selector=metadata.name!=kubernetes", "--wait=true"]);
+  await lab.kubectl([
+    "delete",
+    "services",
+    "-n",
+    "default",
+    "--field-selector=metadata.name!=kubernetes",
+    "--wait=true",
+  ]);
   await lab.kubectl(["delete", "deployments", "-n", "default", "--all", "--wait=false"]);
-  await lab.kubectl(["delete", "l2advertisements,ipaddresspools", "-n", "metallb-system", "--all", "--wait=true"]);
+  await lab.kubectl([
+    "delete",
+    "l2advertisements,ipaddresspools",
+    "-n",
+    "metallb-system",
+    "--all",
+    "--wait=true",
+  ]);
 }

@@ -1,6 +1,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { COMPONENT_LABEL, HERALD_NAMESPACE, OVERRIDES_ANNOTATION, type ProgramOverride } from "./pods.ts";
+import {
+  COMPONENT_LABEL,
+  HERALD_NAMESPACE,
+  OVERRIDES_ANNOTATION,
+  type ProgramOverride,
+} from "./pods.ts";
 import { CHECKOUT, LabUnavailable } from "./programs.ts";
 
 /** Changes to how Herald is started in a lab. */
@@ -30,12 +35,17 @@ export const CRD_FOLDER = join(CHECKOUT, "crds");
 
 /**
  * Checks that Herald can be started.
+ *
  * @throws LabUnavailable when Herald isn't built or the definitions are missing.
  */
 export function checkHeraldBuilt(): void {
   const folder = process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist");
   for (const program of ["controller.mjs", "speaker.mjs"]) {
-    if (!existsSync(join(folder, program))) throw new LabUnavailable(`${join(folder, program)} doesn't exist. Run 'npm run build' first.`);
+    if (!existsSync(join(folder, program))) {
+      throw new LabUnavailable(
+        `${join(folder, program)} doesn't exist. Run 'npm run build' first.`,
+      );
+    }
   }
   if (!existsSync(CRD_FOLDER) || !readdirSync(CRD_FOLDER).some((file) => file.endsWith(".yaml"))) {
     throw new LabUnavailable(`${CRD_FOLDER} contains no custom resource definitions.`);
@@ -49,23 +59,47 @@ export function heraldNamespace(): unknown {
 
 /** The Deployment and the DaemonSet, with the relevant parts of the chart's. */
 export function heraldWorkloads(options: HeraldOptions): unknown[] {
-  // A controller uses other ports, because the speaker runs on the same node. Its webhooks are tested on kind.
-  const controllerArgs = ["--port=9121", "--health-probe-port=17473", "--webhook-mode=disabled", ...(options.controllerArgs ?? [])];
+  // A controller uses other ports, because the speaker runs on the same node. Its webhooks are
+  // tested on kind.
+  const controllerArgs = [
+    "--port=9121",
+    "--health-probe-port=17473",
+    "--webhook-mode=disabled",
+    ...(options.controllerArgs ?? []),
+  ];
   return [
-    workload("Deployment", "controller", controllerArgs, options, { replicas: options.controllers ?? 2 }),
+    workload("Deployment", "controller", controllerArgs, options, {
+      replicas: options.controllers ?? 2,
+    }),
     workload("DaemonSet", "speaker", [...(options.speakerArgs ?? [])], options, {}),
   ];
 }
 
-function workload(kind: string, component: string, args: readonly string[], options: HeraldOptions, spec: object): unknown {
+function workload(
+  kind: string,
+  component: string,
+  args: readonly string[],
+  options: HeraldOptions,
+  spec: object,
+): unknown {
   const isSpeaker = component === "speaker";
   const labels = { "app.kubernetes.io/name": "herald", [COMPONENT_LABEL]: component };
   const takesPart = isSpeaker && options.membership !== false;
-  const env: unknown[] = Object.entries(options.env ?? {}).map(([name, value]) => ({ name, value }));
+  const env: unknown[] = Object.entries(options.env ?? {}).map(([name, value]) => ({
+    name,
+    value,
+  }));
   if (takesPart) env.push(...membershipEnvironment(labels));
-  const annotations = isSpeaker && options.speakerOverrides !== undefined ? { [OVERRIDES_ANNOTATION]: JSON.stringify(options.speakerOverrides) } : {};
-  const mounts = takesPart ? { volumeMounts: [{ name: "memberlist", mountPath: SECRET_PATH }] } : {};
-  const volumes = takesPart ? { volumes: [{ name: "memberlist", secret: { secretName: SECRET_NAME } }] } : {};
+  const annotations =
+    isSpeaker && options.speakerOverrides !== undefined
+      ? { [OVERRIDES_ANNOTATION]: JSON.stringify(options.speakerOverrides) }
+      : {};
+  const mounts = takesPart
+    ? { volumeMounts: [{ name: "memberlist", mountPath: SECRET_PATH }] }
+    : {};
+  const volumes = takesPart
+    ? { volumes: [{ name: "memberlist", secret: { secretName: SECRET_NAME } }] }
+    : {};
   return {
     apiVersion: "apps/v1",
     kind,
@@ -77,7 +111,8 @@ function workload(kind: string, component: string, args: readonly string[], opti
         metadata: { labels, annotations },
         spec: {
           hostNetwork: isSpeaker,
-          // On a clean stop, other nodes take over the addresses first, which takes up to a second and a half.
+          // On a clean stop, other nodes take over the addresses first, which takes up to a second
+          // and a half.
           terminationGracePeriodSeconds: isSpeaker ? 4 : 10,
           // On a lost node, the lab deletes a controller late, as a cluster does. A speaker stays.
           tolerations: isSpeaker ? [{ operator: "Exists" }] : [],
@@ -95,7 +130,12 @@ function membershipEnvironment(labels: Readonly<Record<string, string>>): unknow
   return [
     { name: "METALLB_ML_BIND_ADDR", valueFrom: field("status.podIP") },
     { name: "METALLB_ML_BIND_PORT", value: String(MEMBERSHIP_PORT) },
-    { name: "METALLB_ML_LABELS", value: Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(",") },
+    {
+      name: "METALLB_ML_LABELS",
+      value: Object.entries(labels)
+        .map(([key, value]) => `${key}=${value}`)
+        .join(","),
+    },
     { name: "METALLB_ML_SECRET_KEY_PATH", value: SECRET_PATH },
   ];
 }

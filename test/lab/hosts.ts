@@ -39,13 +39,18 @@ export const POD_PREFIX_LENGTH = { ipv4: 24, ipv6: 64 } as const;
 /** Nodes get the addresses from 172.20.0.11 up to that of the client. */
 export const MAX_NODES = 80;
 
-/** Maximum length of a lab's name. It keeps the names of namespaces readable, and the paths of unix sockets short enough. */
+/**
+ * Maximum length of a lab's name. It keeps the names of namespaces readable, and the paths of unix
+ * sockets short enough.
+ */
 export const MAX_LAB_NAME_LENGTH = 24;
 
 /** All hosts of a lab with this number of nodes, except for the switch. */
 export function hostsOf(nodeCount: number): Host[] {
   const hosts = [host(CONTROL_HOST, 2)];
-  for (let number = 1; number <= nodeCount; number += 1) hosts.push({ ...host(`node${number}`, 10 + number), pods: links(number) });
+  for (let number = 1; number <= nodeCount; number += 1) {
+    hosts.push({ ...host(`node${number}`, 10 + number), pods: links(number) });
+  }
   hosts.push(host(UPSTREAM_HOST, 100), { ...host(BACKEND_HOST, 200), pods: links(250) });
   return hosts;
 }

@@ -14,13 +14,18 @@ describe.skipIf(reason !== undefined)("two labs side by side", () => {
   afterEach(() => Promise.all(["lab-one", "lab-two"].map((name) => Cluster.remove(name))));
 
   it("have the same addresses and do not meet, and one outlives the other", async () => {
-    const [one, two] = await Promise.all(["lab-one", "lab-two"].map((name) => Lab.up({ name, nodes: 1 })));
+    const [one, two] = await Promise.all(
+      ["lab-one", "lab-two"].map((name) => Lab.up({ name, nodes: 1 })),
+    );
     if (!one || !two) throw new Error("unreachable");
     await one.kubectl(["create", "namespace", "only-one"]);
     expect(await two.kubectl(["get", "namespaces", "-o", "name"])).not.toContain("only-one");
     await one.powerOff("node1");
     expect(await one.arping(CLIENT, "172.20.0.11")).toEqual([]);
-    await eventually(async () => expect(await two.arping(CLIENT, "172.20.0.11")).toHaveLength(1), { ...WITHIN, what: "the other lab's node to answer" });
+    await eventually(async () => expect(await two.arping(CLIENT, "172.20.0.11")).toHaveLength(1), {
+      ...WITHIN,
+      what: "the other lab's node to answer",
+    });
     await one.down();
     expect(await two.kubectl(["get", "nodes", "-o", "name"])).toBe("node/node1\n");
     await two.down();
@@ -34,10 +39,18 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
 
   it("is cleaned up by the next up, and nothing else is touched", async () => {
     const script = `import { Lab } from ${JSON.stringify(`${import.meta.dirname}/lab.ts`)}; await Lab.up({ name: "${name}", nodes: 1 }); console.log("up"); setInterval(() => 0, 1000);`;
-    const starter = spawn(NODE, ["--input-type=module", "-e", script], { stdio: ["ignore", "pipe", "inherit"] });
+    const starter = spawn(NODE, ["--input-type=module", "-e", script], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
     await new Promise((resolve) => starter.stdout.once("data", resolve));
     const left = Cluster.find(name)?.processes.list() ?? [];
-    expect(left.map((record) => record.name).sort()).toEqual(["apiserver", "controller-manager", "etcd", "kube-proxy-node1", "player"]);
+    expect(left.map((record) => record.name).sort()).toEqual([
+      "apiserver",
+      "controller-manager",
+      "etcd",
+      "kube-proxy-node1",
+      "player",
+    ]);
     await expect(Lab.up({ name, nodes: 1 })).rejects.toThrow(/already running/);
     starter.kill("SIGKILL");
     await new Promise((resolve) => starter.once("exit", resolve));
@@ -58,7 +71,10 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
     expect(record).toBeDefined();
     // A record of an ended process whose number the kernel has used again.
     const { writeFileSync } = await import("node:fs");
-    writeFileSync(`${cluster.folder.path}/processes/stranger.json`, JSON.stringify({ ...record, startTime: "1" }));
+    writeFileSync(
+      `${cluster.folder.path}/processes/stranger.json`,
+      JSON.stringify({ ...record, startTime: "1" }),
+    );
     await Cluster.remove(name);
     expect(bystander.exitCode).toBeNull();
     expect(bystander.signalCode).toBeNull();

@@ -4,7 +4,13 @@ import { dirname, join } from "node:path";
 import type { BackendAnswer } from "./backend-server.ts";
 import { type Capture, startCapture } from "./capture.ts";
 import { Cluster } from "./cluster.ts";
-import { type HeraldOptions, CRD_FOLDER, checkHeraldBuilt, heraldNamespace, heraldWorkloads } from "./herald.ts";
+import {
+  type HeraldOptions,
+  CRD_FOLDER,
+  checkHeraldBuilt,
+  heraldNamespace,
+  heraldWorkloads,
+} from "./herald.ts";
 import { UPSTREAM_HOST, hostsOf, nodeNames } from "./hosts.ts";
 import { HERALD_NAMESPACE } from "./pods.ts";
 import { poll } from "./poll.ts";
@@ -15,7 +21,10 @@ export type { BackendAnswer } from "./backend-server.ts";
 export type { Capture } from "./capture.ts";
 export { poll } from "./poll.ts";
 
-/** Default timeout of a command. It's longer than helm had to wait for an API server without CPU time. */
+/**
+ * Default timeout of a command. It's longer than helm had to wait for an API server without CPU
+ * time.
+ */
 const COMMAND_BUDGET_MS = 300_000;
 /** Maximum pause of arping on a busy machine. */
 const ARPING_PATIENCE_SECONDS = 10;
@@ -60,12 +69,19 @@ export class Lab {
 
   /**
    * Starts a lab, and waits until its Nodes are Ready.
-   * @param options By default, `nodes` is 3 and `name` is `lab`. A lab with `stays` continues after this process. Others are
-   * removed by the next `up` if this process was killed.
+   *
+   * @param options By default, `nodes` is 3 and `name` is `lab`. A lab with `stays` continues after
+   *   this process. Others are removed by the next `up` if this process was killed.
    * @throws LabUnavailable when this machine can't run one, or one with this name is running.
    */
-  static async up(options: { readonly name?: string; readonly nodes?: number; readonly stays?: boolean } = {}): Promise<Lab> {
-    const lab = new Lab(await Cluster.create(options.name ?? "lab", options.nodes ?? 3, { stays: options.stays ?? false }));
+  static async up(
+    options: { readonly name?: string; readonly nodes?: number; readonly stays?: boolean } = {},
+  ): Promise<Lab> {
+    const lab = new Lab(
+      await Cluster.create(options.name ?? "lab", options.nodes ?? 3, {
+        stays: options.stays ?? false,
+      }),
+    );
     try {
       await lab.waitForNodes();
     } catch (error) {
@@ -102,20 +118,32 @@ export class Lab {
 
   /**
    * Runs kubectl as the lab's administrator and returns its output.
+   *
    * @throws Error with kubectl's message when it fails.
    */
   async kubectl(args: readonly string[], options: CommandOptions = {}): Promise<string> {
-    const argv = [programPath("kubectl"), `--kubeconfig=${this.cluster.folder.kubeconfig}`, ...args];
+    const argv = [
+      programPath("kubectl"),
+      `--kubeconfig=${this.cluster.folder.kubeconfig}`,
+      ...args,
+    ];
     const result = await this.exec("control", argv, options);
     if (result.code !== 0) throw new Error(`kubectl ${args.join(" ")}: ${result.stderr.trim()}`);
     return result.stdout;
   }
 
-  /** Runs `kubectl herald` as the lab's administrator. An error of the command is a result, not an exception. */
+  /**
+   * Runs `kubectl herald` as the lab's administrator. An error of the command is a result, not an
+   * exception.
+   */
   herald(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     // The plugin calls kubectl.
     const path = `PATH=${dirname(programPath("kubectl"))}:${searchPath()}`;
-    return this.exec("control", ["env", path, PLUGIN, ...args, `--kubeconfig=${this.cluster.folder.kubeconfig}`], options);
+    return this.exec(
+      "control",
+      ["env", path, PLUGIN, ...args, `--kubeconfig=${this.cluster.folder.kubeconfig}`],
+      options,
+    );
   }
 
   /** Applies objects in YAML or JSON, separated by `---` lines. */
@@ -123,42 +151,86 @@ export class Lab {
     await this.kubectl(["apply", "-f", "-"], { input: yaml });
   }
 
-  /** One object as the API has it. @throws Error when there is none. */
+  /**
+   * One object as the API has it.
+   *
+   * @throws Error when there is none.
+   */
   async get(kind: string, namespace: string, name: string): Promise<unknown> {
     return JSON.parse(await this.kubectl(["get", kind, name, "-n", namespace, "-o", "json"]));
   }
 
   /** Runs a command on a host. An error of the command is a result, not an exception. */
-  exec(host: string, argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
+  exec(
+    host: string,
+    argv: readonly string[],
+    options: CommandOptions = {},
+  ): Promise<CommandResult> {
     return runCommand(nsenterArgv(this.namespace(host), argv), options);
   }
 
   /**
-   * Sends ARP requests for an IPv4 address, and returns the MACs in the answers, in lower case. Empty if there was no
-   * answer. Takes up to a second per request.
+   * Sends ARP requests for an IPv4 address, and returns the MACs in the answers, in lower case.
+   * Empty if there was no answer. Takes up to a second per request.
    */
-  async arping(host: string, address: string, options: { readonly count?: number } = {}): Promise<string[]> {
+  async arping(
+    host: string,
+    address: string,
+    options: { readonly count?: number } = {},
+  ): Promise<string[]> {
     const { count = 1 } = options;
-    const { stdout } = await this.exec(host, [programPath("arping"), "-i", "eth0", "-c", String(count), "-W", "0.3", "-w", String(count + ARPING_PATIENCE_SECONDS), "-r", address]);
-    return stdout.split("\n").map((line) => line.trim().toLowerCase()).filter((line) => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(line));
+    const { stdout } = await this.exec(host, [
+      programPath("arping"),
+      "-i",
+      "eth0",
+      "-c",
+      String(count),
+      "-W",
+      "0.3",
+      "-w",
+      String(count + ARPING_PATIENCE_SECONDS),
+      "-r",
+      address,
+    ]);
+    return stdout
+      .split("\n")
+      .map((line) => line.trim().toLowerCase())
+      .filter((line) => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(line));
   }
 
   /**
-   * Sends a request to a backend over a new connection. @throws Error when there is no answer within 5 s, or it isn't from
+   * Sends a request to a backend over a new connection.
+   *
+   * @throws Error when there is no answer within 5 s, or it isn't from
    * one of the lab's backends.
    */
   async curl(host: string, url: string): Promise<BackendAnswer> {
-    const result = await this.exec(host, [programPath("curl"), "-sS", "-g", "--max-time", "5", url]);
+    const result = await this.exec(host, [
+      programPath("curl"),
+      "-sS",
+      "-g",
+      "--max-time",
+      "5",
+      url,
+    ]);
     if (result.code !== 0) throw new Error(`curl ${url} from ${host}: ${result.stderr.trim()}`);
     return JSON.parse(result.stdout) as BackendAnswer;
   }
 
   /**
-   * Starts a capture on an interface of a host, by default eth0. @param filter in tcpdump's syntax.
+   * Starts a capture on an interface of a host, by default eth0.
+   *
+   * @param filter in tcpdump's syntax.
    * @returns when tcpdump is ready. `stop` returns one line of text per frame.
    */
   async capture(host: string, filter: string, card?: string): Promise<Capture> {
-    const capture = await startCapture({ namespace: this.namespace(host), host, filter, folder: this.cluster.folder.captures, ...(card === undefined ? {} : { card }) });
+    const capture = await startCapture({
+      namespace: this.namespace(host),
+      host,
+      filter,
+      folder: this.cluster.folder.captures,
+      ...(card === undefined ? {} : { card }),
+    });
     this.#captures.push(capture);
     return capture;
   }
@@ -171,43 +243,85 @@ export class Lab {
   }
 
   /** Applies Herald's definitions and workloads, and waits until every pod of them is Ready. */
-  async startHerald(options: HeraldOptions = {}, say: (line: string) => void = () => undefined): Promise<void> {
+  async startHerald(
+    options: HeraldOptions = {},
+    say: (line: string) => void = () => undefined,
+  ): Promise<void> {
     checkHeraldBuilt();
     await this.apply(JSON.stringify(heraldNamespace()));
     await this.kubectl(["apply", "--server-side", "--force-conflicts", "-f", CRD_FOLDER]);
-    await this.kubectl(["wait", "--for=condition=Established", "--timeout=90s", "-f", CRD_FOLDER], { timeoutMs: 95_000 });
-    await this.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items: heraldWorkloads(options) }));
+    await this.kubectl(["wait", "--for=condition=Established", "--timeout=90s", "-f", CRD_FOLDER], {
+      timeoutMs: 95_000,
+    });
+    await this.apply(
+      JSON.stringify({ apiVersion: "v1", kind: "List", items: heraldWorkloads(options) }),
+    );
     try {
       await this.#waitForHerald(options.controllers ?? 2, say);
     } catch (error) {
-      throw new Error(`${error instanceof Error ? error.message : String(error)}\n${this.#lastWords()}`, { cause: error });
+      throw new Error(
+        `${error instanceof Error ? error.message : String(error)}\n${this.#lastWords()}`,
+        { cause: error },
+      );
     }
   }
 
   async #waitForHerald(controllers: number, say: (line: string) => void): Promise<void> {
     let said = "";
-    await poll(async () => {
-      const text = await this.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", `jsonpath={range .items[*]}{.metadata.labels.app\\.kubernetes\\.io/component} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`]);
-      const pods = text.split("\n").filter((line) => line !== "");
-      const ready = (component: string): number => pods.filter((line) => line === `${component} True`).length;
-      const line = `controllers ready: ${ready("controller")}, speakers ready: ${ready("speaker")}`;
-      if (line !== said) say(line);
-      said = line;
-      return ready("controller") === controllers && ready("speaker") >= this.nodes.length;
-    }, { timeoutMs: 120_000, intervalMs: 300, what: `Herald's pods to be Ready (logs in ${this.logFolder})` });
+    await poll(
+      async () => {
+        const text = await this.kubectl([
+          "get",
+          "pods",
+          "-n",
+          HERALD_NAMESPACE,
+          "-o",
+          `jsonpath={range .items[*]}{.metadata.labels.app\\.kubernetes\\.io/component} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`,
+        ]);
+        const pods = text.split("\n").filter((line) => line !== "");
+        const ready = (component: string): number =>
+          pods.filter((line) => line === `${component} True`).length;
+        const line = `controllers ready: ${ready("controller")}, speakers ready: ${ready("speaker")}`;
+        if (line !== said) say(line);
+        said = line;
+        return ready("controller") === controllers && ready("speaker") >= this.nodes.length;
+      },
+      {
+        timeoutMs: 120_000,
+        intervalMs: 300,
+        what: `Herald's pods to be Ready (logs in ${this.logFolder})`,
+      },
+    );
   }
 
   /** The last line in the log of each of Herald's programs, for error messages. */
   #lastWords(): string {
-    const files = readdirSync(this.logFolder).filter((file) => /^(controller|speaker)-node/.test(file)).sort();
-    return files.map((file) => `${file}: ${readFileSync(join(this.logFolder, file), "utf8").trimEnd().split("\n").at(-1) ?? ""}`).join("\n");
+    const files = readdirSync(this.logFolder)
+      .filter((file) => /^(controller|speaker)-node/.test(file))
+      .sort();
+    return files
+      .map(
+        (file) =>
+          `${file}: ${readFileSync(join(this.logFolder, file), "utf8").trimEnd().split("\n").at(-1) ?? ""}`,
+      )
+      .join("\n");
   }
 
   /** Deletes Herald's workloads and waits until its pods are gone. The user's resources stay. */
   async stopHerald(): Promise<void> {
-    await this.kubectl(["delete", "deployment/controller", "daemonset/speaker", "-n", HERALD_NAMESPACE, "--ignore-not-found"]);
-    await poll(async () => (await this.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", "name"])).trim() === "",
-      { timeoutMs: 90_000, what: "Herald's pods to be gone" });
+    await this.kubectl([
+      "delete",
+      "deployment/controller",
+      "daemonset/speaker",
+      "-n",
+      HERALD_NAMESPACE,
+      "--ignore-not-found",
+    ]);
+    await poll(
+      async () =>
+        (await this.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", "name"])).trim() === "",
+      { timeoutMs: 90_000, what: "Herald's pods to be gone" },
+    );
   }
 
   powerOff(node: string): Promise<void> {
@@ -263,18 +377,31 @@ export class Lab {
   /** Waits until the Node's Ready condition has this status. */
   async waitForNode(node: string, ready: "True" | "Unknown", timeoutMs = 120_000): Promise<void> {
     // `kubectl wait` fails at once if the Node isn't registered yet.
-    const status = (): Promise<string> => this.kubectl(["get", "node", node, "--ignore-not-found", "-o", 'jsonpath={.status.conditions[?(@.type=="Ready")].status}']);
-    await poll(async () => (await status()) === ready, { timeoutMs, what: `${node} to have the condition Ready=${ready}` });
+    const status = (): Promise<string> =>
+      this.kubectl([
+        "get",
+        "node",
+        node,
+        "--ignore-not-found",
+        "-o",
+        'jsonpath={.status.conditions[?(@.type=="Ready")].status}',
+      ]);
+    await poll(async () => (await status()) === ready, {
+      timeoutMs,
+      what: `${node} to have the condition Ready=${ready}`,
+    });
   }
 
   /**
-   * Stops the lab and removes it. After a failed run, its logs and captures are kept in a separate directory, whose path is
-   * printed.
+   * Stops the lab and removes it. After a failed run, its logs and captures are kept in a separate
+   * directory, whose path is printed.
    */
   async down(options: { readonly failed?: boolean } = {}): Promise<void> {
     for (const capture of this.#captures) await capture.stop().catch(() => []);
     await this.cluster.stop();
-    if (options.failed === true) console.error(`lab ${this.name}: logs kept in ${this.#keepLogs()}`);
+    if (options.failed === true) {
+      console.error(`lab ${this.name}: logs kept in ${this.#keepLogs()}`);
+    }
     await Cluster.remove(this.name);
   }
 
@@ -283,7 +410,10 @@ export class Lab {
     rmSync(kept, { recursive: true, force: true });
     mkdirSync(kept, { recursive: true });
     const { logs, captures } = this.cluster.folder;
-    for (const [from, to] of [[logs, "logs"], [captures, "captures"]] as const) {
+    for (const [from, to] of [
+      [logs, "logs"],
+      [captures, "captures"],
+    ] as const) {
       try {
         renameSync(from, join(kept, to));
       } catch {
@@ -295,10 +425,18 @@ export class Lab {
 
   /** Waits until this number of Nodes is Ready. */
   protected async waitForNodes(count = this.nodes.length): Promise<void> {
-    await poll(async () => {
-      const text = await this.kubectl(["get", "nodes", "-o", `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`]).catch(() => "");
-      return text.split("\n").filter((line) => line === "True").length >= count;
-    }, { timeoutMs: 120_000, intervalMs: 150, what: "the Nodes to be Ready" });
+    await poll(
+      async () => {
+        const text = await this.kubectl([
+          "get",
+          "nodes",
+          "-o",
+          `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`,
+        ]).catch(() => "");
+        return text.split("\n").filter((line) => line === "True").length >= count;
+      },
+      { timeoutMs: 120_000, intervalMs: 150, what: "the Nodes to be Ready" },
+    );
   }
 }
 
@@ -308,7 +446,10 @@ export const CLIENT = UPSTREAM_HOST;
 /** Runs nsenter with these arguments. An error of the command is a result, not an exception. */
 function runCommand(argv: readonly string[], options: CommandOptions): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
-    const child = spawn("nsenter", argv, { stdio: ["pipe", "pipe", "pipe"], env: { ...process.env, PATH: searchPath() } });
+    const child = spawn("nsenter", argv, {
+      stdio: ["pipe", "pipe", "pipe"],
+      env: { ...process.env, PATH: searchPath() },
+    });
     const { timeoutMs = COMMAND_BUDGET_MS } = options;
     let stdout = "";
     let stderr = "";

@@ -1,8 +1,19 @@
-/** Compares the leaders in ServiceL2Status with the ARP answers in the network, and checks that they stay the same. */
+/**
+ * Compares the leaders in ServiceL2Status with the ARP answers in the network, and checks that they
+ * stay the same.
+ */
 import assert from "node:assert/strict";
 import { eventually } from "./eventually.ts";
 import { CLIENT, type Lab } from "./lab.ts";
-import { WITHIN, answeringLeader, expectAddress, expectAnswerFrom, l2StatusesOf, leaderOf, untilAnswerFrom } from "./observe.ts";
+import {
+  WITHIN,
+  answeringLeader,
+  expectAddress,
+  expectAnswerFrom,
+  l2StatusesOf,
+  leaderOf,
+  untilAnswerFrom,
+} from "./observe.ts";
 import { pause } from "./poll.ts";
 import { Heartbeats } from "./stalls.ts";
 
@@ -15,25 +26,58 @@ export interface Leadership {
 }
 
 /** Waits until every Service has its address and exactly one ServiceL2Status. */
-export async function settledLeaders(lab: Lab, names: readonly string[]): Promise<Map<string, Leadership>> {
+export async function settledLeaders(
+  lab: Lab,
+  names: readonly string[],
+): Promise<Map<string, Leadership>> {
   const addresses = new Map<string, string>();
   for (const name of names) addresses.set(name, await expectAddress(lab, name));
-  return eventually(async () => {
-    const statuses = (await l2StatusesOf(lab)).filter(({ status }) => status !== undefined && addresses.has(status.serviceName));
-    assert.equal(statuses.length, names.length, `${statuses.length} ServiceL2Statuses of ${names.length} Services: ${statuses.map(({ status }) => `${status?.serviceName} ${status?.node}`).join(", ")}`);
-    const leaders = new Map(statuses.map(({ metadata, status }) => [status?.serviceName ?? "", { address: addresses.get(status?.serviceName ?? "") ?? "", node: status?.node ?? "", object: metadata.name }]));
-    assert.equal(leaders.size, names.length);
-    return leaders;
-  }, { ...WITHIN, what: "one ServiceL2Status for each" });
+  return eventually(
+    async () => {
+      const statuses = (await l2StatusesOf(lab)).filter(
+        ({ status }) => status !== undefined && addresses.has(status.serviceName),
+      );
+      assert.equal(
+        statuses.length,
+        names.length,
+        `${statuses.length} ServiceL2Statuses of ${names.length} Services: ${statuses.map(({ status }) => `${status?.serviceName} ${status?.node}`).join(", ")}`,
+      );
+      const leaders = new Map(
+        statuses.map(({ metadata, status }) => [
+          status?.serviceName ?? "",
+          {
+            address: addresses.get(status?.serviceName ?? "") ?? "",
+            node: status?.node ?? "",
+            object: metadata.name,
+          },
+        ]),
+      );
+      assert.equal(leaders.size, names.length);
+      return leaders;
+    },
+    { ...WITHIN, what: "one ServiceL2Status for each" },
+  );
 }
 
-/** Waits until statuses and answers agree, while both can still change. @returns the leaders then */
-export async function expectAnswersAsTold(lab: Lab, names: readonly string[]): Promise<Map<string, Leadership>> {
-  return eventually(async () => {
-    const leaders = await settledLeaders(lab, names);
-    await askEach([...leaders.values()], ({ address, node }) => expectAnswerFrom(lab, address, node));
-    return leaders;
-  }, { timeoutMs: 120_000, what: "every address is answered by the node that its status names" });
+/**
+ * Waits until statuses and answers agree, while both can still change.
+ *
+ * @returns the leaders then
+ */
+export async function expectAnswersAsTold(
+  lab: Lab,
+  names: readonly string[],
+): Promise<Map<string, Leadership>> {
+  return eventually(
+    async () => {
+      const leaders = await settledLeaders(lab, names);
+      await askEach([...leaders.values()], ({ address, node }) =>
+        expectAnswerFrom(lab, address, node),
+      );
+      return leaders;
+    },
+    { timeoutMs: 120_000, what: "every address is answered by the node that its status names" },
+  );
 }
 
 /** A few at a time, because the client's arping processes share two cores with everything else. */
@@ -46,16 +90,28 @@ async function askEach<T>(all: readonly T[], ask: (each: T) => Promise<void>): P
 }
 
 /** Waits until another node than these leads the Service. */
-export async function leaderOtherThan(lab: Lab, name: string, others: readonly string[]): Promise<string> {
-  return eventually(async () => {
-    const leader = await leaderOf(lab, name);
-    assert.ok(leader !== undefined && !others.includes(leader), `still ${leader}`);
-    return leader;
-  }, { ...WITHIN, what: `a leader that is not ${others.join(" or ")}` });
+export async function leaderOtherThan(
+  lab: Lab,
+  name: string,
+  others: readonly string[],
+): Promise<string> {
+  return eventually(
+    async () => {
+      const leader = await leaderOf(lab, name);
+      assert.ok(leader !== undefined && !others.includes(leader), `still ${leader}`);
+      return leader;
+    },
+    { ...WITHIN, what: `a leader that is not ${others.join(" or ")}` },
+  );
 }
 
 /** Waits until another node than these leads the Service and is the only one that answers. */
-export async function answererOtherThan(lab: Lab, name: string, address: string, others: readonly string[]): Promise<string> {
+export async function answererOtherThan(
+  lab: Lab,
+  name: string,
+  address: string,
+  others: readonly string[],
+): Promise<string> {
   return answeringLeader(lab, name, address, (node) => !others.includes(node));
 }
 
@@ -63,10 +119,18 @@ export async function answererOtherThan(lab: Lab, name: string, address: string,
 const QUIET_MS = 3000;
 
 /**
- * Only this node answers and leads for some time. A missing answer is fine. If a speaker was paused for too
- * long meanwhile, this is printed, and it's enough that one node leads and answers in the end.
+ * Only this node answers and leads for some time. A missing answer is fine. If a speaker was paused
+ * for too long meanwhile, this is printed, and it's enough that one node leads and answers in the
+ * end.
  */
-export async function expectStays(lab: Lab, { name, address, node }: { readonly name: string; readonly address: string; readonly node: string }): Promise<void> {
+export async function expectStays(
+  lab: Lab,
+  {
+    name,
+    address,
+    node,
+  }: { readonly name: string; readonly address: string; readonly node: string },
+): Promise<void> {
   const heartbeats = await Heartbeats.start(lab);
   const mac = await lab.nodeMac(node);
   let stayed = false;

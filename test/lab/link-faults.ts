@@ -8,12 +8,15 @@ const run = promisify(execFile);
 const API_PORT = 6443;
 
 /**
- * Faults on the links of the switch. Packets between a node and the API server can be dropped, so that connections stay open
- * but silent. A share of all frames can be lost, in each direction.
+ * Faults on the links of the switch. Packets between a node and the API server can be dropped, so
+ * that connections stay open but silent. A share of all frames can be lost, in each direction.
  */
 export async function dropApi(lab: string, node: string): Promise<void> {
   const control = hostsOf(0).find(({ name }) => name === CONTROL_HOST);
-  const families = [["ip", control?.ipv4], ["ip6", control?.ipv6]] as const;
+  const families = [
+    ["ip", control?.ipv4],
+    ["ip6", control?.ipv6],
+  ] as const;
   await nft(lab, [
     ...API_TABLE,
     "flush chain bridge labapi forward",
@@ -25,29 +28,42 @@ export async function dropApi(lab: string, node: string): Promise<void> {
   ]);
 }
 
-/** Drops this share of the frames on the links of these hosts, in both directions. Replaces the previous share. 0 ends it. */
-export async function setLoss(lab: string, percent: number, hosts: readonly string[]): Promise<void> {
+/**
+ * Drops this share of the frames on the links of these hosts, in both directions. Replaces the
+ * previous share. 0 ends it.
+ */
+export async function setLoss(
+  lab: string,
+  percent: number,
+  hosts: readonly string[],
+): Promise<void> {
   if (!(percent >= 0 && percent <= 100)) throw new Error(`${percent} % cannot be lost`);
   const share = Math.round(percent * 100);
   await nft(lab, [
     "add table bridge labloss",
     "delete table bridge labloss",
-    ...(share === 0 || hosts.length === 0 ? [] : [
-      ...LOSS_TABLE,
-      "add chain bridge labloss out { type filter hook prerouting priority 0; }",
-      "add chain bridge labloss in { type filter hook postrouting priority 0; }",
-      `add rule bridge labloss out iifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
-      `add rule bridge labloss in oifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
-      `add element bridge labloss lossy { ${hosts.map((host) => `"${host}"`).join(", ")} }`,
-    ]),
+    ...(share === 0 || hosts.length === 0
+      ? []
+      : [
+          ...LOSS_TABLE,
+          "add chain bridge labloss out { type filter hook prerouting priority 0; }",
+          "add chain bridge labloss in { type filter hook postrouting priority 0; }",
+          `add rule bridge labloss out iifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
+          `add rule bridge labloss in oifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
+          `add element bridge labloss lossy { ${hosts.map((host) => `"${host}"`).join(", ")} }`,
+        ]),
   ]);
 }
 
 /**
- * The switch passes no frames for this time, and its ports keep their carrier. The kernel ends the fault, so it has the exact
- * length on a busy machine too.
+ * The switch passes no frames for this time, and its ports keep their carrier. The kernel ends the
+ * fault, so it has the exact length on a busy machine too.
  */
-export async function silenceSwitch(lab: string, hosts: readonly string[], ms: number): Promise<void> {
+export async function silenceSwitch(
+  lab: string,
+  hosts: readonly string[],
+  ms: number,
+): Promise<void> {
   await nft(lab, [
     "add table bridge labsilence",
     "delete table bridge labsilence",
@@ -59,7 +75,10 @@ export async function silenceSwitch(lab: string, hosts: readonly string[], ms: n
   ]);
 }
 
-/** Drops the forwarded frames that match one of these nft expressions, such as `udp dport 7947`. Replaces the previous ones. */
+/**
+ * Drops the forwarded frames that match one of these nft expressions, such as `udp dport 7947`.
+ * Replaces the previous ones.
+ */
 export async function dropMatching(lab: string, matches: readonly string[]): Promise<void> {
   await nft(lab, [
     "add table bridge labmatch",
@@ -73,15 +92,32 @@ export async function dropMatching(lab: string, matches: readonly string[]): Pro
 /** Takes these faults off the links of a node. */
 export async function mendLink(lab: string, node: string): Promise<void> {
   // Deleting a missing element fails the whole batch, but adding an existing one doesn't.
-  const forget = (set: string): string[] => [`add element ${set} { "${node}" }`, `delete element ${set} { "${node}" }`];
-  await nft(lab, [...API_TABLE, ...forget("bridge labapi silent"), ...LOSS_TABLE, ...forget("bridge labloss lossy")]);
+  const forget = (set: string): string[] => [
+    `add element ${set} { "${node}" }`,
+    `delete element ${set} { "${node}" }`,
+  ];
+  await nft(lab, [
+    ...API_TABLE,
+    ...forget("bridge labapi silent"),
+    ...LOSS_TABLE,
+    ...forget("bridge labloss lossy"),
+  ]);
 }
 
-const API_TABLE = ["add table bridge labapi", "add set bridge labapi silent { type ifname; }", "add chain bridge labapi forward { type filter hook forward priority 1; }"];
+const API_TABLE = [
+  "add table bridge labapi",
+  "add set bridge labapi silent { type ifname; }",
+  "add chain bridge labapi forward { type filter hook forward priority 1; }",
+];
 const LOSS_TABLE = ["add table bridge labloss", "add set bridge labloss lossy { type ifname; }"];
 
 async function nft(lab: string, lines: readonly string[]): Promise<void> {
-  const child = run("nsenter", [`--net=/run/netns/${namespaceOf(lab, "switch")}`, "nft", "-f", "-"]);
+  const child = run("nsenter", [
+    `--net=/run/netns/${namespaceOf(lab, "switch")}`,
+    "nft",
+    "-f",
+    "-",
+  ]);
   child.child.stdin?.end(`${lines.join("\n")}\n`);
   await child;
 }

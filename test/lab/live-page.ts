@@ -29,11 +29,26 @@ export class LivePage {
   static async open(lab: Lab): Promise<LivePage> {
     const namespace = lab.namespace(CONTROL_HOST);
     const program = join(process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist"), "kubectl-herald");
-    const command = spawn("nsenter", nsenterArgv(namespace, [NODE, program, "ui", `--kubeconfig=${labFolder(lab.name).kubeconfig}`]), { stdio: ["ignore", "pipe", "inherit"] });
-    const [output] = (await once(command.stdout, "data", { signal: AbortSignal.timeout(60_000) })) as [Buffer];
+    const command = spawn(
+      "nsenter",
+      nsenterArgv(namespace, [
+        NODE,
+        program,
+        "ui",
+        `--kubeconfig=${labFolder(lab.name).kubeconfig}`,
+      ]),
+      { stdio: ["ignore", "pipe", "inherit"] },
+    );
+    const [output] = (await once(command.stdout, "data", {
+      signal: AbortSignal.timeout(60_000),
+    })) as [Buffer];
     const url = /http:\S+/.exec(output.toString())?.[0];
     if (url === undefined) throw new Error(`kubectl herald ui printed no address: ${output}`);
-    return new LivePage(command, await Browser.open(namespace, url), process.env["HERALD_PICTURES"] ?? lab.logFolder);
+    return new LivePage(
+      command,
+      await Browser.open(namespace, url),
+      process.env["HERALD_PICTURES"] ?? lab.logFolder,
+    );
   }
 
   /** The text that a user sees. */
@@ -46,14 +61,32 @@ export class LivePage {
   }
 
   async press(key: "Tab"): Promise<void> {
-    for (const type of ["keyDown", "keyUp"]) await this.#browser.send("Input.dispatchKeyEvent", { type, key, code: key, windowsVirtualKeyCode: 9 });
+    for (const type of ["keyDown", "keyUp"]) {
+      await this.#browser.send("Input.dispatchKeyEvent", {
+        type,
+        key,
+        code: key,
+        windowsVirtualKeyCode: 9,
+      });
+    }
   }
 
-  /** Writes live-page-SCHEME.png into the lab's logs, or into the directory HERALD_PICTURES. The picture in the documentation comes from here. */
+  /**
+   * Writes live-page-SCHEME.png into the lab's logs, or into the directory HERALD_PICTURES. The
+   * picture in the documentation comes from here.
+   */
   async takePicture(scheme: "light" | "dark"): Promise<void> {
-    await this.#browser.send("Emulation.setEmulatedMedia", { features: [{ name: "prefers-color-scheme", value: scheme }] });
-    const { data } = await this.#browser.send("Page.captureScreenshot", { captureBeyondViewport: true, clip: PICTURE });
-    writeFileSync(join(this.#pictures, `live-page-${scheme}.png`), Buffer.from(String(data), "base64"));
+    await this.#browser.send("Emulation.setEmulatedMedia", {
+      features: [{ name: "prefers-color-scheme", value: scheme }],
+    });
+    const { data } = await this.#browser.send("Page.captureScreenshot", {
+      captureBeyondViewport: true,
+      clip: PICTURE,
+    });
+    writeFileSync(
+      join(this.#pictures, `live-page-${scheme}.png`),
+      Buffer.from(String(data), "base64"),
+    );
   }
 
   /** Returns the errors that the browser reported. */

@@ -9,25 +9,49 @@ export const METRICS_PORT = { speaker: 9120, controller: 9121 } as const;
 type Program = { readonly node: string; readonly program: keyof typeof METRICS_PORT };
 
 /**
- * The complete /metrics of a program, read in its node's namespace with the lab's own token, which has all rights.
+ * The complete /metrics of a program, read in its node's namespace with the lab's own token, which
+ * has all rights.
+ *
  * @throws Error when there is no answer, or an error.
  */
 export async function metricsOf(lab: Lab, from: Program): Promise<string> {
   const url = `https://127.0.0.1:${METRICS_PORT[from.program]}/metrics`;
   // The programs create their own certificates, so the client can't check them.
-  const curl = ["curl", "-sS", "--fail-with-body", "--insecure", "--max-time", "10", "-H", `Authorization: Bearer ${readToken(labFolder(lab.name))}`, url];
+  const curl = [
+    "curl",
+    "-sS",
+    "--fail-with-body",
+    "--insecure",
+    "--max-time",
+    "10",
+    "-H",
+    `Authorization: Bearer ${readToken(labFolder(lab.name))}`,
+    url,
+  ];
   const { code, stdout, stderr } = await lab.exec(from.node, curl);
   assert.equal(code, 0, `${url} on ${from.node}: ${stderr} ${stdout}`);
   return stdout;
 }
 
 /**
- * One value from a program's /metrics: that of the series with this name and these labels. Undefined if there is none.
+ * One value from a program's /metrics: that of the series with this name and these labels.
+ * Undefined if there is none.
+ *
  * @throws Error when there is no answer, or an error.
  */
-export async function metricOf(lab: Lab, from: Program, name: string, labels: Readonly<Record<string, string>> = {}): Promise<number | undefined> {
+export async function metricOf(
+  lab: Lab,
+  from: Program,
+  name: string,
+  labels: Readonly<Record<string, string>> = {},
+): Promise<number | undefined> {
   const text = await metricsOf(lab, from);
   const pairs = Object.entries(labels).map(([label, value]) => `${label}="${value}"`);
-  const line = text.split("\n").find((candidate) => /^[^\s{]+/.exec(candidate)?.[0] === name && pairs.every((pair) => candidate.includes(pair)));
+  const line = text
+    .split("\n")
+    .find(
+      (candidate) =>
+        /^[^\s{]+/.exec(candidate)?.[0] === name && pairs.every((pair) => candidate.includes(pair)),
+    );
   return line === undefined ? undefined : Number(line.slice(line.lastIndexOf(" ") + 1));
 }

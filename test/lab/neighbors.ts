@@ -4,18 +4,41 @@ import { eventually } from "./eventually.ts";
 import { CLIENT, type Lab } from "./lab.ts";
 import { WITHIN } from "./observe.ts";
 
-/** MACs in the answers to the client's neighbor solicitation, in lower case. Empty if there was no answer. */
+/**
+ * MACs in the answers to the client's neighbor solicitation, in lower case. Empty if there was no
+ * answer.
+ */
 export async function askNeighbors(lab: Lab, address: string): Promise<string[]> {
   // Without -1, it waits for all answers to each request.
-  const { stdout } = await lab.exec(CLIENT, ["ndisc6", "-m", "-q", "-r", "3", "-w", "500", address, "eth0"]);
-  return stdout.split("\n").map((line) => line.trim().toLowerCase()).filter((line) => line !== "");
+  const { stdout } = await lab.exec(CLIENT, [
+    "ndisc6",
+    "-m",
+    "-q",
+    "-r",
+    "3",
+    "-w",
+    "500",
+    address,
+    "eth0",
+  ]);
+  return stdout
+    .split("\n")
+    .map((line) => line.trim().toLowerCase())
+    .filter((line) => line !== "");
 }
 
 /** Waits until exactly this node's MAC answers. */
 export async function expectNeighbor(lab: Lab, address: string, node: string): Promise<void> {
   const mac = await lab.nodeMac(node);
-  await eventually(async () => {
-    const macs = [...new Set(await askNeighbors(lab, address))];
-    assert.deepEqual(macs, [mac], `for ${address} answers ${macs.join(" and ") || "nobody"} instead of ${mac} of ${node}`);
-  }, { ...WITHIN, what: `${node} answers for ${address}` });
+  await eventually(
+    async () => {
+      const macs = [...new Set(await askNeighbors(lab, address))];
+      assert.deepEqual(
+        macs,
+        [mac],
+        `for ${address} answers ${macs.join(" and ") || "nobody"} instead of ${mac} of ${node}`,
+      );
+    },
+    { ...WITHIN, what: `${node} answers for ${address}` },
+  );
 }

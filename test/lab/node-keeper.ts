@@ -1,7 +1,7 @@
 import { type Api, ApiError } from "./api.ts";
 import { BACKEND_HOST, type Host } from "./hosts.ts";
-import { pause } from "./poll.ts";
 import { HOSTNAME_LABEL, type Node, isConditionTrue } from "./pods.ts";
+import { pause } from "./poll.ts";
 
 /** A quarter of the time in Kubernetes. This costs nothing in a lab, and shows a lost node sooner. */
 const LEASE_RENEWAL_MS = 4000;
@@ -9,8 +9,8 @@ const LEASE_RETRY_MS = 1000;
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
 /**
- * Simulates the part of the kubelet that maintains a Node. It registers the Node, reports that it's Ready, and renews its
- * Lease, unless the node has no power or can't reach the API server.
+ * Simulates the part of the kubelet that maintains a Node. It registers the Node, reports that it's
+ * Ready, and renews its Lease, unless the node has no power or can't reach the API server.
  */
 export class NodeKeeper {
   readonly host: Host;
@@ -77,12 +77,24 @@ export class NodeKeeper {
     });
     const resources = { cpu: "8", memory: "16Gi", pods: "200" };
     await this.#patchStatus({
-      addresses: [{ type: "InternalIP", address: ipv4 }, { type: "InternalIP", address: ipv6 }, { type: "Hostname", address: name }],
+      addresses: [
+        { type: "InternalIP", address: ipv4 },
+        { type: "InternalIP", address: ipv6 },
+        { type: "Hostname", address: name },
+      ],
       capacity: resources,
       allocatable: resources,
       nodeInfo: {
-        architecture: "amd64", bootID: "", containerRuntimeVersion: "lab://1", kernelVersion: "", kubeProxyVersion: "", kubeletVersion,
-        machineID: "", operatingSystem: "linux", osImage: "network namespace", systemUUID: "",
+        architecture: "amd64",
+        bootID: "",
+        containerRuntimeVersion: "lab://1",
+        kernelVersion: "",
+        kubeProxyVersion: "",
+        kubeletVersion,
+        machineID: "",
+        operatingSystem: "linux",
+        osImage: "network namespace",
+        systemUUID: "",
       },
       conditions: [this.#ready()],
     });
@@ -97,7 +109,9 @@ export class NodeKeeper {
   }
 
   async #renew(): Promise<void> {
-    await this.#api.call("PATCH", `${LEASES}/${this.host.name}`, { spec: { holderIdentity: this.host.name, renewTime: microTime() } });
+    await this.#api.call("PATCH", `${LEASES}/${this.host.name}`, {
+      spec: { holderIdentity: this.host.name, renewTime: microTime() },
+    });
   }
 
   async #sayReady(): Promise<void> {
@@ -106,7 +120,14 @@ export class NodeKeeper {
 
   #ready(): unknown {
     const now = new Date().toISOString();
-    return { type: "Ready", status: "True", reason: "KubeletReady", message: "the lab says so", lastHeartbeatTime: now, lastTransitionTime: now };
+    return {
+      type: "Ready",
+      status: "True",
+      reason: "KubeletReady",
+      message: "the lab says so",
+      lastHeartbeatTime: now,
+      lastTransitionTime: now,
+    };
   }
 
   async #patchStatus(status: unknown): Promise<void> {
@@ -126,7 +147,9 @@ export class NodeKeeper {
       await action();
       return true;
     } catch (error) {
-      console.log(`node ${this.host.name}: ${error instanceof Error ? error.message : String(error)}`);
+      console.log(
+        `node ${this.host.name}: ${error instanceof Error ? error.message : String(error)}`,
+      );
       return false;
     }
   }

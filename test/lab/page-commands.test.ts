@@ -24,8 +24,19 @@ NAME  AGE
 
 test("the blocks of a page have their headings, their file and their text without the list's indentation", () => {
   expect(pageBlocks(PAGE)).toEqual([
-    { language: "sh", text: "# a comment, not a heading\nmake image\n", headings: ["Guide", "Install"], line: 5 },
-    { language: "yaml", file: "pool.yaml", text: "kind: Pool\nspec:\n  size: 1\n", headings: ["Guide", "Install"], line: 11 },
+    {
+      language: "sh",
+      text: "# a comment, not a heading\nmake image\n",
+      headings: ["Guide", "Install"],
+      line: 5,
+    },
+    {
+      language: "yaml",
+      file: "pool.yaml",
+      text: "kind: Pool\nspec:\n  size: 1\n",
+      headings: ["Guide", "Install"],
+      line: 11,
+    },
     { language: "", text: "NAME  AGE\n", headings: ["Guide", "Remove"], line: 17 },
   ]);
 });

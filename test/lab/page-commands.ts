@@ -1,15 +1,25 @@
 /**
  * Runs the commands of a documentation page on the kind cluster, exactly as the page prints them:
  *
- *     const page = new PageCommands(lab, "docs/guides/upgrade.md", { "192.168.1.240": "172.20.255.200" });
- *     await page.run("Upgrade Herald");   // every command below that heading, in order; returns what they printed
+ *     const page = new PageCommands(lab, "docs/guides/upgrade.md", {
+ *       "192.168.1.240": "172.20.255.200",
+ *     });
+ *     await page.run("Upgrade Herald"); // every command below that heading, in order; returns what they printed
  *     page.close();
  *
- * In the page, a fenced block marked `sh` is run, and a block with `title="pool.yaml"` is saved as that file. Other blocks are
- * only read. The third argument lists the words that differ in the lab, such as addresses; each has to occur in what is run.
- * Commands run on the lab's client, in a directory with the files of the checkout. `ssh NODE` and `sudo` work there.
+ * In the page, a fenced block marked `sh` is run, and a block with `title="pool.yaml"` is saved as
+ * that file. Other blocks are only read. The third argument lists the words that differ in the lab,
+ * such as addresses; each has to occur in what is run. Commands run on the lab's client, in a
+ * directory with the files of the checkout. `ssh NODE` and `sudo` work there.
  */
-import { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { KindLab } from "../kind/kind-lab.ts";
@@ -32,22 +42,42 @@ export interface PageBlock {
 export function pageBlocks(markdown: string): PageBlock[] {
   const blocks: PageBlock[] = [];
   let headings: string[] = [];
-  let open: { readonly indent: string; readonly fence: string; readonly info: string; readonly line: number; readonly lines: string[] } | undefined;
+  let open:
+    | {
+        readonly indent: string;
+        readonly fence: string;
+        readonly info: string;
+        readonly line: number;
+        readonly lines: string[];
+      }
+    | undefined;
   for (const [index, line] of markdown.split("\n").entries()) {
     if (open !== undefined) {
       if (line.trim() !== open.fence) {
-        open.lines.push(line.startsWith(open.indent) ? line.slice(open.indent.length) : line.trimStart());
+        open.lines.push(
+          line.startsWith(open.indent) ? line.slice(open.indent.length) : line.trimStart(),
+        );
         continue;
       }
       const file = /\btitle="([^"]+)"/.exec(open.info)?.[1];
-      blocks.push({ language: open.info.split(" ")[0] ?? "", ...(file === undefined ? {} : { file }), text: open.lines.map((each) => `${each}\n`).join(""), headings, line: open.line });
+      blocks.push({
+        language: open.info.split(" ")[0] ?? "",
+        ...(file === undefined ? {} : { file }),
+        text: open.lines.map((each) => `${each}\n`).join(""),
+        headings,
+        line: open.line,
+      });
       open = undefined;
       continue;
     }
     const [, indent, fence, info = ""] = /^( *)(`{3,})(.*)$/.exec(line) ?? [];
-    if (indent !== undefined && fence !== undefined) open = { indent, fence, info: info.trim(), line: index + 1, lines: [] };
+    if (indent !== undefined && fence !== undefined) {
+      open = { indent, fence, info: info.trim(), line: index + 1, lines: [] };
+    }
     const [, marks, title] = /^(#+) +(.*?) *$/.exec(line) ?? [];
-    if (marks !== undefined && title !== undefined) headings = [...headings.slice(0, marks.length - 1), title];
+    if (marks !== undefined && title !== undefined) {
+      headings = [...headings.slice(0, marks.length - 1), title];
+    }
   }
   return blocks;
 }
@@ -67,22 +97,58 @@ export class PageCommands {
   constructor(lab: KindLab, page: string, replacements: Readonly<Record<string, string>> = {}) {
     this.#lab = lab;
     this.#page = page;
-    const blocks = pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")).filter(({ language, file }) => language === "sh" || file !== undefined);
+    const blocks = pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")).filter(
+      ({ language, file }) => language === "sh" || file !== undefined,
+    );
     for (const word of Object.keys(replacements)) {
-      if (!blocks.some(({ text }) => text.includes(word))) throw new Error(`No command or file of ${page} contains ${JSON.stringify(word)}: correct the replacements of the test.`);
+      if (!blocks.some(({ text }) => text.includes(word))) {
+        throw new Error(
+          `No command or file of ${page} contains ${JSON.stringify(word)}: correct the replacements of the test.`,
+        );
+      }
     }
-    this.#blocks = blocks.map((block) => ({ ...block, text: Object.entries(replacements).reduce((text, [word, inLab]) => text.replaceAll(word, inLab), block.text) }));
-    for (const entry of readdirSync(CHECKOUT)) symlinkSync(join(CHECKOUT, entry), join(this.#folder, entry));
+    this.#blocks = blocks.map((block) => ({
+      ...block,
+      text: Object.entries(replacements).reduce(
+        (text, [word, inLab]) => text.replaceAll(word, inLab),
+        block.text,
+      ),
+    }));
+    for (const entry of readdirSync(CHECKOUT)) {
+      symlinkSync(join(CHECKOUT, entry), join(this.#folder, entry));
+    }
   }
 
-  /** Saves the files below a heading, then runs the commands in one shell. @returns what they printed @throws Error with the output when one fails */
+  /**
+   * Saves the files below a heading, then runs the commands in one shell.
+   *
+   * @returns what they printed
+   * @throws Error with the output when one fails
+   */
   async run(heading: string): Promise<string> {
     const blocks = this.#blocks.filter(({ headings }) => headings.includes(heading));
-    if (blocks.length === 0) throw new Error(`${this.#page} has no commands below the heading ${JSON.stringify(heading)}.`);
-    for (const { file, text } of blocks) if (file !== undefined) writeFileSync(join(this.#folder, file), text);
-    const commands = blocks.filter(({ language }) => language === "sh").map(({ text }) => text).join("");
-    const { code, stdout, stderr } = await this.#lab.exec("client", ["bash", "-c", `${this.#preparation()}\nset -x\n${commands}`]);
-    if (code !== 0) throw new Error(`${this.#page}, ${JSON.stringify(heading)}: exit code ${code}\n${stdout}\n${stderr}`);
+    if (blocks.length === 0) {
+      throw new Error(
+        `${this.#page} has no commands below the heading ${JSON.stringify(heading)}.`,
+      );
+    }
+    for (const { file, text } of blocks) {
+      if (file !== undefined) writeFileSync(join(this.#folder, file), text);
+    }
+    const commands = blocks
+      .filter(({ language }) => language === "sh")
+      .map(({ text }) => text)
+      .join("");
+    const { code, stdout, stderr } = await this.#lab.exec("client", [
+      "bash",
+      "-c",
+      `${this.#preparation()}\nset -x\n${commands}`,
+    ]);
+    if (code !== 0) {
+      throw new Error(
+        `${this.#page}, ${JSON.stringify(heading)}: exit code ${code}\n${stdout}\n${stderr}`,
+      );
+    }
     return stdout;
   }
 

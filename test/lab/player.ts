@@ -7,15 +7,27 @@ import { NodeKeeper } from "./node-keeper.ts";
 import { PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
 import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
-import { type Node, type Pod, READY_ANNOTATION, chooseNode, componentOf, portsOf, programOf, requestedNode, runningStatus, statusSays } from "./pods.ts";
+import {
+  type Node,
+  type Pod,
+  READY_ANNOTATION,
+  chooseNode,
+  componentOf,
+  portsOf,
+  programOf,
+  requestedNode,
+  runningStatus,
+  statusSays,
+} from "./pods.ts";
 import { pause } from "./poll.ts";
 import { ProcessTable } from "./processes.ts";
 import { CHECKOUT, kubernetesVersion } from "./programs.ts";
 import { type LabFolder, type LabState, labFolder, readState } from "./state.ts";
 
 /**
- * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller manager have Ready Nodes and
- * running pods. It runs in the control host's namespace, and receives commands about failures on a unix socket.
+ * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
+ * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
+ * commands about failures on a unix socket.
  *
  * Usage: node player.ts LAB
  */
@@ -143,24 +155,31 @@ class Player {
     this.#play(uid);
   }
 
-  /** Processes the pod. This never happens twice at the same time. If the pod changes meanwhile, it's processed again. */
+  /**
+   * Processes the pod. This never happens twice at the same time. If the pod changes meanwhile,
+   * it's processed again.
+   */
   #play(uid: string): void {
     if (this.#turns.has(uid)) {
       this.#turns.set(uid, true);
       return;
     }
     this.#turns.set(uid, false);
-    void this.#turn(uid).catch((error: unknown) => {
-      // Another program did it first, or the API server is down.
-      if (!(error instanceof ApiError && (error.status === 404 || error.status === 409))) {
-        console.log(`${this.#pods.get(uid)?.metadata.name ?? uid}: ${error instanceof Error ? error.message : String(error)}`);
-        setTimeout(() => this.#play(uid), RETRY_MS);
-      }
-    }).finally(() => {
-      const again = this.#turns.get(uid);
-      this.#turns.delete(uid);
-      if (again) this.#play(uid);
-    });
+    void this.#turn(uid)
+      .catch((error: unknown) => {
+        // Another program did it first, or the API server is down.
+        if (!(error instanceof ApiError && (error.status === 404 || error.status === 409))) {
+          console.log(
+            `${this.#pods.get(uid)?.metadata.name ?? uid}: ${error instanceof Error ? error.message : String(error)}`,
+          );
+          setTimeout(() => this.#play(uid), RETRY_MS);
+        }
+      })
+      .finally(() => {
+        const again = this.#turns.get(uid);
+        this.#turns.delete(uid);
+        if (again) this.#play(uid);
+      });
   }
 
   async #turn(uid: string): Promise<void> {
@@ -168,7 +187,9 @@ class Player {
     if (!pod) return this.#clear(uid, 0);
     if (pod.spec.nodeName === undefined) return this.#bind(uid, pod);
     const keeper = this.#keepers.get(pod.spec.nodeName);
-    if (!keeper?.speaks || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") return;
+    if (!keeper?.speaks || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") {
+      return;
+    }
     if (pod.metadata.deletionTimestamp !== undefined) return this.#end(uid, pod, pod.spec.nodeName);
     const program = programOf(pod, this.#heraldFolder);
     if (program === undefined) await this.#serve(uid, pod, pod.spec.nodeName);
@@ -191,7 +212,12 @@ class Player {
     this.#bound.set(uid, node);
     const target = { apiVersion: "v1", kind: "Node", name: node };
     try {
-      await this.#api.call("POST", `${pathOf(pod)}/binding`, { apiVersion: "v1", kind: "Binding", metadata: { name: pod.metadata.name }, target });
+      await this.#api.call("POST", `${pathOf(pod)}/binding`, {
+        apiVersion: "v1",
+        kind: "Binding",
+        metadata: { name: pod.metadata.name },
+        target,
+      });
     } catch (error) {
       this.#bound.delete(uid);
       throw error;
@@ -212,7 +238,16 @@ class Player {
         return false;
       }
       const { kubeconfig } = this.#folder;
-      running = new PodProgram({ lab: this.#state.name, host, pod, program, kubeconfig, volumes, processes: this.#processes, changed: () => this.#play(uid) });
+      running = new PodProgram({
+        lab: this.#state.name,
+        host,
+        pod,
+        program,
+        kubeconfig,
+        volumes,
+        processes: this.#processes,
+        changed: () => this.#play(uid),
+      });
       this.#programs.set(uid, running);
     }
     if (!(componentOf(pod) === "speaker" && this.#heldSpeakers.has(host.name))) running.start();
@@ -223,12 +258,18 @@ class Player {
     const program = this.#programs.get(uid);
     const wantsReady = pod.metadata.annotations?.[READY_ANNOTATION] !== "false";
     const view = {
-      ips: program ? [host.ipv4, host.ipv6] : this.#backends.get(host.name)?.addressesOf(uid) ?? [],
+      ips: program
+        ? [host.ipv4, host.ipv6]
+        : (this.#backends.get(host.name)?.addressesOf(uid) ?? []),
       ready: wantsReady && (program?.ready ?? true),
       restarts: program?.restarts ?? this.#powerCuts.get(uid) ?? 0,
     };
     if (statusSays(pod, view)) return;
-    await this.#api.call("PATCH", `${pathOf(pod)}/status`, runningStatus(pod, host, view, new Date().toISOString()));
+    await this.#api.call(
+      "PATCH",
+      `${pathOf(pod)}/status`,
+      runningStatus(pod, host, view, new Date().toISOString()),
+    );
   }
 
   /** Stops a pod as a kubelet does: stops it, waits, and then deletes it from the API. */
@@ -259,11 +300,20 @@ function listen(player: Player, path: string): void {
   rmSync(path, { force: true });
   createServer((request, response) => {
     let text = "";
-    request.setEncoding("utf8").on("data", (chunk: string) => (text += chunk)).on("end", () => {
-      void Promise.resolve()
-        .then(() => player.obey(JSON.parse(text) as PlayerOrder))
-        .then(() => response.end("{}"), (error: unknown) => response.end(JSON.stringify({ error: error instanceof Error ? error.message : String(error) })));
-    });
+    request
+      .setEncoding("utf8")
+      .on("data", (chunk: string) => (text += chunk))
+      .on("end", () => {
+        void Promise.resolve()
+          .then(() => player.obey(JSON.parse(text) as PlayerOrder))
+          .then(
+            () => response.end("{}"),
+            (error: unknown) =>
+              response.end(
+                JSON.stringify({ error: error instanceof Error ? error.message : String(error) }),
+              ),
+          );
+      });
   }).listen(path);
 }
 

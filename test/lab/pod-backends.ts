@@ -5,8 +5,7 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import type { BackendEndpoint, BackendOrder } from "./backend-server.ts";
 import { type Host, POD_PREFIX_LENGTH, namespaceOf } from "./hosts.ts";
-import type { ProcessTable } from "./processes.ts";
-import { nsenterArgv } from "./processes.ts";
+import { nsenterArgv, type ProcessTable } from "./processes.ts";
 import { NODE } from "./programs.ts";
 import { podsHost } from "./topology.ts";
 
@@ -52,6 +51,7 @@ export class PodBackends {
 
   /**
    * Gives the pod its addresses, and returns when it answers on them.
+   *
    * @param pod name in the answers. `preferred` is the IPv4 address that the API already shows.
    * @throws Error when the node has no free address.
    */
@@ -90,7 +90,10 @@ export class PodBackends {
     });
   }
 
-  /** One change at a time: an address exists before a server listens on it, and is removed before another pod gets it. */
+  /**
+   * One change at a time: an address exists before a server listens on it, and is removed before
+   * another pod gets it.
+   */
   #inTurn(change: () => Promise<void>): Promise<void> {
     const done = this.#last.then(change);
     this.#last = done.catch(() => undefined);
@@ -117,7 +120,11 @@ export class PodBackends {
   #startServer(): ChildProcess {
     const name = `backend-${this.#host.name}`;
     const argv = [NODE, join(import.meta.dirname, "backend-server.ts")];
-    const child = spawn("nsenter", nsenterArgv(namespaceOf(this.#lab, podsHost(this.#host.name)), argv), { stdio: ["pipe", "pipe", "pipe"] });
+    const child = spawn(
+      "nsenter",
+      nsenterArgv(namespaceOf(this.#lab, podsHost(this.#host.name)), argv),
+      { stdio: ["pipe", "pipe", "pipe"] },
+    );
     child.stderr.on("data", (text) => appendFileSync(this.#processes.logPath(name), String(text)));
     // Writing to a killed server fails here. Its exit is handled separately.
     child.stdin.on("error", () => undefined);
@@ -135,12 +142,22 @@ export class PodBackends {
   #endpoints(): BackendEndpoint[] {
     return [...this.#placed.values()].flatMap((placed) =>
       this.#addresses(placed.number).flatMap((address) =>
-        placed.ports.map((port) => ({ pod: placed.pod, node: this.#host.name, address, port: port.port, protocol: port.protocol }))));
+        placed.ports.map((port) => ({
+          pod: placed.pod,
+          node: this.#host.name,
+          address,
+          port: port.port,
+          protocol: port.protocol,
+        })),
+      ),
+    );
   }
 
   #freeNumber(preferred: string | undefined): number {
     const taken = new Set([...this.#placed.values()].map((placed) => placed.number));
-    const asked = preferred?.startsWith(this.#host.pods?.ipv4Prefix ?? " ") ? Number(preferred.split(".")[3]) : 0;
+    const asked = preferred?.startsWith(this.#host.pods?.ipv4Prefix ?? " ")
+      ? Number(preferred.split(".")[3])
+      : 0;
     if (asked >= FIRST_POD && asked <= LAST_POD && !taken.has(asked)) return asked;
     for (let number = FIRST_POD; number <= LAST_POD; number += 1) {
       if (!taken.has(number)) return number;
@@ -158,12 +175,21 @@ export class PodBackends {
 
   #addressLines(verb: "replace" | "del", number: number): string[] {
     const [ipv4, ipv6] = this.#addresses(number);
-    return [`addr ${verb} ${ipv4}/${POD_PREFIX_LENGTH.ipv4} dev eth0`, `addr ${verb} ${ipv6}/${POD_PREFIX_LENGTH.ipv6} dev eth0`];
+    return [
+      `addr ${verb} ${ipv4}/${POD_PREFIX_LENGTH.ipv4} dev eth0`,
+      `addr ${verb} ${ipv6}/${POD_PREFIX_LENGTH.ipv6} dev eth0`,
+    ];
   }
 
   async #ip(lines: readonly string[]): Promise<void> {
     if (lines.length === 0) return;
-    const child = run("ip", ["-n", namespaceOf(this.#lab, podsHost(this.#host.name)), "-force", "-batch", "-"]);
+    const child = run("ip", [
+      "-n",
+      namespaceOf(this.#lab, podsHost(this.#host.name)),
+      "-force",
+      "-batch",
+      "-",
+    ]);
     child.child.stdin?.end(`${lines.join("\n")}\n`);
     await child;
   }

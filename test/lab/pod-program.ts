@@ -1,8 +1,20 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { API_SERVER_ADDRESS, type Host, namespaceOf } from "./hosts.ts";
-import { HERALD_NAMESPACE, type Pod, type ProgramOverride, componentOf, overrideOf } from "./pods.ts";
-import { type ProcessRecord, type ProcessTable, endProcess, nsenterArgv, signalProcess } from "./processes.ts";
+import {
+  HERALD_NAMESPACE,
+  type Pod,
+  type ProgramOverride,
+  componentOf,
+  overrideOf,
+} from "./pods.ts";
+import {
+  type ProcessRecord,
+  type ProcessTable,
+  endProcess,
+  nsenterArgv,
+  signalProcess,
+} from "./processes.ts";
 import { NODE, programPath } from "./programs.ts";
 
 const run = promisify(execFile);
@@ -128,7 +140,13 @@ export class PodProgram {
     const record = this.#record;
     const url = `http://127.0.0.1:${this.#healthPort()}/readyz`;
     const curl = [programPath("curl"), "-sf", "-o", "/dev/null", "--max-time", "2", url];
-    const ready = await run("nsenter", nsenterArgv(namespaceOf(this.#options.lab, this.#options.host.name), curl)).then(() => true, () => false);
+    const ready = await run(
+      "nsenter",
+      nsenterArgv(namespaceOf(this.#options.lab, this.#options.host.name), curl),
+    ).then(
+      () => true,
+      () => false,
+    );
     if (record === undefined || this.#record !== record) return;
     this.#setReady(ready);
     this.#scheduleProbe(ready ? SLOW_PROBE_MS : FAST_PROBE_MS);
@@ -171,7 +189,8 @@ export class PodProgram {
     for (const entry of pod.spec.containers[0]?.env ?? []) {
       const path = entry.valueFrom?.fieldRef?.fieldPath ?? "";
       const label = /^metadata\.labels\['(.+)'\]$/.exec(path)?.[1];
-      const value = entry.value ?? (label === undefined ? fields[path] : pod.metadata.labels?.[label] ?? "");
+      const value =
+        entry.value ?? (label === undefined ? fields[path] : (pod.metadata.labels?.[label] ?? ""));
       if (value !== undefined) environment[entry.name] = this.#onThisMachine(value);
     }
     return { ...environment, ...this.#override.env };
@@ -180,7 +199,9 @@ export class PodProgram {
   /** The real path of a file in one of the pod's volumes. Other texts stay the same. */
   #onThisMachine(value: string): string {
     for (const [mountPath, folder] of this.#options.volumes) {
-      if (value === mountPath || value.startsWith(`${mountPath}/`)) return folder + value.slice(mountPath.length);
+      if (value === mountPath || value.startsWith(`${mountPath}/`)) {
+        return folder + value.slice(mountPath.length);
+      }
     }
     return value;
   }

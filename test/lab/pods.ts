@@ -10,12 +10,20 @@ export interface Pod extends ApiObject {
     readonly affinity?: {
       readonly nodeAffinity?: {
         readonly requiredDuringSchedulingIgnoredDuringExecution?: {
-          readonly nodeSelectorTerms: readonly { readonly matchFields?: readonly { readonly key: string; readonly values?: readonly string[] }[] }[];
+          readonly nodeSelectorTerms: readonly {
+            readonly matchFields?: readonly {
+              readonly key: string;
+              readonly values?: readonly string[];
+            }[];
+          }[];
         };
       };
     };
     readonly containers: readonly PodContainer[];
-    readonly volumes?: readonly { readonly name: string; readonly secret?: { readonly secretName: string; readonly optional?: boolean } }[];
+    readonly volumes?: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string; readonly optional?: boolean };
+    }[];
     readonly terminationGracePeriodSeconds?: number;
   };
   readonly status?: {
@@ -23,7 +31,11 @@ export interface Pod extends ApiObject {
     readonly podIP?: string;
     readonly podIPs?: readonly { readonly ip: string }[];
     readonly startTime?: string;
-    readonly conditions?: readonly { readonly type: string; readonly status: string; readonly lastTransitionTime?: string }[];
+    readonly conditions?: readonly {
+      readonly type: string;
+      readonly status: string;
+      readonly lastTransitionTime?: string;
+    }[];
     readonly containerStatuses?: readonly { readonly restartCount: number }[];
   };
 }
@@ -56,8 +68,13 @@ export interface ProgramOverride {
 
 /** The fields of a Node that the lab uses. */
 export interface Node extends ApiObject {
-  readonly spec?: { readonly unschedulable?: boolean; readonly taints?: readonly { readonly key: string; readonly effect: string }[] };
-  readonly status?: { readonly conditions?: readonly { readonly type: string; readonly status: string }[] };
+  readonly spec?: {
+    readonly unschedulable?: boolean;
+    readonly taints?: readonly { readonly key: string; readonly effect: string }[];
+  };
+  readonly status?: {
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+  };
 }
 
 /** Annotation of a pod. With "false", the pod isn't Ready, but continues to answer. */
@@ -76,57 +93,95 @@ const DEFAULT_PORTS = [{ containerPort: 80 }, { containerPort: 8080 }] as const;
 /** `controller` or `speaker` when the pod is one of Herald's. */
 export function componentOf(pod: Pod): "controller" | "speaker" | undefined {
   const component = pod.metadata.labels?.[COMPONENT_LABEL];
-  return pod.metadata.namespace === HERALD_NAMESPACE && (component === "controller" || component === "speaker") ? component : undefined;
+  return pod.metadata.namespace === HERALD_NAMESPACE &&
+    (component === "controller" || component === "speaker")
+    ? component
+    : undefined;
 }
 
 /** Program that runs as this pod. Undefined for an ordinary pod, which the backend server simulates. */
 export function programOf(pod: Pod, heraldFolder: string): string | undefined {
   const component = componentOf(pod);
-  return pod.metadata.annotations?.[PROGRAM_ANNOTATION] ?? (component && `${heraldFolder}/${component}.mjs`);
+  return (
+    pod.metadata.annotations?.[PROGRAM_ANNOTATION] ??
+    (component && `${heraldFolder}/${component}.mjs`)
+  );
 }
 
 /** Changes for this pod's program on its node. */
 export function overrideOf(pod: Pod, node: string): ProgramOverride {
-  const overrides = JSON.parse(pod.metadata.annotations?.[OVERRIDES_ANNOTATION] ?? "{}") as Readonly<Record<string, ProgramOverride>>;
+  const overrides = JSON.parse(
+    pod.metadata.annotations?.[OVERRIDES_ANNOTATION] ?? "{}",
+  ) as Readonly<Record<string, ProgramOverride>>;
   return overrides[node] ?? {};
 }
 
 /** Every port of the pod's containers, SCTP left out. */
 export function portsOf(pod: Pod): { port: number; protocol: "TCP" | "UDP" }[] {
   const named = pod.spec.containers.flatMap((container) => container.ports ?? []);
-  return (named.length > 0 ? named : DEFAULT_PORTS).flatMap((port: { containerPort: number; protocol?: string }) => {
-    const protocol = port.protocol ?? "TCP";
-    return protocol === "TCP" || protocol === "UDP" ? [{ port: port.containerPort, protocol }] : [];
-  });
+  return (named.length > 0 ? named : DEFAULT_PORTS).flatMap(
+    (port: { containerPort: number; protocol?: string }) => {
+      const protocol = port.protocol ?? "TCP";
+      return protocol === "TCP" || protocol === "UDP"
+        ? [{ port: port.containerPort, protocol }]
+        : [];
+    },
+  );
 }
 
 export function isConditionTrue(object: Pod | Node, type: string): boolean {
-  return object.status?.conditions?.some((condition) => condition.type === type && condition.status === "True") ?? false;
+  return (
+    object.status?.conditions?.some(
+      (condition) => condition.type === type && condition.status === "True",
+    ) ?? false
+  );
 }
 
 /** Name of the only node that a DaemonSet or a nodeSelector allows. */
 export function requestedNode(pod: Pod): string | undefined {
-  const terms = pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
-  const field = terms.flatMap((term) => term.matchFields ?? []).find((match) => match.key === "metadata.name");
+  const terms =
+    pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
+      ?.nodeSelectorTerms ?? [];
+  const field = terms
+    .flatMap((term) => term.matchFields ?? [])
+    .find((match) => match.key === "metadata.name");
   return field?.values?.[0] ?? pod.spec.nodeSelector?.[HOSTNAME_LABEL];
 }
 
 /**
- * The node for a pod. It's the requested one, or else a matching node with the fewest pods of the same owner, the fewest
- * pods, and the first name, in this order. Undefined if there is none.
+ * The node for a pod. It's the requested one, or else a matching node with the fewest pods of the
+ * same owner, the fewest pods, and the first name, in this order. Undefined if there is none.
  */
-export function chooseNode(pod: Pod, nodes: readonly Node[], placed: readonly { readonly node: string; readonly pod: Pod }[]): string | undefined {
+export function chooseNode(
+  pod: Pod,
+  nodes: readonly Node[],
+  placed: readonly { readonly node: string; readonly pod: Pod }[],
+): string | undefined {
   const requested = requestedNode(pod);
-  if (requested !== undefined) return nodes.find((node) => node.metadata.name === requested)?.metadata.name;
+  if (requested !== undefined) {
+    return nodes.find((node) => node.metadata.name === requested)?.metadata.name;
+  }
   const selector = Object.entries(pod.spec.nodeSelector ?? {});
   const fitting = nodes.filter((node) => {
-    const repelled = node.spec?.unschedulable === true || (node.spec?.taints ?? []).some((taint) => taint.effect !== "PreferNoSchedule");
-    return !repelled && isConditionTrue(node, "Ready") && selector.every(([key, value]) => node.metadata.labels?.[key] === value);
+    const repelled =
+      node.spec?.unschedulable === true ||
+      (node.spec?.taints ?? []).some((taint) => taint.effect !== "PreferNoSchedule");
+    return (
+      !repelled &&
+      isConditionTrue(node, "Ready") &&
+      selector.every(([key, value]) => node.metadata.labels?.[key] === value)
+    );
   });
   const owner = ownerOf(pod);
   const counted = fitting.map((node) => {
-    const here = placed.filter((other) => other.node === node.metadata.name).map((other) => other.pod);
-    return { name: node.metadata.name, siblings: here.filter((other) => owner !== undefined && ownerOf(other) === owner).length, pods: here.length };
+    const here = placed
+      .filter((other) => other.node === node.metadata.name)
+      .map((other) => other.pod);
+    return {
+      name: node.metadata.name,
+      siblings: here.filter((other) => owner !== undefined && ownerOf(other) === owner).length,
+      pods: here.length,
+    };
   });
   counted.sort((a, b) => a.siblings - b.siblings || a.pods - b.pods || (a.name < b.name ? -1 : 1));
   return counted[0]?.name;
@@ -141,9 +196,12 @@ export interface PodView {
 
 /** Whether the pod's status is already up to date. */
 export function statusSays(pod: Pod, view: PodView): boolean {
-  return pod.status?.phase === "Running" && isConditionTrue(pod, "Ready") === view.ready
-    && (pod.status.podIPs ?? []).map((entry) => entry.ip).join() === view.ips.join()
-    && (pod.status.containerStatuses?.[0]?.restartCount ?? -1) === view.restarts;
+  return (
+    pod.status?.phase === "Running" &&
+    isConditionTrue(pod, "Ready") === view.ready &&
+    (pod.status.podIPs ?? []).map((entry) => entry.ip).join() === view.ips.join() &&
+    (pod.status.containerStatuses?.[0]?.restartCount ?? -1) === view.restarts
+  );
 }
 
 /** The patch that a kubelet would send for a running pod. */
@@ -152,7 +210,11 @@ export function runningStatus(pod: Pod, host: Host, view: PodView, now: string):
   const condition = (type: string, status: boolean): unknown => {
     const before = pod.status?.conditions?.find((other) => other.type === type);
     const text = status ? "True" : "False";
-    return { type, status: text, lastTransitionTime: before?.status === text ? before.lastTransitionTime ?? now : now };
+    return {
+      type,
+      status: text,
+      lastTransitionTime: before?.status === text ? (before.lastTransitionTime ?? now) : now,
+    };
   };
   return {
     status: {
@@ -162,7 +224,12 @@ export function runningStatus(pod: Pod, host: Host, view: PodView, now: string):
       hostIPs: [{ ip: host.ipv4 }, { ip: host.ipv6 }],
       podIP: view.ips[0],
       podIPs: view.ips.map((ip) => ({ ip })),
-      conditions: [condition("Initialized", true), condition("ContainersReady", view.ready), condition("Ready", view.ready), condition("PodScheduled", true)],
+      conditions: [
+        condition("Initialized", true),
+        condition("ContainersReady", view.ready),
+        condition("Ready", view.ready),
+        condition("PodScheduled", true),
+      ],
       containerStatuses: pod.spec.containers.map((container) => ({
         name: container.name,
         image: container.image ?? "",

@@ -8,10 +8,15 @@ export interface PollOptions {
 }
 
 /**
- * Repeats a check until it returns a value, and returns that value. An error in the check ends the wait.
+ * Repeats a check until it returns a value, and returns that value. An error in the check ends the
+ * wait.
+ *
  * @throws Error with the description after the timeout.
  */
-export async function poll<T>(look: () => T | undefined | false | null | Promise<T | undefined | false | null>, options: PollOptions): Promise<T> {
+export async function poll<T>(
+  look: () => T | undefined | false | null | Promise<T | undefined | false | null>,
+  options: PollOptions,
+): Promise<T> {
   const end = performance.now() + options.timeoutMs;
   for (;;) {
     // If this process was paused, the condition is checked once more at the end.

@@ -1,9 +1,10 @@
 /**
- * Uses a Service from the client. It sends UDP_HUNDREDS UDP requests every 10 ms, from each of its sockets in turn. It opens a TCP
- * connection every 20 ms, and closes it at once. Prints `[protocol, sent, answered]` per attempt, in Unix ms. `answered` is
- * null if there was no answer within a second (0.9 s for TCP, because the kernel's second SYN comes later). A later UDP
- * answer is printed too, because it was slow and not lost. If this program was paused, it prints `["stall", from, to]`.
- * Usage: node prober-program.ts ADDRESS TCP_PORT UDP_PORT [UDP_SOCKETS [UDP_HUNDREDS]]
+ * Uses a Service from the client. It sends UDP_HUNDREDS UDP requests every 10 ms, from each of its
+ * sockets in turn. It opens a TCP connection every 20 ms, and closes it at once. Prints `[protocol,
+ * sent, answered]` per attempt, in Unix ms. `answered` is null if there was no answer within a
+ * second (0.9 s for TCP, because the kernel's second SYN comes later). A later UDP answer is
+ * printed too, because it was slow and not lost. If this program was paused, it prints `["stall",
+ * from, to]`. Usage: node prober-program.ts ADDRESS TCP_PORT UDP_PORT [UDP_SOCKETS [UDP_HUNDREDS]]
  */
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
@@ -26,7 +27,8 @@ const [address = "", tcpPort, udpPort, udpSockets = "1", udpHundreds = "1"] = pr
 setPriority(-15);
 
 const now = (): number => performance.timeOrigin + performance.now();
-const print = (observation: Observation): void => void process.stdout.write(`${JSON.stringify(observation)}\n`);
+const print = (observation: Observation): void =>
+  void process.stdout.write(`${JSON.stringify(observation)}\n`);
 
 let ending = false;
 const waiting = new Map<number, number>();
@@ -50,7 +52,12 @@ let sequence = 0;
 function askUdp(): void {
   sequence += 1;
   waiting.set(sequence, now());
-  sockets[sequence % sockets.length]?.send(String(sequence), Number(udpPort), address, () => undefined);
+  sockets[sequence % sockets.length]?.send(
+    String(sequence),
+    Number(udpPort),
+    address,
+    () => undefined,
+  );
   giveUp();
 }
 

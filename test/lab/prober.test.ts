@@ -3,12 +3,32 @@ import { test } from "vitest";
 import { Attempts } from "./prober.ts";
 
 test("an answer that came late was not lost, and one that never came was", () => {
-  const seen = new Attempts([["udp", 0, 1], ["udp", 10, null], ["udp", 20, null], ["udp", 10, 1500]]);
-  assert.deepEqual([seen.count("udp"), seen.failed("udp"), seen.failedSince("udp", 15), seen.failedSince("udp", 25)], [3, 1, 1, 0]);
+  const seen = new Attempts([
+    ["udp", 0, 1],
+    ["udp", 10, null],
+    ["udp", 20, null],
+    ["udp", 10, 1500],
+  ]);
+  assert.deepEqual(
+    [
+      seen.count("udp"),
+      seen.failed("udp"),
+      seen.failedSince("udp", 15),
+      seen.failedSince("udp", 25),
+    ],
+    [3, 1, 1, 0],
+  );
 });
 
 test("a gap goes from answer to answer, or to the last attempt; pauses of the prober itself don't count", () => {
-  const seen = new Attempts([["tcp", 0, 1], ["tcp", 20, 21], ["stall", 30, 1030], ["tcp", 1030, 1101], ["tcp", 1120, 1121], ["tcp", 1500, null]]);
+  const seen = new Attempts([
+    ["tcp", 0, 1],
+    ["tcp", 20, 21],
+    ["stall", 30, 1030],
+    ["tcp", 1030, 1101],
+    ["tcp", 1120, 1121],
+    ["tcp", 1500, null],
+  ]);
   assert.equal(seen.longestGapMs("tcp", 0), 1080);
   assert.equal(seen.longestSilenceMs("tcp", 0), 379);
   assert.equal(seen.longestSilenceMs("tcp", 1600), 0);
@@ -16,7 +36,12 @@ test("a gap goes from answer to answer, or to the last attempt; pauses of the pr
 });
 
 test("a stall outside of a gap doesn't make the gap shorter", () => {
-  const seen = new Attempts([["udp", 0, 1], ["stall", 5, 105], ["udp", 110, 111], ["udp", 120, 900]]);
+  const seen = new Attempts([
+    ["udp", 0, 1],
+    ["stall", 5, 105],
+    ["udp", 110, 111],
+    ["udp", 120, 900],
+  ]);
   assert.equal(seen.longestSilenceMs("udp", 0), 789);
   assert.equal(seen.longestSilenceMs("tcp", 0), 0);
 });

@@ -1,13 +1,21 @@
 import { execFile, spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
 /**
- * Identifies a process. The kernel reuses pids, but a pid together with its start time is unique. `startTime` is field 22 of
- * /proc/PID/stat, in clock ticks since boot.
+ * Identifies a process. The kernel reuses pids, but a pid together with its start time is unique.
+ * `startTime` is field 22 of /proc/PID/stat, in clock ticks since boot.
  */
 export interface ProcessIdentity {
   readonly pid: number;
@@ -32,8 +40,8 @@ export interface ProcessOptions {
 }
 
 /**
- * The programs that a lab has started, with one file each, so that another process can stop them later. Before it stops a
- * process, it checks the start time.
+ * The programs that a lab has started, with one file each, so that another process can stop them
+ * later. Before it stops a process, it checks the start time.
  */
 export class ProcessTable {
   readonly #records: string;
@@ -54,6 +62,7 @@ export class ProcessTable {
 
   /**
    * Starts a program that continues after this process, and saves it.
+   *
    * @throws Error when it can't be started.
    */
   start(options: ProcessOptions): ProcessRecord {
@@ -64,11 +73,13 @@ export class ProcessTable {
         stdio: ["ignore", log, log],
         env: { ...process.env, ...options.env },
       });
-      // If the start fails, the pid is missing. Without a listener, the error would end this process too.
+      // If the start fails, the pid is missing. Without a listener, the error would end this
+      // process too.
       child.on("error", () => undefined);
       if (options.onExit) child.on("exit", options.onExit);
       else child.unref();
-      const record = child.pid === undefined ? undefined : this.remember(options.name, child.pid, options.argv);
+      const record =
+        child.pid === undefined ? undefined : this.remember(options.name, child.pid, options.argv);
       if (!record) throw new Error(`${options.name} could not be started`);
       return record;
     } finally {
@@ -92,10 +103,12 @@ export class ProcessTable {
 
   /** Every record, running or not. */
   list(): ProcessRecord[] {
-    return readdirSync(this.#records).filter((file) => file.endsWith(".json")).flatMap((file) => {
-      const record = this.find(file.slice(0, -".json".length));
-      return record ? [record] : [];
-    });
+    return readdirSync(this.#records)
+      .filter((file) => file.endsWith(".json"))
+      .flatMap((file) => {
+        const record = this.find(file.slice(0, -".json".length));
+        return record ? [record] : [];
+      });
   }
 
   /** The record of that name, running or not. */
@@ -138,7 +151,11 @@ export function startTimeOf(pid: number): string | undefined {
   }
 }
 
-/** This process. @throws Error when /proc doesn't contain it. */
+/**
+ * This process.
+ *
+ * @throws Error when /proc doesn't contain it.
+ */
 export function ownIdentity(): ProcessIdentity {
   const startTime = startTimeOf(process.pid);
   if (startTime === undefined) throw new Error("/proc does not show this process");
@@ -163,7 +180,13 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
 
 /** SIGTERM, and SIGKILL after some time. Returns when the process has ended. */
 export async function endProcess(identity: ProcessIdentity, graceMs: number): Promise<void> {
-  if (graceMs > 0 && signalProcess(identity, "SIGTERM") && (await isGoneWithin(identity, graceMs))) return;
+  if (
+    graceMs > 0 &&
+    signalProcess(identity, "SIGTERM") &&
+    (await isGoneWithin(identity, graceMs))
+  ) {
+    return;
+  }
   signalProcess(identity, "SIGKILL");
   await isGoneWithin(identity, KILL_BUDGET_MS);
 }
@@ -172,11 +195,14 @@ export async function endProcess(identity: ProcessIdentity, graceMs: number): Pr
 export async function killNamespace(namespace: string): Promise<void> {
   for (let round = 0; round < MAX_KILL_ROUNDS; round += 1) {
     const { stdout } = await run("ip", ["netns", "pids", namespace]).catch(() => ({ stdout: "" }));
-    const found = stdout.split("\n").filter((line) => line !== "").flatMap((line) => {
-      const pid = Number(line);
-      const startTime = startTimeOf(pid);
-      return startTime === undefined || pid === process.pid ? [] : [{ pid, startTime }];
-    });
+    const found = stdout
+      .split("\n")
+      .filter((line) => line !== "")
+      .flatMap((line) => {
+        const pid = Number(line);
+        const startTime = startTimeOf(pid);
+        return startTime === undefined || pid === process.pid ? [] : [{ pid, startTime }];
+      });
     if (found.length === 0) return;
     for (const identity of found) signalProcess(identity, "SIGKILL");
     for (const identity of found) await isGoneWithin(identity, KILL_BUDGET_MS);

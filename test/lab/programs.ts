@@ -21,7 +21,9 @@ export function kubernetesVersion(): string {
 function versionOf(program: "kubernetes" | "helm"): string {
   const versions = readFileSync(join(CHECKOUT, "scripts/setup.d/lab.sh"), "utf8");
   const version = new RegExp(`^${program}_version=(v.*)$`, "m").exec(versions)?.[1];
-  if (version === undefined) throw new Error(`scripts/setup.d/lab.sh names no version of ${program}`);
+  if (version === undefined) {
+    throw new Error(`scripts/setup.d/lab.sh names no version of ${program}`);
+  }
   return version;
 }
 
@@ -30,8 +32,25 @@ export class LabUnavailable extends Error {
   override readonly name = "LabUnavailable";
 }
 
-const KUBERNETES_PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-proxy", "kubectl"] as const;
-const SYSTEM_PROGRAMS = ["etcd", "ip", "nft", "iptables", "ip6tables", "conntrack", "sysctl", "nsenter", "curl", "arping", "tcpdump"] as const;
+const KUBERNETES_PROGRAMS = [
+  "kube-apiserver",
+  "kube-controller-manager",
+  "kube-proxy",
+  "kubectl",
+] as const;
+const SYSTEM_PROGRAMS = [
+  "etcd",
+  "ip",
+  "nft",
+  "iptables",
+  "ip6tables",
+  "conntrack",
+  "sysctl",
+  "nsenter",
+  "curl",
+  "arping",
+  "tcpdump",
+] as const;
 
 export type ProgramName =
   | (typeof KUBERNETES_PROGRAMS)[number]
@@ -40,12 +59,15 @@ export type ProgramName =
 
 /**
  * Path of a program: KUBEBUILDER_ASSETS wins, then the cache of scripts/setup, then PATH.
+ *
  * @throws LabUnavailable naming the program and what to run.
  */
 export function programPath(name: ProgramName): string {
   const found = findProgram(name);
   if (found !== undefined) return found;
-  throw new LabUnavailable(`The lab needs ${name}, which isn't installed. Run 'scripts/setup ${setupPart(name)}'.`);
+  throw new LabUnavailable(
+    `The lab needs ${name}, which isn't installed. Run 'scripts/setup ${setupPart(name)}'.`,
+  );
 }
 
 /** Path of a program, or undefined when this machine does not have it. */
@@ -78,19 +100,36 @@ function isOneOf<const Name extends string>(names: readonly Name[], name: string
 
 /**
  * Checks that a lab can run here.
+ *
  * @throws LabUnavailable with one sentence that says what is missing and how to get it.
  */
 export function checkLabPossible(): void {
-  if (process.platform !== "linux") throw new LabUnavailable("The lab needs Linux: it is made of network namespaces.");
-  if (process.getuid?.() !== 0) throw new LabUnavailable("The lab needs root, for it makes network namespaces: run it with sudo.");
-  const missing = [...SYSTEM_PROGRAMS, ...KUBERNETES_PROGRAMS].filter((name) => findProgram(name) === undefined);
-  if (missing.length > 0) {
-    throw new LabUnavailable(`The lab needs ${missing.join(", ")}, which isn't installed. Run 'scripts/setup'.`);
+  if (process.platform !== "linux") {
+    throw new LabUnavailable("The lab needs Linux: it is made of network namespaces.");
   }
-  // In a container, root may not be allowed to create namespaces, or to use the packet filter in them.
-  const probe = spawnSync("unshare", ["--net", "nft", "list", "ruleset"], { encoding: "utf8", env: { ...process.env, PATH: searchPath() } });
+  if (process.getuid?.() !== 0) {
+    throw new LabUnavailable(
+      "The lab needs root, for it makes network namespaces: run it with sudo.",
+    );
+  }
+  const missing = [...SYSTEM_PROGRAMS, ...KUBERNETES_PROGRAMS].filter(
+    (name) => findProgram(name) === undefined,
+  );
+  if (missing.length > 0) {
+    throw new LabUnavailable(
+      `The lab needs ${missing.join(", ")}, which isn't installed. Run 'scripts/setup'.`,
+    );
+  }
+  // In a container, root may not be allowed to create namespaces, or to use the packet filter in
+  // them.
+  const probe = spawnSync("unshare", ["--net", "nft", "list", "ruleset"], {
+    encoding: "utf8",
+    env: { ...process.env, PATH: searchPath() },
+  });
   if (probe.status !== 0) {
-    throw new LabUnavailable(`The lab needs network namespaces with nftables, but this machine can't create them: ${String(probe.stderr ?? probe.error?.message).trim()}.`);
+    throw new LabUnavailable(
+      `The lab needs network namespaces with nftables, but this machine can't create them: ${String(probe.stderr ?? probe.error?.message).trim()}.`,
+    );
   }
 }
 
@@ -102,17 +141,24 @@ export function searchPath(): string {
 /** The directory that every clone shares. `bin` has programs. */
 export function cacheFolder(): string {
   const home = process.env["HOME"] ?? "/root";
-  return process.env["HERALD_CACHE"] ?? join(process.env["XDG_CACHE_HOME"] ?? join(home, ".cache"), "herald");
+  return (
+    process.env["HERALD_CACHE"] ??
+    join(process.env["XDG_CACHE_HOME"] ?? join(home, ".cache"), "herald")
+  );
 }
 
 /**
- * A name for a program that is built from our own sources. It changes with the sources. scripts/setup computes the same
- * name.
+ * A name for a program that is built from our own sources. It changes with the sources.
+ * scripts/setup computes the same name.
  */
 export function goSourcesSum(folder: string): string {
   const files = readdirSync(folder);
   const hash = createHash("sha256");
-  for (const file of ["go.mod", "go.sum", ...files.filter((name) => name.endsWith(".go")).toSorted()]) {
+  for (const file of [
+    "go.mod",
+    "go.sum",
+    ...files.filter((name) => name.endsWith(".go")).toSorted(),
+  ]) {
     if (files.includes(file)) hash.update(readFileSync(join(folder, file)));
   }
   return hash.digest("hex").slice(0, 16);

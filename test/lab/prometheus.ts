@@ -16,7 +16,9 @@ const ADDRESS = "127.0.0.1:9090";
 
 /** Why the tests with Prometheus must be skipped; undefined when they can run. */
 export function whyNoPrometheus(): string | undefined {
-  return spawnSync("prometheus", ["--version"]).error === undefined ? undefined : "needs Prometheus: run 'scripts/setup all'";
+  return spawnSync("prometheus", ["--version"]).error === undefined
+    ? undefined
+    : "needs Prometheus: run 'scripts/setup all'";
 }
 
 /** One result of a query. */
@@ -25,7 +27,10 @@ export interface Sample {
   readonly value: number;
 }
 
-/** A Prometheus that collects the metrics of all speakers and controllers every second. It ends with the lab. */
+/**
+ * A Prometheus that collects the metrics of all speakers and controllers every second. It ends with
+ * the lab.
+ */
 export class Prometheus {
   readonly #lab: Lab;
 
@@ -37,30 +42,69 @@ export class Prometheus {
   static async start(lab: Lab): Promise<Prometheus> {
     const folder = labFolder(lab.name);
     const file = join(folder.path, "prometheus.yml");
-    const addresses = hostsOf(lab.nodes.length).filter(({ name }) => lab.nodes.includes(name)).map(({ ipv4 }) => ipv4);
-    const targets = Object.values(METRICS_PORT).flatMap((port) => addresses.map((address) => `${address}:${port}`));
+    const addresses = hostsOf(lab.nodes.length)
+      .filter(({ name }) => lab.nodes.includes(name))
+      .map(({ ipv4 }) => ipv4);
+    const targets = Object.values(METRICS_PORT).flatMap((port) =>
+      addresses.map((address) => `${address}:${port}`),
+    );
     const job = {
-      job_name: "herald", scheme: "https", authorization: { credentials: readToken(folder) }, tls_config: { insecure_skip_verify: true },
+      job_name: "herald",
+      scheme: "https",
+      authorization: { credentials: readToken(folder) },
+      tls_config: { insecure_skip_verify: true },
       static_configs: [{ targets, labels: { namespace: "metallb-system" } }],
     };
-    writeFileSync(file, JSON.stringify({ global: { scrape_interval: "1s", scrape_timeout: "1s" }, scrape_configs: [job] }), { mode: 0o600 });
+    writeFileSync(
+      file,
+      JSON.stringify({
+        global: { scrape_interval: "1s", scrape_timeout: "1s" },
+        scrape_configs: [job],
+      }),
+      { mode: 0o600 },
+    );
     const data = join(folder.path, "prometheus");
     const processes = new ProcessTable(folder.path);
     await processes.stop("prometheus", 0);
     rmSync(data, { recursive: true, force: true });
-    const argv = ["prometheus", `--config.file=${file}`, `--storage.tsdb.path=${data}`, `--web.listen-address=${ADDRESS}`];
+    const argv = [
+      "prometheus",
+      `--config.file=${file}`,
+      `--storage.tsdb.path=${data}`,
+      `--web.listen-address=${ADDRESS}`,
+    ];
     processes.start({ name: "prometheus", argv, namespace: lab.namespace(CLIENT) });
     const prometheus = new Prometheus(lab);
-    await poll(async () => (await lab.exec(CLIENT, ["curl", "-sf", `http://${ADDRESS}/-/ready`])).code === 0, { timeoutMs: 90_000, what: "Prometheus to be ready" });
+    await poll(
+      async () => (await lab.exec(CLIENT, ["curl", "-sf", `http://${ADDRESS}/-/ready`])).code === 0,
+      { timeoutMs: 90_000, what: "Prometheus to be ready" },
+    );
     return prometheus;
   }
 
-  /** The current result of a query, without series that have no number. @throws AssertionError if Prometheus refuses the query. */
+  /**
+   * The current result of a query, without series that have no number.
+   *
+   * @throws AssertionError if Prometheus refuses the query.
+   */
   async query(expression: string): Promise<Sample[]> {
-    const { stdout } = await this.#lab.exec(CLIENT, ["curl", "-sS", "-G", `http://${ADDRESS}/api/v1/query`, "--data-urlencode", `query=${expression}`]);
-    const answer = JSON.parse(stdout) as { status: string; error?: string; data: { result: { metric: Record<string, string>; value: [number, string] }[] } };
+    const { stdout } = await this.#lab.exec(CLIENT, [
+      "curl",
+      "-sS",
+      "-G",
+      `http://${ADDRESS}/api/v1/query`,
+      "--data-urlencode",
+      `query=${expression}`,
+    ]);
+    const answer = JSON.parse(stdout) as {
+      status: string;
+      error?: string;
+      data: { result: { metric: Record<string, string>; value: [number, string] }[] };
+    };
     assert.equal(answer.status, "success", `${expression}: ${answer.error}`);
-    return answer.data.result.map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) })).filter(({ value }) => Number.isFinite(value));
+    return answer.data.result
+      .map(({ metric, value }) => ({ labels: metric, value: Number(value[1]) }))
+      .filter(({ value }) => Number.isFinite(value));
   }
 }
 
@@ -71,7 +115,17 @@ interface Panel {
 
 /** The queries of the chart's dashboard, by title of the panel, with values for Grafana's variables. */
 export function dashboardQueries(): ReadonlyMap<string, readonly string[]> {
-  const { panels } = JSON.parse(readFileSync(join(CHART, "dashboards/herald.json"), "utf8")) as { panels: readonly Panel[] };
-  const queries = panels.map(({ title, targets = [] }) => [title, targets.map(({ expr }) => expr.replaceAll("$__rate_interval", "5m").replaceAll("$__range", "5m"))] as const);
+  const { panels } = JSON.parse(readFileSync(join(CHART, "dashboards/herald.json"), "utf8")) as {
+    panels: readonly Panel[];
+  };
+  const queries = panels.map(
+    ({ title, targets = [] }) =>
+      [
+        title,
+        targets.map(({ expr }) =>
+          expr.replaceAll("$__rate_interval", "5m").replaceAll("$__range", "5m"),
+        ),
+      ] as const,
+  );
   return new Map(queries.filter(([, expressions]) => expressions.length > 0));
 }

@@ -1,7 +1,11 @@
 /** Herald's resources for tests, in JSON, which is valid YAML. */
 
 /** A pool with these ranges and CIDRs. `spec` adds further fields. */
-export function pool(name: string, addresses: readonly string[], spec: Readonly<Record<string, unknown>> = {}): string {
+export function pool(
+  name: string,
+  addresses: readonly string[],
+  spec: Readonly<Record<string, unknown>> = {},
+): string {
   return resource("IPAddressPool", name, { addresses, ...spec });
 }
 

@@ -2,11 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "vitest";
 import { describeSilences, longestOf, silencesIn } from "./stalls.ts";
 
-const NODES = new Map([["02:00:ac:14:00:0b", "node1"], ["02:00:ac:14:00:0c", "node2"]]);
+const NODES = new Map([
+  ["02:00:ac:14:00:0b", "node1"],
+  ["02:00:ac:14:00:0c", "node2"],
+]);
 
 /** Lines of tcpdump: "1 0.3" is a frame of node1 after 300 ms. */
 function frames(text: string): string[] {
-  return text.split(", ").map((word) => word.split(" ")).map(([node, seconds]) => `${(1_763_000_000 + Number(seconds)).toFixed(6)} 02:00:ac:14:00:0${node === "1" ? "b" : "c"} > 02:00:ac:14:00:0d, ethertype IPv4 (0x0800), length 92: 172.20.0.1${node}.7947 > 172.20.0.13.7947: UDP, length 50`);
+  return text
+    .split(", ")
+    .map((word) => word.split(" "))
+    .map(
+      ([node, seconds]) =>
+        `${(1_763_000_000 + Number(seconds)).toFixed(6)} 02:00:ac:14:00:0${node === "1" ? "b" : "c"} > 02:00:ac:14:00:0d, ethertype IPv4 (0x0800), length 92: 172.20.0.1${node}.7947 > 172.20.0.13.7947: UDP, length 50`,
+    );
 }
 
 test("heartbeats every 300 ms, or a single missing one, do not count as silence", () => {
@@ -15,7 +24,10 @@ test("heartbeats every 300 ms, or a single missing one, do not count as silence"
 });
 
 test("longer silences are reported with their duration, also at the end", () => {
-  const silences = silencesIn(frames("1 0, 2 0, 2 0.3, 2 0.6, 2 0.9, 1 1.2, 1 1.5, 1 1.8, 1 2.1"), NODES);
+  const silences = silencesIn(
+    frames("1 0, 2 0, 2 0.3, 2 0.6, 2 0.9, 1 1.2, 1 1.5, 1 1.8, 1 2.1"),
+    NODES,
+  );
   assert.equal(describeSilences(silences), "node1 for 1200 ms, node2 for 1200 ms");
   assert.equal(Math.round(longestOf(silences, ["node2"])), 1200);
   assert.equal(longestOf(silences, ["node1", "node2"]), 0);

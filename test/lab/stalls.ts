@@ -1,6 +1,6 @@
 /**
- * Finds out whether an address moved because of Herald, or because the machine paused a speaker. The messages between
- * speakers show it.
+ * Finds out whether an address moved because of Herald, or because the machine paused a speaker.
+ * The messages between speakers show it.
  */
 import assert from "node:assert/strict";
 import type { Capture } from "./capture.ts";
@@ -9,7 +9,8 @@ import { pause } from "./poll.ts";
 
 /**
  * A speaker that is silent for longer can lose its addresses, because it looks like a failed one
- * (docs/contributing/leadership.md, the profile `default`). Below this limit, nothing moves. Milliseconds.
+ * (docs/contributing/leadership.md, the profile `default`). Below this limit, nothing moves.
+ * Milliseconds.
  */
 const FORGIVEN_SILENCE_MS = 900;
 
@@ -34,9 +35,14 @@ export class Heartbeats {
     this.#nodes = nodes;
   }
 
-  /** Starts the capture. In a lab without the membership protocol, there are no heartbeats and no silences. */
+  /**
+   * Starts the capture. In a lab without the membership protocol, there are no heartbeats and no
+   * silences.
+   */
   static async start(lab: Lab): Promise<Heartbeats> {
-    const nodes = new Map(await Promise.all(lab.nodes.map(async (node) => [await lab.nodeMac(node), node] as const)));
+    const nodes = new Map(
+      await Promise.all(lab.nodes.map(async (node) => [await lab.nodeMac(node), node] as const)),
+    );
     return new Heartbeats(await lab.capture("switch", "udp port 7947", lab.bridge), nodes);
   }
 
@@ -51,8 +57,9 @@ export class Heartbeats {
   }
 
   /**
-   * Runs an assertion about leaders. If it fails while a speaker was silent for too long, the error is only printed.
-   * Otherwise, it's thrown.
+   * Runs an assertion about leaders. If it fails while a speaker was silent for too long, the error
+   * is only printed. Otherwise, it's thrown.
+   *
    * @param except nodes whose speakers the test itself silenced.
    */
   async hold(assertion: () => void | Promise<void>, except: readonly string[] = []): Promise<void> {
@@ -62,14 +69,21 @@ export class Heartbeats {
       await this.#untilSeen(Date.now());
       const silences = (await this.silences()).filter(({ node }) => !except.includes(node));
       const message = error instanceof Error ? error.message : String(error);
-      if (silences.length === 0) throw new Error(`${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} was silent for more than ${FORGIVEN_SILENCE_MS} ms)`, { cause: error });
-      console.log(`not held against Herald, since speakers stood still (${describeSilences(silences)}): ${message}`);
+      if (silences.length === 0) {
+        throw new Error(
+          `${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} was silent for more than ${FORGIVEN_SILENCE_MS} ms)`,
+          { cause: error },
+        );
+      }
+      console.log(
+        `not held against Herald, since speakers stood still (${describeSilences(silences)}): ${message}`,
+      );
     }
   }
 
   /**
-   * Waits until tcpdump has processed everything before this time (Unix ms). The wait is limited, because all speakers can
-   * be silent.
+   * Waits until tcpdump has processed everything before this time (Unix ms). The wait is limited,
+   * because all speakers can be silent.
    */
   async #untilSeen(atMs: number): Promise<void> {
     const end = performance.now() + CATCH_UP_MS;
@@ -93,15 +107,22 @@ export function longestOf(silences: readonly Silence[], except: readonly string[
 
 /**
  * Finds silences in the output of tcpdump.
- * @param nodes by MAC. Speakers that never sent anything are left out, and the last frame of any speaker is the end.
+ *
+ * @param nodes by MAC. Speakers that never sent anything are left out, and the last frame of any
+ *   speaker is the end.
  */
-export function silencesIn(lines: readonly string[], nodes: ReadonlyMap<string, string>): Silence[] {
+export function silencesIn(
+  lines: readonly string[],
+  nodes: ReadonlyMap<string, string>,
+): Silence[] {
   const heard = new Map<string, number>();
   const found: Silence[] = [];
   let endMs = 0;
   const note = (node: string, atMs: number): void => {
     const lastMs = heard.get(node);
-    if (lastMs !== undefined && atMs - lastMs > FORGIVEN_SILENCE_MS) found.push({ node, fromMs: lastMs, ms: atMs - lastMs });
+    if (lastMs !== undefined && atMs - lastMs > FORGIVEN_SILENCE_MS) {
+      found.push({ node, fromMs: lastMs, ms: atMs - lastMs });
+    }
   };
   for (const line of lines) {
     const [seconds = "", mac = ""] = line.split(" ");
@@ -112,6 +133,9 @@ export function silencesIn(lines: readonly string[], nodes: ReadonlyMap<string, 
     heard.set(node, endMs);
   }
   for (const node of heard.keys()) note(node, endMs);
-  assert.ok(found.every(({ ms }) => Number.isFinite(ms)), lines.slice(0, 3).join("\n"));
+  assert.ok(
+    found.every(({ ms }) => Number.isFinite(ms)),
+    lines.slice(0, 3).join("\n"),
+  );
   return found.toSorted((a, b) => a.fromMs - b.fromMs);
 }

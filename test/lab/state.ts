@@ -9,8 +9,8 @@ export interface LabState {
   readonly name: string;
   readonly nodeCount: number;
   /**
-   * The process that the lab belongs to: first the one that starts it, and then the test. Missing if the lab stays until a
-   * user stops it.
+   * The process that the lab belongs to: first the one that starts it, and then the test. Missing
+   * if the lab stays until a user stops it.
    */
   readonly owner?: ProcessIdentity;
   /** Time of day when `up` ended, RFC 3339; missing while the lab is still starting. */
@@ -33,11 +33,14 @@ export interface LabFolder {
 
 /**
  * The directory of a lab, outside of the checkout: `$XDG_STATE_HOME/herald-lab/NAME`, or in /run.
+ *
  * @throws LabUnavailable when the name is invalid.
  */
 export function labFolder(name: string): LabFolder {
   if (!isLabName(name)) {
-    throw new LabUnavailable(`'${name}' cannot name a lab: use at most ${MAX_LAB_NAME_LENGTH} lower-case letters, digits and dashes.`);
+    throw new LabUnavailable(
+      `'${name}' cannot name a lab: use at most ${MAX_LAB_NAME_LENGTH} lower-case letters, digits and dashes.`,
+    );
   }
   const path = join(labsFolder(), name);
   return {

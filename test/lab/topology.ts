@@ -1,18 +1,31 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { type Host, type HostLinks, POD_PREFIX_LENGTH, UPSTREAM_HOST, namespaceOf } from "./hosts.ts";
+import {
+  type Host,
+  type HostLinks,
+  POD_PREFIX_LENGTH,
+  UPSTREAM_HOST,
+  namespaceOf,
+} from "./hosts.ts";
 import { killNamespace } from "./processes.ts";
 
 const run = promisify(execFile);
 
 /**
- * Creates the network of a lab. A namespace `switch` contains a bridge, and each host has its own namespace with a veth to
- * it. The veth is called eth0 inside, and like the host on the switch. Each node also has a namespace for its pods. Nothing
- * is connected to the machine's own namespace, so no packet can leave.
+ * Creates the network of a lab. A namespace `switch` contains a bridge, and each host has its own
+ * namespace with a veth to it. The veth is called eth0 inside, and like the host on the switch.
+ * Each node also has a namespace for its pods. Nothing is connected to the machine's own namespace,
+ * so no packet can leave.
  */
 export async function buildNetwork(lab: string, hosts: readonly Host[]): Promise<void> {
-  const names = ["switch", ...hosts.flatMap((host) => (host.pods ? [host.name, podsHost(host.name)] : [host.name]))];
-  await batch(undefined, names.map((name) => `netns add ${namespaceOf(lab, name)}`));
+  const names = [
+    "switch",
+    ...hosts.flatMap((host) => (host.pods ? [host.name, podsHost(host.name)] : [host.name])),
+  ];
+  await batch(
+    undefined,
+    names.map((name) => `netns add ${namespaceOf(lab, name)}`),
+  );
   await Promise.all(names.map((name) => setSysctls(namespaceOf(lab, name))));
   const bridge = namespaceOf(lab, "switch");
   await batch(bridge, [
@@ -33,34 +46,53 @@ export function podsHost(node: string): string {
   return `${node}-pods`;
 }
 
-/** Kills all processes in the lab's namespaces, and then removes the namespaces. Other labs aren't affected. */
+/**
+ * Kills all processes in the lab's namespaces, and then removes the namespaces. Other labs aren't
+ * affected.
+ */
 export async function removeNetwork(lab: string): Promise<void> {
   const namespaces = await listNamespaces(lab);
   for (const namespace of namespaces) await killNamespace(namespace);
-  await batch(undefined, namespaces.map((name) => `netns del ${name}`));
+  await batch(
+    undefined,
+    namespaces.map((name) => `netns del ${name}`),
+  );
 }
 
 /** The namespaces of this lab that exist, by their full names. */
 export async function listNamespaces(lab: string): Promise<string[]> {
   const { stdout } = await run("ip", ["netns", "list"]);
-  return stdout.split("\n").map((line) => line.split(" ")[0] ?? "").filter((name) => name.startsWith(namespaceOf(lab, "")));
+  return stdout
+    .split("\n")
+    .map((line) => line.split(" ")[0] ?? "")
+    .filter((name) => name.startsWith(namespaceOf(lab, "")));
 }
 
-/** Disconnects or connects a port of the switch, as if the cable was pulled there. The port has the name of the host. */
+/**
+ * Disconnects or connects a port of the switch, as if the cable was pulled there. The port has the
+ * name of the host.
+ */
 export async function setCable(lab: string, port: string, state: "up" | "down"): Promise<void> {
   await run("ip", ["-n", namespaceOf(lab, "switch"), "link", "set", port, state]);
 }
 
 /**
- * Restores the routes of a host after a power failure. The kernel removes IPv6 routes and addresses of a link that went
- * down.
+ * Restores the routes of a host after a power failure. The kernel removes IPv6 routes and addresses
+ * of a link that went down.
  */
-export async function reconfigureHost(lab: string, hosts: readonly Host[], name: string): Promise<void> {
+export async function reconfigureHost(
+  lab: string,
+  hosts: readonly Host[],
+  name: string,
+): Promise<void> {
   const host = hosts.find((candidate) => candidate.name === name);
   if (host) await configureHost(lab, host, hosts);
 }
 
-/** Deletes the state that a machine loses without power: packet filter rules, connections, and neighbors. */
+/**
+ * Deletes the state that a machine loses without power: packet filter rules, connections, and
+ * neighbors.
+ */
 export async function forgetState(lab: string, host: string): Promise<void> {
   const enter = [`--net=/run/netns/${namespaceOf(lab, host)}`];
   await run("nsenter", [...enter, "nft", "flush", "ruleset"]);
@@ -68,9 +100,18 @@ export async function forgetState(lab: string, host: string): Promise<void> {
   await run("nsenter", [...enter, "ip", "neigh", "flush", "all"]).catch(() => undefined);
 }
 
-/** Drops all frames between the two groups of hosts at the switch, in both directions. Existing partitions stay. */
-export async function partition(lab: string, group: readonly string[], others: readonly string[]): Promise<void> {
-  const rules = group.flatMap((a) => others.flatMap((b) => [`${quoted(a)} . ${quoted(b)}`, `${quoted(b)} . ${quoted(a)}`]));
+/**
+ * Drops all frames between the two groups of hosts at the switch, in both directions. Existing
+ * partitions stay.
+ */
+export async function partition(
+  lab: string,
+  group: readonly string[],
+  others: readonly string[],
+): Promise<void> {
+  const rules = group.flatMap((a) =>
+    others.flatMap((b) => [`${quoted(a)} . ${quoted(b)}`, `${quoted(b)} . ${quoted(a)}`]),
+  );
   if (rules.length === 0) return;
   await nft(lab, [
     "add table bridge lab",
@@ -83,9 +124,17 @@ export async function partition(lab: string, group: readonly string[], others: r
 }
 
 /** Removes all partitions with this host on one side. */
-export async function healPartition(lab: string, host: string, hosts: readonly string[]): Promise<void> {
-  const pairs = hosts.filter((other) => other !== host)
-    .flatMap((other) => [`${quoted(host)} . ${quoted(other)}`, `${quoted(other)} . ${quoted(host)}`]);
+export async function healPartition(
+  lab: string,
+  host: string,
+  hosts: readonly string[],
+): Promise<void> {
+  const pairs = hosts
+    .filter((other) => other !== host)
+    .flatMap((other) => [
+      `${quoted(host)} . ${quoted(other)}`,
+      `${quoted(other)} . ${quoted(host)}`,
+    ]);
   // Deleting a missing element fails the whole batch, but adding an existing one doesn't.
   await nft(lab, [
     "add table bridge lab",
@@ -102,14 +151,28 @@ function quoted(name: string): string {
 async function configureHost(lab: string, host: Host, hosts: readonly Host[]): Promise<void> {
   const namespace = namespaceOf(lab, host.name);
   const upstream = hosts.find((other) => other.name === UPSTREAM_HOST);
-  const lines = ["link set lo up", "link set eth0 up", `addr replace ${host.ipv4}/16 dev eth0`, `addr replace ${host.ipv6}/64 dev eth0 nodad`];
-  // A process that connects to a Service needs a route before kube-proxy's rule changes the address.
-  if (upstream && upstream !== host) lines.push(`route replace default via ${upstream.ipv4}`, `route replace ::/0 via ${upstream.ipv6}`);
+  const lines = [
+    "link set lo up",
+    "link set eth0 up",
+    `addr replace ${host.ipv4}/16 dev eth0`,
+    `addr replace ${host.ipv6}/64 dev eth0 nodad`,
+  ];
+  // A process that connects to a Service needs a route before kube-proxy's rule changes the
+  // address.
+  if (upstream && upstream !== host) {
+    lines.push(
+      `route replace default via ${upstream.ipv4}`,
+      `route replace ::/0 via ${upstream.ipv6}`,
+    );
+  }
   // Only hosts in the cluster know the pods' ranges. The client is outside of it.
   if (host.name !== UPSTREAM_HOST) {
     for (const other of hosts) {
       if (!other.pods || other === host) continue;
-      lines.push(`route replace ${other.pods.ipv4Range} via ${other.ipv4}`, `route replace ${other.pods.ipv6Range} via ${other.ipv6}`);
+      lines.push(
+        `route replace ${other.pods.ipv4Range} via ${other.ipv4}`,
+        `route replace ${other.pods.ipv6Range} via ${other.ipv6}`,
+      );
     }
   }
   await batch(namespace, lines);
@@ -119,7 +182,10 @@ async function configureHost(lab: string, host: Host, hosts: readonly Host[]): P
 async function configurePods(lab: string, node: string, pods: HostLinks): Promise<void> {
   const inner = namespaceOf(lab, podsHost(node));
   const outer = namespaceOf(lab, node);
-  const exists = await run("ip", ["-n", outer, "link", "show", "pods"]).then(() => true, () => false);
+  const exists = await run("ip", ["-n", outer, "link", "show", "pods"]).then(
+    () => true,
+    () => false,
+  );
   await batch(outer, [
     ...(exists ? [] : [`link add pods type veth peer name eth0 netns ${inner}`]),
     "link set pods up",
@@ -139,21 +205,36 @@ async function configurePods(lab: string, node: string, pods: HostLinks): Promis
 
 /** Duplicate address detection would delay each IPv6 address by a second or two. */
 async function setSysctls(namespace: string): Promise<void> {
-  const ipv4 = ["net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0"];
-  const ipv6 = ["forwarding=1", "accept_dad=0", "accept_ra=0", "disable_ipv6=0"]
-    .flatMap((setting) => [`net.ipv6.conf.all.${setting}`, `net.ipv6.conf.default.${setting}`]);
+  const ipv4 = [
+    "net.ipv4.ip_forward=1",
+    "net.ipv4.conf.all.rp_filter=0",
+    "net.ipv4.conf.default.rp_filter=0",
+  ];
+  const ipv6 = ["forwarding=1", "accept_dad=0", "accept_ra=0", "disable_ipv6=0"].flatMap(
+    (setting) => [`net.ipv6.conf.all.${setting}`, `net.ipv6.conf.default.${setting}`],
+  );
   await run("nsenter", [`--net=/run/netns/${namespace}`, "sysctl", "-q", "-w", ...ipv4, ...ipv6]);
 }
 
 async function batch(namespace: string | undefined, lines: readonly string[]): Promise<void> {
-  if (lines.length > 0) await feed("ip", [...(namespace ? ["-n", namespace] : []), "-batch", "-"], lines);
+  if (lines.length > 0) {
+    await feed("ip", [...(namespace ? ["-n", namespace] : []), "-batch", "-"], lines);
+  }
 }
 
 async function nft(lab: string, lines: readonly string[]): Promise<void> {
-  await feed("nsenter", [`--net=/run/netns/${namespaceOf(lab, "switch")}`, "nft", "-f", "-"], lines);
+  await feed(
+    "nsenter",
+    [`--net=/run/netns/${namespaceOf(lab, "switch")}`, "nft", "-f", "-"],
+    lines,
+  );
 }
 
-async function feed(program: string, argv: readonly string[], lines: readonly string[]): Promise<void> {
+async function feed(
+  program: string,
+  argv: readonly string[],
+  lines: readonly string[],
+): Promise<void> {
   const child = run(program, argv);
   child.child.stdin?.end(`${lines.join("\n")}\n`);
   await child;

@@ -1,4 +1,7 @@
-/** BGP sessions with GoBGP, OpenBGPD, and odd routers at the same time. None of them may concern the others. The lab has FRR and BIRD. */
+/**
+ * BGP sessions with GoBGP, OpenBGPD, and odd routers at the same time. None of them may concern the
+ * others. The lab has FRR and BIRD.
+ */
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -7,25 +10,35 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route } from "../../lib/placement/route.ts";
+import { systemClock } from "../../lib/runtime/clock.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { systemRandom } from "../../lib/runtime/random.ts";
 import { encodeMessage, MessageType } from "../../speaker/bgp/message-stream.ts";
 import { encodeNotification } from "../../speaker/bgp/notification-message.ts";
 import { BgpSessions, type SessionPlan } from "../../speaker/io/bgp/bgp-sessions.ts";
-import { systemClock } from "../../lib/runtime/clock.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
-import { systemRandom } from "../../lib/runtime/random.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
+import { inNetworkNamespace } from "./network-namespace.ts";
 import { GREETING, OddRouter } from "./odd-router.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const [NODE, GOBGP, OPENBGPD] = ["198.51.100.1", "198.51.100.2", "198.51.100.3"];
 const WITHIN = { timeout: 60_000, interval: 100 };
-const ROUTE: Route = { family: "IPv4", value: parseIpAddress("192.0.2.80").value, length: 32, localPref: 0, asPathPrepend: 1, communities: [{ kind: "large", numbers: [64_512, 1, 2] }], pods: 2 };
+const ROUTE: Route = {
+  family: "IPv4",
+  value: parseIpAddress("192.0.2.80").value,
+  length: 32,
+  localPref: 0,
+  asPathPrepend: 1,
+  communities: [{ kind: "large", numbers: [64_512, 1, 2] }],
+  pods: 2,
+};
 
 const missing = ["/usr/bin/gobgpd", "/usr/sbin/bgpctl"].filter((path) => !existsSync(path));
-const reason = whyNoNamespaces() ?? (missing.length === 0 ? undefined : `needs ${missing.join(" and ")}: run 'scripts/setup all'`);
+const reason =
+  whyNoNamespaces() ??
+  (missing.length === 0 ? undefined : `needs ${missing.join(" and ")}: run 'scripts/setup all'`);
 
 /** Starts both routers in the client's namespace. Returns a function that runs a command there. */
 function startRouters({ client }: VethPair): (...command: readonly string[]) => Promise<string> {
@@ -37,7 +50,9 @@ function startRouters({ client }: VethPair): (...command: readonly string[]) => 
     const child = spawn("ip", inside([...command, "-f", join(folder, file)]), { stdio: "ignore" });
     onTestFinished(() => void child.kill());
   };
-  start("gobgp.toml", `[global.config]
+  start(
+    "gobgp.toml",
+    `[global.config]
 as = 64513
 router-id = "${GOBGP}"
 local-address-list = ["${GOBGP}"]
@@ -47,11 +62,17 @@ neighbor-address = "${NODE}"
 peer-as = 64512
 [neighbors.transport.config]
 passive-mode = true
-`, "/usr/bin/gobgpd", "--api-hosts", "127.0.0.1:50051");
+`,
+    "/usr/bin/gobgpd",
+    "--api-hosts",
+    "127.0.0.1:50051",
+  );
   const socket = join(folder, "control");
   // OpenBGPD locks itself in here. systemd usually creates it.
   mkdirSync("/run/openbgpd", { recursive: true });
-  start("openbgpd.conf", `AS 64513
+  start(
+    "openbgpd.conf",
+    `AS 64513
 router-id ${OPENBGPD}
 fib-update no
 socket "${socket}"
@@ -61,72 +82,154 @@ neighbor ${NODE} {
   passive
 }
 allow from any
-`, "/usr/sbin/bgpd", "-d");
-  return async (program, ...args) => (await promisify(execFile)("ip", inside([program ?? "", ...(program === "bgpctl" ? ["-s", socket] : []), ...args]))).stdout;
+`,
+    "/usr/sbin/bgpd",
+    "-d",
+  );
+  return async (program, ...args) =>
+    (
+      await promisify(execFile)(
+        "ip",
+        inside([program ?? "", ...(program === "bgpctl" ? ["-s", socket] : []), ...args]),
+      )
+    ).stdout;
 }
 
-function planFor(address: string, port: number, settings: Partial<SessionPlan["settings"]> = {}): SessionPlan {
+function planFor(
+  address: string,
+  port: number,
+  settings: Partial<SessionPlan["settings"]> = {},
+): SessionPlan {
   return {
-    target: { address, port, sourceAddress: undefined, device: undefined, password: undefined, maxSilenceMs: 180_000 },
-    settings: { asn: 64_512, peerAsn: 64_513, identifier: 2, holdTimeSeconds: 90, keepaliveTimeSeconds: 30, connectTimeSeconds: 1, families: ["IPv4"], gracefulRestart: false, ...settings },
+    target: {
+      address,
+      port,
+      sourceAddress: undefined,
+      device: undefined,
+      password: undefined,
+      maxSilenceMs: 180_000,
+    },
+    settings: {
+      asn: 64_512,
+      peerAsn: 64_513,
+      identifier: 2,
+      holdTimeSeconds: 90,
+      keepaliveTimeSeconds: 30,
+      connectTimeSeconds: 1,
+      families: ["IPv4"],
+      gracefulRestart: false,
+      ...settings,
+    },
     routes: new Map([[formatPrefix(ROUTE), ROUTE]]),
   };
 }
 
 /** What each odd router does, and what the user reads then. */
-const ODD: Readonly<Record<string, readonly [behave: (socket: Socket) => void, problem: RegExp | undefined]>> = {
-  "isn't a router": [(socket) => socket.write("HTTP/1.1 400 Bad Request\r\n\r\n"), /something that isn't BGP/],
-  "sends one byte at a time": [(socket) => void (async () => {
-    for (const byte of GREETING) {
-      socket.write(Uint8Array.of(byte));
-      await sleep(1);
-    }
-  })(), undefined],
-  "closes after each OPEN": [(socket) => socket.once("data", () => socket.destroy()), /: The connection ended: /],
-  "sends routes that make no sense": [(socket) => {
-    socket.write(GREETING);
-    for (let length = 0; length < 2_000; length++) socket.write(encodeMessage(MessageType.update, new Uint8Array(length).fill(length)));
-  }, undefined],
-  "asks for all routes again and again": [(socket) => {
-    socket.write(GREETING);
-    for (let count = 0; count < 3_000; count++) socket.write(encodeMessage(MessageType.routeRefresh, Uint8Array.of(0, 1, 0, 1)));
-  }, undefined],
-  "has a limit": [(socket) => socket.write(Buffer.concat([GREETING, encodeMessage(MessageType.notification, encodeNotification({ code: 6, subcode: 1 }))])), /too many prefixes/],
+const ODD: Readonly<
+  Record<string, readonly [behave: (socket: Socket) => void, problem: RegExp | undefined]>
+> = {
+  "isn't a router": [
+    (socket) => socket.write("HTTP/1.1 400 Bad Request\r\n\r\n"),
+    /something that isn't BGP/,
+  ],
+  "sends one byte at a time": [
+    (socket) =>
+      void (async () => {
+        for (const byte of GREETING) {
+          socket.write(Uint8Array.of(byte));
+          await sleep(1);
+        }
+      })(),
+    undefined,
+  ],
+  "closes after each OPEN": [
+    (socket) => socket.once("data", () => socket.destroy()),
+    /: The connection ended: /,
+  ],
+  "sends routes that make no sense": [
+    (socket) => {
+      socket.write(GREETING);
+      for (let length = 0; length < 2_000; length++) {
+        socket.write(encodeMessage(MessageType.update, new Uint8Array(length).fill(length)));
+      }
+    },
+    undefined,
+  ],
+  "asks for all routes again and again": [
+    (socket) => {
+      socket.write(GREETING);
+      for (let count = 0; count < 3_000; count++) {
+        socket.write(encodeMessage(MessageType.routeRefresh, Uint8Array.of(0, 1, 0, 1)));
+      }
+    },
+    undefined,
+  ],
+  "has a limit": [
+    (socket) =>
+      socket.write(
+        Buffer.concat([
+          GREETING,
+          encodeMessage(MessageType.notification, encodeNotification({ code: 6, subcode: 1 })),
+        ]),
+      ),
+    /too many prefixes/,
+  ],
 };
 
-test.skipIf(reason !== undefined)(`GoBGP and OpenBGPD get the routes, whatever odd routers do${reason === undefined ? "" : ` (${reason})`}`, async () => {
-  const pair = makeVethPair("bgp");
-  onTestFinished(() => pair.remove());
-  pair.ip(pair.speaker, "address", "add", `${NODE}/24`, "dev", "eth0");
-  for (const address of [GOBGP, OPENBGPD]) pair.ip(pair.client, "address", "add", `${address}/24`, "dev", "eth0");
-  pair.ip(pair.client, "link", "set", "lo", "up");
-  const show = startRouters(pair);
-  const sessions = new BgpSessions({
-    clock: systemClock,
-    random: systemRandom,
-    log: silentLogger,
-    turnMs: () => 0,
-    onChanged: () => {},
-    // The odd routers are programs on this machine.
-    connect: (target, events) => (target.port === 179 ? inNetworkNamespace(pair.speaker, () => connectToRouter(target, events)) : connectToRouter(target, events)),
-  });
-  onTestFinished(() => sessions.stop({ keepsRoutes: false }));
-  const plans = new Map([["GoBGP", planFor(GOBGP, 179)], ["OpenBGPD", planFor(OPENBGPD, 179)]]);
-  for (const [name, [behave]] of Object.entries(ODD)) {
-    const router = new OddRouter(behave);
-    onTestFinished(() => router.stop());
-    plans.set(name, planFor("127.0.0.1", await router.start()));
-  }
-  sessions.replace(plans);
-
-  await vi.waitFor(async () => {
-    expect(await show("gobgp", "global", "rib")).toMatch(/192\.0\.2\.80\/32\s+198\.51\.100\.1\s+64512 64512 /);
-    expect(await show("bgpctl", "show", "rib", "detail")).toMatch(/192\.0\.2\.80\/32\s+64512 64512[^]*Large Communities: 64512:1:2/);
-    for (const [name, [, problem]] of Object.entries(ODD)) {
-      const status = sessions.status(name);
-      if (problem === undefined) expect([name, status?.state, status?.problem]).toEqual([name, "Established", undefined]);
-      else expect(`${name}: ${status?.problem}`).toMatch(problem);
+test.skipIf(reason !== undefined)(
+  `GoBGP and OpenBGPD get the routes, whatever odd routers do${reason === undefined ? "" : ` (${reason})`}`,
+  async () => {
+    const pair = makeVethPair("bgp");
+    onTestFinished(() => pair.remove());
+    pair.ip(pair.speaker, "address", "add", `${NODE}/24`, "dev", "eth0");
+    for (const address of [GOBGP, OPENBGPD]) {
+      pair.ip(pair.client, "address", "add", `${address}/24`, "dev", "eth0");
     }
-  }, WITHIN);
-  for (const name of ["GoBGP", "OpenBGPD"]) expect(sessions.status(name)).toMatchObject({ state: "Established", sent: { 1: 1 } });
-}, 90_000);
+    pair.ip(pair.client, "link", "set", "lo", "up");
+    const show = startRouters(pair);
+    const sessions = new BgpSessions({
+      clock: systemClock,
+      random: systemRandom,
+      log: silentLogger,
+      turnMs: () => 0,
+      onChanged: () => {},
+      // The odd routers are programs on this machine.
+      connect: (target, events) =>
+        target.port === 179
+          ? inNetworkNamespace(pair.speaker, () => connectToRouter(target, events))
+          : connectToRouter(target, events),
+    });
+    onTestFinished(() => sessions.stop({ keepsRoutes: false }));
+    const plans = new Map([
+      ["GoBGP", planFor(GOBGP, 179)],
+      ["OpenBGPD", planFor(OPENBGPD, 179)],
+    ]);
+    for (const [name, [behave]] of Object.entries(ODD)) {
+      const router = new OddRouter(behave);
+      onTestFinished(() => router.stop());
+      plans.set(name, planFor("127.0.0.1", await router.start()));
+    }
+    sessions.replace(plans);
+
+    await vi.waitFor(async () => {
+      expect(await show("gobgp", "global", "rib")).toMatch(
+        /192\.0\.2\.80\/32\s+198\.51\.100\.1\s+64512 64512 /,
+      );
+      expect(await show("bgpctl", "show", "rib", "detail")).toMatch(
+        /192\.0\.2\.80\/32\s+64512 64512[^]*Large Communities: 64512:1:2/,
+      );
+      for (const [name, [, problem]] of Object.entries(ODD)) {
+        const status = sessions.status(name);
+        if (problem === undefined) {
+          expect([name, status?.state, status?.problem]).toEqual([name, "Established", undefined]);
+        } else {
+          expect(`${name}: ${status?.problem}`).toMatch(problem);
+        }
+      }
+    }, WITHIN);
+    for (const name of ["GoBGP", "OpenBGPD"]) {
+      expect(sessions.status(name)).toMatchObject({ state: "Established", sent: { 1: 1 } });
+    }
+  },
+  90_000,
+);

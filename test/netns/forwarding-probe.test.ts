@@ -6,46 +6,65 @@ import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const FAMILIES = [
-  { iptables: "iptables", own: "10.0.0.1/24", from: "192.0.2.1", address: "10.0.0.80", pod: "10.0.0.2" },
-  { iptables: "ip6tables", own: "fd00::1/64", from: "2001:db8::1", address: "fd00::80", pod: "fd00::2" },
+  {
+    iptables: "iptables",
+    own: "10.0.0.1/24",
+    from: "192.0.2.1",
+    address: "10.0.0.80",
+    pod: "10.0.0.2",
+  },
+  {
+    iptables: "ip6tables",
+    own: "fd00::1/64",
+    from: "2001:db8::1",
+    address: "fd00::80",
+    pod: "fd00::2",
+  },
 ];
 
-describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)("the forwarding probe with $iptables", ({ iptables, own, from, address, pod }) => {
-  /** A node without rules. */
-  function makeNode(): { ip(args: string): void; addRule(rule: string): void; probe(): boolean } {
-    const pair = makeVethPair("probe");
-    onTestFinished(() => pair.remove());
-    const ip = (args: string): void => pair.ip(pair.speaker, ...args.split(" "));
-    ip("link set lo up");
-    ip(`address add ${own} dev eth0`);
-    return {
-      ip,
-      addRule: (rule) => void execFileSync("ip", ["netns", "exec", pair.speaker, iptables, ...rule.split(" ")]),
-      probe: () => inNetworkNamespace(pair.speaker, () => isForwarded({ protocol: "TCP", from, address, port: 80 })),
-    };
-  }
+describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
+  "the forwarding probe with $iptables",
+  ({ iptables, own, from, address, pod }) => {
+    /** A node without rules. */
+    function makeNode(): { ip(args: string): void; addRule(rule: string): void; probe(): boolean } {
+      const pair = makeVethPair("probe");
+      onTestFinished(() => pair.remove());
+      const ip = (args: string): void => pair.ip(pair.speaker, ...args.split(" "));
+      ip("link set lo up");
+      ip(`address add ${own} dev eth0`);
+      return {
+        ip,
+        addRule: (rule) =>
+          void execFileSync("ip", ["netns", "exec", pair.speaker, iptables, ...rule.split(" ")]),
+        probe: () =>
+          inNetworkNamespace(pair.speaker, () =>
+            isForwarded({ protocol: "TCP", from, address, port: 80 }),
+          ),
+      };
+    }
 
-  const serviceRule = `-t nat -A OUTPUT -d ${address} -p tcp --dport 80 -j DNAT --to-destination ${pod}`;
+    const serviceRule = `-t nat -A OUTPUT -d ${address} -p tcp --dport 80 -j DNAT --to-destination ${pod}`;
 
-  test("succeeds only after the Service has its rule", () => {
-    const node = makeNode();
-    expect(node.probe()).toBe(false);
-    node.addRule(serviceRule);
-    expect(node.probe()).toBe(true);
-  });
+    test("succeeds only after the Service has its rule", () => {
+      const node = makeNode();
+      expect(node.probe()).toBe(false);
+      node.addRule(serviceRule);
+      expect(node.probe()).toBe(true);
+    });
 
-  test("succeeds when the packet can be routed to the pod, as with IPVS", () => {
-    const node = makeNode();
-    node.ip(`address add ${pod} dev lo`);
-    node.addRule(serviceRule);
-    expect(node.probe()).toBe(true);
-  });
+    test("succeeds when the packet can be routed to the pod, as with IPVS", () => {
+      const node = makeNode();
+      node.ip(`address add ${pod} dev lo`);
+      node.addRule(serviceRule);
+      expect(node.probe()).toBe(true);
+    });
 
-  test("succeeds when a NetworkPolicy rejects the probe on its way to the pod", () => {
-    const node = makeNode();
-    node.ip(`address add ${pod} dev lo`);
-    node.addRule(serviceRule);
-    node.addRule(`-A OUTPUT -d ${pod} -j REJECT`);
-    expect(node.probe()).toBe(true);
-  });
-});
+    test("succeeds when a NetworkPolicy rejects the probe on its way to the pod", () => {
+      const node = makeNode();
+      node.ip(`address add ${pod} dev lo`);
+      node.addRule(serviceRule);
+      node.addRule(`-A OUTPUT -d ${pod} -j REJECT`);
+      expect(node.probe()).toBe(true);
+    });
+  },
+);

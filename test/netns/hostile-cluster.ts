@@ -1,7 +1,8 @@
 /**
- * A real API server and a real controller under attack, while an ordinary user creates Services: the program behind
- * `test/apiserver/hostile.test.ts`. Runs in a network namespace of its own, because the controller's ports are fixed. Prints a
- * `Report` in JSON. Arguments: the program of another controller, and the name of the only attack to run.
+ * A real API server and a real controller under attack, while an ordinary user creates Services:
+ * the program behind `test/apiserver/hostile.test.ts`. Runs in a network namespace of its own,
+ * because the controller's ports are fixed. Prints a `Report` in JSON. Arguments: the program of
+ * another controller, and the name of the only attack to run.
  */
 import { fork } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -14,8 +15,15 @@ import { ATTACKS, HOSTILE, SHARED_ADDRESS, type Target } from "./hostile-request
 import { type Assignment, EVERYDAY, PATIENCE_MS } from "./ordinary-user.ts";
 
 export interface Report {
-  /** For each attack: the number of Services that the ordinary user created meanwhile, and the longest wait for an address. */
-  readonly attacks: readonly { readonly name: string; readonly services: number; readonly longestMs: number }[];
+  /**
+   * For each attack: the number of Services that the ordinary user created meanwhile, and the
+   * longest wait for an address.
+   */
+  readonly attacks: readonly {
+    readonly name: string;
+    readonly services: number;
+    readonly longestMs: number;
+  }[];
   /** The wait that 99 of 100 Services don't exceed. */
   readonly p99Ms: number;
   /** What happened to the controller, if anything did. */
@@ -30,14 +38,43 @@ const START_MS = 60_000;
 const NAMESPACE = "metallb-system";
 
 const MANIFEST = [
-  ...[NAMESPACE, HOSTILE, EVERYDAY].map((name) => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } })),
-  { apiVersion: "v1", kind: "Secret", metadata: { namespace: NAMESPACE, name: "metallb-webhook-cert" } },
-  { apiVersion: "rbac.authorization.k8s.io/v1", kind: "Role", metadata: { namespace: HOSTILE, name: "hostile" }, rules: [{ apiGroups: [""], resources: ["services"], verbs: ["create"] }] },
-  { apiVersion: "rbac.authorization.k8s.io/v1", kind: "RoleBinding", metadata: { namespace: HOSTILE, name: "hostile" }, roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "hostile" }, subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "powerless" }] },
+  ...[NAMESPACE, HOSTILE, EVERYDAY].map((name) => ({
+    apiVersion: "v1",
+    kind: "Namespace",
+    metadata: { name },
+  })),
+  {
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { namespace: NAMESPACE, name: "metallb-webhook-cert" },
+  },
+  {
+    apiVersion: "rbac.authorization.k8s.io/v1",
+    kind: "Role",
+    metadata: { namespace: HOSTILE, name: "hostile" },
+    rules: [{ apiGroups: [""], resources: ["services"], verbs: ["create"] }],
+  },
+  {
+    apiVersion: "rbac.authorization.k8s.io/v1",
+    kind: "RoleBinding",
+    metadata: { namespace: HOSTILE, name: "hostile" },
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "hostile" },
+    subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "powerless" }],
+  },
 ];
 const POOLS = [
-  { apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", metadata: { namespace: NAMESPACE, name: "everyday" }, spec: { addresses: ["10.1.0.0/16"] } },
-  { apiVersion: "metallb.io/v1beta1", kind: "IPAddressPool", metadata: { namespace: NAMESPACE, name: "shared" }, spec: { addresses: [`${SHARED_ADDRESS}/32`], autoAssign: false } },
+  {
+    apiVersion: "metallb.io/v1beta1",
+    kind: "IPAddressPool",
+    metadata: { namespace: NAMESPACE, name: "everyday" },
+    spec: { addresses: ["10.1.0.0/16"] },
+  },
+  {
+    apiVersion: "metallb.io/v1beta1",
+    kind: "IPAddressPool",
+    metadata: { namespace: NAMESPACE, name: "shared" },
+    spec: { addresses: [`${SHARED_ADDRESS}/32`], autoAssign: false },
+  },
 ];
 
 const folder = mkdtempSync(join(tmpdir(), "herald-hostile-"));
@@ -65,19 +102,30 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
   const problems: string[] = [];
   let controller = startController();
   const leader = await poll(holder, { timeoutMs: START_MS, what: "a leader" });
-  const user = fork(join(import.meta.dirname, "ordinary-user.ts")).on("message", (assignment) => void assignments.push(assignment as Assignment));
+  const user = fork(join(import.meta.dirname, "ordinary-user.ts")).on(
+    "message",
+    (assignment) => void assignments.push(assignment as Assignment),
+  );
   await poll(() => assignments.length > 0, { timeoutMs: START_MS, what: "the first address" });
-  for (const { name, run } of [{ name: "no attack", run: () => pause(2_000) }, ...ATTACKS.filter((attack) => ONLY === undefined || attack.name === ONLY)]) {
+  for (const { name, run } of [
+    { name: "no attack", run: () => pause(2_000) },
+    ...ATTACKS.filter((attack) => ONLY === undefined || attack.name === ONLY),
+  ]) {
     const startMs = performance.timeOrigin + performance.now();
     await run(target);
     const endMs = performance.timeOrigin + performance.now();
     // The last Service of this attack may still wait.
-    await poll(() => assignments.some(({ createdAtMs, tookMs }) => createdAtMs + tookMs > endMs), { timeoutMs: START_MS, what: `the ordinary user after the attack "${name}"` });
+    await poll(() => assignments.some(({ createdAtMs, tookMs }) => createdAtMs + tookMs > endMs), {
+      timeoutMs: START_MS,
+      what: `the ordinary user after the attack "${name}"`,
+    });
     if (!controller.running) {
       problems.push(`the controller ended during the attack "${name}"`);
       controller = startController();
     }
-    const waits = waitsOf(assignments.filter(({ createdAtMs }) => createdAtMs >= startMs && createdAtMs <= endMs));
+    const waits = waitsOf(
+      assignments.filter(({ createdAtMs }) => createdAtMs >= startMs && createdAtMs <= endMs),
+    );
     attacks.push({ name, services: waits.length, longestMs: waits.at(-1) ?? 0 });
   }
   if ((await holder()) !== leader) problems.push("the leader changed");
@@ -86,19 +134,36 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
   await controller.stop();
   controller = startController();
   const stoppedAtMs = performance.timeOrigin + performance.now();
-  const isServed = ({ createdAtMs, tookMs }: Assignment): boolean => createdAtMs > stoppedAtMs && tookMs < PATIENCE_MS;
-  await poll(() => assignments.some(isServed), { timeoutMs: START_MS, what: "an address from the next controller" }).catch((error: unknown) => problems.push(String(error)));
+  const isServed = ({ createdAtMs, tookMs }: Assignment): boolean =>
+    createdAtMs > stoppedAtMs && tookMs < PATIENCE_MS;
+  await poll(() => assignments.some(isServed), {
+    timeoutMs: START_MS,
+    what: "an address from the next controller",
+  }).catch((error: unknown) => problems.push(String(error)));
   user.kill();
   await controller.stop({ kill: true });
   return { attacks, p99Ms: waits[Math.ceil(waits.length * 0.99) - 1] ?? 0, problems };
 }
 
 function startController(): Child {
-  return new Child({ name: "controller", program: process.execPath, args: [CONTROLLER, "--health-probe-port=0"], logFile });
+  return new Child({
+    name: "controller",
+    program: process.execPath,
+    args: [CONTROLLER, "--health-probe-port=0"],
+    logFile,
+  });
 }
 
 async function holder(): Promise<string | undefined> {
-  const { stdout } = await server.kubectl(["get", "lease", "herald-controller", "-n", NAMESPACE, "-o", "jsonpath={.spec.holderIdentity}"]);
+  const { stdout } = await server.kubectl([
+    "get",
+    "lease",
+    "herald-controller",
+    "-n",
+    NAMESPACE,
+    "-o",
+    "jsonpath={.spec.holderIdentity}",
+  ]);
   return stdout === "" ? undefined : stdout;
 }
 

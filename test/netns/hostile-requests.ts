@@ -1,6 +1,7 @@
 /**
- * The attacks of `hostile-cluster.ts`. Each one is bounded in time and number, and talks to loopback only. The hostile user may
- * create Services in one namespace; the hostile pod has no credentials.
+ * The attacks of `hostile-cluster.ts`. Each one is bounded in time and number, and talks to
+ * loopback only. The hostile user may create Services in one namespace; the hostile pod has no
+ * credentials.
  */
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";
@@ -32,22 +33,44 @@ const LOOPS = 16;
 const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized: false });
 
 /** The status code; 0 when no answer came. */
-function send(url: string, options: { readonly method?: string; readonly token?: string; readonly body?: string | Uint8Array } = {}): Promise<number> {
+function send(
+  url: string,
+  options: {
+    readonly method?: string;
+    readonly token?: string;
+    readonly body?: string | Uint8Array;
+  } = {},
+): Promise<number> {
   const { method = "POST", token, body = "" } = options;
-  const headers = { "content-type": "application/json", "content-length": Buffer.byteLength(body), ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) };
+  const headers = {
+    "content-type": "application/json",
+    "content-length": Buffer.byteLength(body),
+    ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+  };
   return new Promise((resolve) => {
-    const call = request(url, { method, agent, headers, timeout: 10_000 }, (response) => response.resume().once("close", () => resolve(response.statusCode ?? 0)));
-    call.once("timeout", () => call.destroy()).once("error", () => resolve(0)).end(body);
+    const call = request(url, { method, agent, headers, timeout: 10_000 }, (response) =>
+      response.resume().once("close", () => resolve(response.statusCode ?? 0)),
+    );
+    call
+      .once("timeout", () => call.destroy())
+      .once("error", () => resolve(0))
+      .end(body);
   });
 }
 
 /** Calls `act` with 0, 1, 2 ..., `count` times at most, until the time is over. */
-async function repeat({ attackMs }: Target, count: number, act: (number: number) => Promise<unknown>): Promise<void> {
+async function repeat(
+  { attackMs }: Target,
+  count: number,
+  act: (number: number) => Promise<unknown>,
+): Promise<void> {
   const end = performance.now() + attackMs;
   let next = 0;
-  await Promise.all(Array.from({ length: LOOPS }, async () => {
-    while (next < count && performance.now() < end) await act(next++);
-  }));
+  await Promise.all(
+    Array.from({ length: LOOPS }, async () => {
+      while (next < count && performance.now() < end) await act(next++);
+    }),
+  );
 }
 
 interface ServiceOptions {
@@ -56,21 +79,54 @@ interface ServiceOptions {
   readonly loadBalancerIP?: string;
 }
 
-function createService({ url, token }: Target, name: string, { annotations = {}, port = 80, loadBalancerIP }: ServiceOptions): Promise<number> {
-  const spec = { type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports: [{ port }], loadBalancerIP };
+function createService(
+  { url, token }: Target,
+  name: string,
+  { annotations = {}, port = 80, loadBalancerIP }: ServiceOptions,
+): Promise<number> {
+  const spec = {
+    type: "LoadBalancer",
+    allocateLoadBalancerNodePorts: false,
+    ports: [{ port }],
+    loadBalancerIP,
+  };
   // JSON.stringify leaves "<" as it is, so that the object is as large as etcd takes it.
-  const body = Buffer.from(JSON.stringify({ apiVersion: "v1", kind: "Service", metadata: { name, annotations }, spec }).replaceAll("INVALID", "\u00ff"), "latin1");
+  const body = Buffer.from(
+    JSON.stringify({
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name, annotations },
+      spec,
+    }).replaceAll("INVALID", "\u00ff"),
+    "latin1",
+  );
   return send(`${url}/api/v1/namespaces/${HOSTILE}/services`, { token, body });
 }
 
-/** Pairs with the same effect on a 32-bit FNV-1a hash of "hostile/s...": any choice of one from each pair gives the same hash. */
-const COLLIDING = "k2vcde/f4zkmc rl8dmm/rpe9xd lfkti3/wrru98 lrrjpi/7g337n y92jlk/brred6 sy4dr2/vknxd7 ad2gf9/i6s9ek lh4zcw/bhuw1q fo8inf/75lixq aomkl7/yy9vrr";
+/**
+ * Pairs with the same effect on a 32-bit FNV-1a hash of "hostile/s...": any choice of one from each
+ * pair gives the same hash.
+ */
+const COLLIDING =
+  "k2vcde/f4zkmc rl8dmm/rpe9xd lfkti3/wrru98 lrrjpi/7g337n y92jlk/brred6 sy4dr2/vknxd7 ad2gf9/i6s9ek lh4zcw/bhuw1q fo8inf/75lixq aomkl7/yy9vrr";
 
 function collidingName(number: number): string {
-  return `s${COLLIDING.split(" ").map((pair, index) => pair.split("/")[(number >> index) & 1]).join("")}`;
+  return `s${COLLIDING.split(" ")
+    .map((pair, index) => pair.split("/")[(number >> index) & 1])
+    .join("")}`;
 }
 
-const review = JSON.stringify({ apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview", request: { uid: "x", operation: "CREATE", namespace: "metallb-system", name: "a", object: { metadata: { name: "a" }, spec: {} } } });
+const review = JSON.stringify({
+  apiVersion: "admission.k8s.io/v1",
+  kind: "AdmissionReview",
+  request: {
+    uid: "x",
+    operation: "CREATE",
+    namespace: "metallb-system",
+    name: "a",
+    object: { metadata: { name: "a" }, spec: {} },
+  },
+});
 
 /** A body of `size` bytes with as many values as fit. */
 function hugeReview(size: number): string {
@@ -79,44 +135,82 @@ function hugeReview(size: number): string {
 
 export const ATTACKS: readonly Attack[] = [
   {
-    // One after the other: each costs the API server more than a second, and the API server isn't what is tested here.
+    // One after the other: each costs the API server more than a second, and the API server isn't
+    // what is tested here.
     name: "nine Services of 1.45 MB",
     async run(target) {
-      for (let number = 0; number < 9; number++) await createService(target, `large-${number}`, { loadBalancerIP: "<".repeat(1_450_000) });
+      for (let number = 0; number < 9; number++) {
+        await createService(target, `large-${number}`, { loadBalancerIP: "<".repeat(1_450_000) });
+      }
     },
   },
   {
     name: "invalid UTF-8",
     async run(target) {
-      await repeat(target, 50, (number) => createService(target, `bytes-${number}`, { annotations: { "metallb.io/allow-shared-ip": "INVALID", "metallb.io/address-pool": "INVALID" }, loadBalancerIP: "INVALID" }));
-      await repeat(target, 200, () => send(`https://127.0.0.1:${WEBHOOKS}/convert`, { body: new Uint8Array(10_000).fill(0xff) }));
+      await repeat(target, 50, (number) =>
+        createService(target, `bytes-${number}`, {
+          annotations: {
+            "metallb.io/allow-shared-ip": "INVALID",
+            "metallb.io/address-pool": "INVALID",
+          },
+          loadBalancerIP: "INVALID",
+        }),
+      );
+      await repeat(target, 200, () =>
+        send(`https://127.0.0.1:${WEBHOOKS}/convert`, { body: new Uint8Array(10_000).fill(0xff) }),
+      );
     },
   },
   {
     name: "a thousand Services on one address, with names that collide",
-    run: (target) => repeat(target, 1_000, (number) => createService(target, collidingName(number), { port: number + 1, loadBalancerIP: SHARED_ADDRESS, annotations: { "metallb.io/allow-shared-ip": "key" } })),
+    run: (target) =>
+      repeat(target, 1_000, (number) =>
+        createService(target, collidingName(number), {
+          port: number + 1,
+          loadBalancerIP: SHARED_ADDRESS,
+          annotations: { "metallb.io/allow-shared-ip": "key" },
+        }),
+      ),
   },
   {
     name: "a thousand Services that wait for the shared address",
-    run: (target) => repeat(target, 1_000, (number) => createService(target, `waits-${number}`, { loadBalancerIP: SHARED_ADDRESS })),
+    run: (target) =>
+      repeat(target, 1_000, (number) =>
+        createService(target, `waits-${number}`, { loadBalancerIP: SHARED_ADDRESS }),
+      ),
   },
   {
     // etcd takes 65,500 of them in one Service, but the API server needs seconds for that.
     name: "waiting Services with 10,000 annotations",
     run(target) {
-      const annotations = Object.fromEntries(Array.from({ length: 10_000 }, (_, index) => [`a${index}`, ""]));
-      return repeat(target, 500, (number) => createService(target, `annotated-${number}`, { loadBalancerIP: SHARED_ADDRESS, annotations }));
+      const annotations = Object.fromEntries(
+        Array.from({ length: 10_000 }, (_, index) => [`a${index}`, ""]),
+      );
+      return repeat(target, 500, (number) =>
+        createService(target, `annotated-${number}`, {
+          loadBalancerIP: SHARED_ADDRESS,
+          annotations,
+        }),
+      );
     },
   },
   {
     name: "huge reviews",
-    run: (target) => repeat(target, 200, (number) => send(`https://127.0.0.1:${WEBHOOKS}/convert`, { body: hugeReview(number % 2 === 0 ? 8_300_000 : 4_100_000) })),
+    run: (target) =>
+      repeat(target, 200, (number) =>
+        send(`https://127.0.0.1:${WEBHOOKS}/convert`, {
+          body: hugeReview(number % 2 === 0 ? 8_300_000 : 4_100_000),
+        }),
+      ),
   },
   { name: "small reviews on one connection, without waiting for answers", run: pipelined },
   { name: "slow requests", run: slow },
   {
     name: "random tokens on /metrics",
-    run: (target) => repeat(target, 20_000, (number) => send(`https://127.0.0.1:${METRICS}/metrics`, { method: "GET", token: `random-${number}` })),
+    run: (target) =>
+      repeat(target, 20_000, (number) =>
+        send(`https://127.0.0.1:${METRICS}/metrics`, { method: "GET", token: `random-${number}` }),
+      ),
   },
 ];
 
@@ -138,8 +232,15 @@ async function pipelined({ attackMs }: Target): Promise<void> {
 
 /** 600 connections to each port that send a byte now and then. */
 async function slow({ attackMs }: Target): Promise<void> {
-  const head = "POST /convert HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 1000000\r\n\r\n";
-  const sockets = Array.from({ length: 1_200 }, (_, index) => connect({ host: "127.0.0.1", port: index % 2 === 0 ? WEBHOOKS : METRICS, rejectUnauthorized: false }).on("error", () => {}));
+  const head =
+    "POST /convert HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 1000000\r\n\r\n";
+  const sockets = Array.from({ length: 1_200 }, (_, index) =>
+    connect({
+      host: "127.0.0.1",
+      port: index % 2 === 0 ? WEBHOOKS : METRICS,
+      rejectUnauthorized: false,
+    }).on("error", () => {}),
+  );
   const end = performance.now() + attackMs;
   for (let position = 0; performance.now() < end; position++) {
     for (const socket of sockets) if (!socket.destroyed) socket.write(head[position] ?? " ");

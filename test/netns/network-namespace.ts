@@ -1,12 +1,13 @@
 /** Network namespaces, which isolate the traffic of tests and benchmarks. Needs root. */
 
 import { closeSync, openSync } from "node:fs";
-
 import { enterNetworkNamespace } from "../../speaker/linux/libc.ts";
 
 /**
- * Runs `action` with the calling thread inside the namespace /run/netns/`name`, and then returns to the previous one.
- * Sockets and threads that `action` opens stay inside. `action` must not be asynchronous.
+ * Runs `action` with the calling thread inside the namespace /run/netns/`name`, and then returns to
+ * the previous one. Sockets and threads that `action` opens stay inside. `action` must not be
+ * asynchronous.
+ *
  * @throws SysError when the thread can't enter.
  */
 export function inNetworkNamespace<Result>(name: string, action: () => Result): Result {

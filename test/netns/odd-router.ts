@@ -4,9 +4,20 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { encodeMessage, MessageType } from "../../speaker/bgp/message-stream.ts";
 import { encodeOpen } from "../../speaker/bgp/open-message.ts";
 
-const OPEN = encodeOpen({ asn: 64_513, holdTimeSeconds: 90, identifier: 1, families: ["IPv4"], fourOctetAsn: true, extendedNextHop: false, gracefulRestart: undefined });
+const OPEN = encodeOpen({
+  asn: 64_513,
+  holdTimeSeconds: 90,
+  identifier: 1,
+  families: ["IPv4"],
+  fourOctetAsn: true,
+  extendedNextHop: false,
+  gracefulRestart: undefined,
+});
 /** What an ordinary router sends until the session is established. */
-export const GREETING = Buffer.concat([encodeMessage(MessageType.open, OPEN), encodeMessage(MessageType.keepalive)]);
+export const GREETING = Buffer.concat([
+  encodeMessage(MessageType.open, OPEN),
+  encodeMessage(MessageType.keepalive),
+]);
 
 export class OddRouter {
   readonly #server: Server;

@@ -1,6 +1,7 @@
 /**
- * An ordinary user, for `hostile-cluster.ts`: creates a Service again and again, waits for its address, and deletes it. Sends
- * the parent one message for each Service. A process of its own, so that the attackers' work doesn't count as waiting.
+ * An ordinary user, for `hostile-cluster.ts`: creates a Service again and again, waits for its
+ * address, and deletes it. Sends the parent one message for each Service. A process of its own, so
+ * that the attackers' work doesn't count as waiting.
  */
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { type Service, services } from "../../lib/kube/objects.ts";
@@ -10,7 +11,10 @@ import { pause } from "../lab/poll.ts";
 /** The namespace of the ordinary user. */
 export const EVERYDAY = "everyday";
 
-/** One Service: the time when the API server had created it, and the time until it had an address (milliseconds). */
+/**
+ * One Service: the time when the API server had created it, and the time until it had an address
+ * (milliseconds).
+ */
 export interface Assignment {
   readonly createdAtMs: number;
   readonly tookMs: number;
@@ -24,12 +28,21 @@ export const PATIENCE_MS = 40_000;
 if (process.send !== undefined) await main();
 
 async function main(): Promise<void> {
-  const client = createKubeClient({ kubeConfig: loadKubeConfig(), userAgent: "ordinary-user", clock: systemClock, requestTimeoutMs: PATIENCE_MS });
+  const client = createKubeClient({
+    kubeConfig: loadKubeConfig(),
+    userAgent: "ordinary-user",
+    clock: systemClock,
+    requestTimeoutMs: PATIENCE_MS,
+  });
   const now = (): number => performance.timeOrigin + performance.now();
   process.once("disconnect", () => process.exit(0));
   for (let number = 0; ; number++) {
     const name = { namespace: EVERYDAY, name: `web-${number}` };
-    const spec = { type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports: [{ port: 80 }] } as Service["spec"];
+    const spec = {
+      type: "LoadBalancer",
+      allocateLoadBalancerNodePorts: false,
+      ports: [{ port: 80 }],
+    } as Service["spec"];
     await client.create(services, { metadata: name, spec });
     const createdAtMs = now();
     let hasAddress = false;

@@ -1,29 +1,49 @@
 import { expect, onTestFinished, test } from "vitest";
-import { inNetworkNamespace } from "./network-namespace.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
+import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const reason = whyNoNamespaces();
 
-test.skipIf(reason !== undefined)(`two nodes that look for a router don't take each other for it${reason === undefined ? "" : ` (${reason})`}`, async () => {
-  const pair = makeVethPair("router");
-  onTestFinished(() => pair.remove());
-  const ends = [pair.speaker, pair.client].map((node, index) => {
-    // Without it, the interface can't send before the check for duplicates ends.
-    pair.ip(node, "address", "add", `fe80::${index + 1}/64`, "dev", "eth0", "nodad");
-    return search(node);
-  });
-  expect(await Promise.all(ends)).toEqual(ends.map(() => "no router on eth0 sends router advertisements"));
-});
+test.skipIf(reason !== undefined)(
+  `two nodes that look for a router don't take each other for it${reason === undefined ? "" : ` (${reason})`}`,
+  async () => {
+    const pair = makeVethPair("router");
+    onTestFinished(() => pair.remove());
+    const ends = [pair.speaker, pair.client].map((node, index) => {
+      // Without it, the interface can't send before the check for duplicates ends.
+      pair.ip(node, "address", "add", `fe80::${index + 1}/64`, "dev", "eth0", "nodad");
+      return search(node);
+    });
+    expect(await Promise.all(ends)).toEqual(
+      ends.map(() => "no router on eth0 sends router advertisements"),
+    );
+  },
+);
 
 /** Returns why the connection ended. */
 function search(node: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    const connection = inNetworkNamespace(node, () => connectToRouter({ address: undefined, port: 179, sourceAddress: undefined, device: "eth0", password: undefined, maxSilenceMs: 0 }, {
-      onConnected: () => {},
-      onReceived: () => {},
-      // A BGP session answers each end with a close.
-      onEnd: (text) => void Promise.resolve().then(() => connection.close()).then(() => resolve(text), reject),
-    }));
+    const connection = inNetworkNamespace(node, () =>
+      connectToRouter(
+        {
+          address: undefined,
+          port: 179,
+          sourceAddress: undefined,
+          device: "eth0",
+          password: undefined,
+          maxSilenceMs: 0,
+        },
+        {
+          onConnected: () => {},
+          onReceived: () => {},
+          // A BGP session answers each end with a close.
+          onEnd: (text) =>
+            void Promise.resolve()
+              .then(() => connection.close())
+              .then(() => resolve(text), reject),
+        },
+      ),
+    );
   });
 }

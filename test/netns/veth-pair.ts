@@ -1,14 +1,16 @@
 /**
- * Two connected network namespaces for tests and benchmarks of the packet thread: "speaker" and "client", each with eth0.
- * They aren't connected to the machine's network.
+ * Two connected network namespaces for tests and benchmarks of the packet thread: "speaker" and
+ * "client", each with eth0. They aren't connected to the machine's network.
  */
 
 import { execFileSync } from "node:child_process";
-
-import { inNetworkNamespace } from "./network-namespace.ts";
-import { acceptAllFilter, openArpSocket } from "../../speaker/linux/sockets/packet-socket.ts";
-import type { PacketSocket } from "../../speaker/linux/sockets/packet-socket.ts";
 import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
+import {
+  acceptAllFilter,
+  openArpSocket,
+  type PacketSocket,
+} from "../../speaker/linux/sockets/packet-socket.ts";
+import { inNetworkNamespace } from "./network-namespace.ts";
 
 export interface VethPair {
   /** Names of the namespaces. */
@@ -49,7 +51,9 @@ export function makeVethPair(label: string): VethPair {
     }
   };
   try {
-    for (const name of [speaker, client]) execFileSync("ip", ["netns", "add", name], { stdio: ["ignore", "ignore", "pipe"] });
+    for (const name of [speaker, client]) {
+      execFileSync("ip", ["netns", "add", name], { stdio: ["ignore", "ignore", "pipe"] });
+    }
     ip(speaker, "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", client);
     for (const name of [speaker, client]) ip(name, "link", "set", "eth0", "up");
   } catch (error) {
@@ -60,7 +64,11 @@ export function makeVethPair(label: string): VethPair {
 }
 
 /** A socket on eth0 in a namespace that receives all ARP frames, and the MAC and index of eth0. */
-export function openClient(namespace: string): { readonly socket: PacketSocket; readonly mac: string; readonly index: number } {
+export function openClient(namespace: string): {
+  readonly socket: PacketSocket;
+  readonly mac: string;
+  readonly index: number;
+} {
   return inNetworkNamespace(namespace, () => {
     const monitor = watchInterfaces();
     const eth0 = monitor.links().find((link) => link.name === "eth0");

@@ -1,12 +1,13 @@
 /**
- * The API server for the simulated speakers: rows that change, and a watch per node that can be late, hang, or be closed. A
- * node that starts lists everything. After an outage, it receives the missed changes when its watch is back.
+ * The API server for the simulated speakers: rows that change, and a watch per node that can be
+ * late, hang, or be closed. A node that starts lists everything. After an outage, it receives the
+ * missed changes when its watch is back.
  */
 
-import type { ElectionInput } from "../../speaker/election/election-protocol.ts";
 import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
-import type { Instant } from "../../speaker/machine.ts";
+import type { ElectionInput } from "../../speaker/election/election-protocol.ts";
 import type { ListedPeer } from "../../speaker/election/membership/membership.ts";
+import type { Instant } from "../../speaker/machine.ts";
 import type { NodeId } from "./events.ts";
 
 /** Minimum time for the list after a start. */
@@ -39,7 +40,10 @@ export interface ApiOptions {
 
 export class ApiServer {
   readonly #options: ApiOptions;
-  readonly #rows = new Map<string, { readonly row: AddressRow | undefined; readonly version: number }>();
+  readonly #rows = new Map<
+    string,
+    { readonly row: AddressRow | undefined; readonly version: number }
+  >();
   readonly #views: readonly View[];
   readonly #pods: readonly ListedPeer[];
   #version = 0;
@@ -48,7 +52,15 @@ export class ApiServer {
   constructor(nodes: readonly ListedPeer[], options: ApiOptions) {
     this.#options = options;
     this.#pods = nodes;
-    this.#views = nodes.map(() => ({ lagMs: 20, isAway: false, isHung: false, hasListed: false, isFresh: false, version: 0, epoch: 0 }));
+    this.#views = nodes.map(() => ({
+      lagMs: 20,
+      isAway: false,
+      isHung: false,
+      hasListed: false,
+      isFresh: false,
+      version: 0,
+      epoch: 0,
+    }));
   }
 
   /** When a row last changed. */
@@ -119,7 +131,9 @@ export class ApiServer {
     this.#version += 1;
     this.#changedAt = now;
     this.#rows.set(address, { row, version: this.#version });
-    for (const [node, view] of this.#views.entries()) if (view.hasListed) this.#syncLater(node, now, view.lagMs);
+    for (const [node, view] of this.#views.entries()) {
+      if (view.hasListed) this.#syncLater(node, now, view.lagMs);
+    }
   }
 
   #syncLater(node: NodeId, now: Instant, delayMs: number): void {
@@ -135,7 +149,9 @@ export class ApiServer {
     const view = this.#view(node);
     if (view.isAway || view.isHung || !this.#options.hasProcess(node)) return;
     const feed = (input: ElectionInput): void => this.#options.feed(node, input, now);
-    if (!view.hasListed) feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
+    if (!view.hasListed) {
+      feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
+    }
     for (const [address, { row, version }] of this.#rows) {
       if (version <= view.version || (version > upTo && view.hasListed)) continue;
       if (row !== undefined) feed({ kind: "row", row });
@@ -153,7 +169,9 @@ export class ApiServer {
     const view = this.#view(node);
     if (view.isFresh === isFresh || !view.hasListed) return;
     view.isFresh = isFresh;
-    if (this.#options.hasProcess(node)) this.#options.feed(node, { kind: "fresh", fresh: isFresh }, now);
+    if (this.#options.hasProcess(node)) {
+      this.#options.feed(node, { kind: "fresh", fresh: isFresh }, now);
+    }
   }
 
   #view(node: NodeId): View {

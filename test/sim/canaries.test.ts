@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-
 import { findOut } from "./canary-run.ts";
 import { canaries } from "./sabotage.ts";
 

@@ -9,18 +9,31 @@ import { Violation } from "./world.ts";
 const MOST_SEEDS = 12;
 const NODES = 5;
 
-/** @returns the seed in which its rule was broken, if any, and the rules that other seeds broke before */
-export function findOut({ machine, rule, scenario }: Canary): { readonly seed: number | undefined; readonly others: readonly string[] } {
+/**
+ * @returns the seed in which its rule was broken, if any, and the rules that other seeds broke
+ *   before
+ */
+export function findOut({ machine, rule, scenario }: Canary): {
+  readonly seed: number | undefined;
+  readonly others: readonly string[];
+} {
   const others = new Set<string>();
   for (let seed = 1; seed <= MOST_SEEDS; seed++) {
-    const violation = scenario === undefined ? runSeed({ seed, nodes: NODES, machine, isClear: true }).violation : inScenario(scenario, seed, machine);
+    const violation =
+      scenario === undefined
+        ? runSeed({ seed, nodes: NODES, machine, isClear: true }).violation
+        : inScenario(scenario, seed, machine);
     if (violation?.rule === rule) return { seed, others: [...others] };
     if (violation !== undefined) others.add(violation.rule);
   }
   return { seed: undefined, others: [...others] };
 }
 
-function inScenario(name: string, seed: number, machine: Canary["machine"]): { readonly rule: string } | undefined {
+function inScenario(
+  name: string,
+  seed: number,
+  machine: Canary["machine"],
+): { readonly rule: string } | undefined {
   const scenario = scenarios.find((one) => one.name === name);
   if (scenario === undefined) throw new Error(`no scenario "${name}"`);
   try {

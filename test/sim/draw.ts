@@ -18,11 +18,18 @@ export function pick<T>(random: Random, list: readonly T[]): T {
 
 /** The list in random order. */
 export function shuffled<T>(random: Random, list: readonly T[]): T[] {
-  return list.map((value) => ({ value, key: random.next() })).sort((a, b) => a.key - b.key).map(({ value }) => value);
+  return list
+    .map((value) => ({ value, key: random.next() }))
+    .sort((a, b) => a.key - b.key)
+    .map(({ value }) => value);
 }
 
 /** Rows of the group with this number: one address, or two of different families. */
-export function groupRows(index: number, candidates: AddressRow["candidates"], isDual = false): readonly AddressRow[] {
+export function groupRows(
+  index: number,
+  candidates: AddressRow["candidates"],
+  isDual = false,
+): readonly AddressRow[] {
   const group = `192.0.${2 + (index >> 8)}.${index & 255}`;
   const addresses = isDual ? [group, `2001:db8::${(index + 1).toString(16)}`] : [group];
   return addresses.map((address) => ({ address, group, interfaces: "all" as const, candidates }));

@@ -1,4 +1,7 @@
-/** Values in the order of their time. Values with the same time keep their order, so that a run can be repeated exactly. */
+/**
+ * Values in the order of their time. Values with the same time keep their order, so that a run can
+ * be repeated exactly.
+ */
 
 import type { Instant } from "../../speaker/machine.ts";
 
@@ -62,11 +65,19 @@ export class EventHeap<Value> {
 
   #isBefore(left: number, right: number): boolean {
     const [leftAt, rightAt] = [this.#at[left] as number, this.#at[right] as number];
-    return leftAt < rightAt || (leftAt === rightAt && (this.#order[left] as number) < (this.#order[right] as number));
+    return (
+      leftAt < rightAt ||
+      (leftAt === rightAt && (this.#order[left] as number) < (this.#order[right] as number))
+    );
   }
 
   #copy(from: number, to: number): void {
-    this.#put(to, this.#at[from] as number, this.#order[from] as number, this.#values[from] as Value);
+    this.#put(
+      to,
+      this.#at[from] as number,
+      this.#order[from] as number,
+      this.#values[from] as Value,
+    );
   }
 
   #put(index: number, at: Instant, order: number, value: Value): void {

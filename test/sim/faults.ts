@@ -1,19 +1,20 @@
 /**
- * All failures, as functions. Each failure begins now, and ends after a time, or when the returned function is called. The
- * cluster counts them by kind, and checkers ask which ones are active.
+ * All failures, as functions. Each failure begins now, and ends after a time, or when the returned
+ * function is called. The cluster counts them by kind, and checkers ask which ones are active.
  */
 
 import type { Cluster } from "./cluster.ts";
-import { nodeName } from "./events.ts";
-import type { NodeId } from "./events.ts";
-import { GOOD_LINKS } from "./links.ts";
-import type { HostId, LinkQuality } from "./links.ts";
+import { type NodeId, nodeName } from "./events.ts";
+import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
 import type { FaultKind } from "./world.ts";
 
 /** Ends a failure. Calling it again has no effect. */
 export type End = () => void;
 
-/** Time from the start of a process until it can take part: it lists, joins, and waits for its data to be complete. */
+/**
+ * Time from the start of a process until it can take part: it lists, joins, and waits for its data
+ * to be complete.
+ */
 export const START_MS = 3500;
 
 /** The process is paused (SIGSTOP, a busy CPU), but the kernel continues. */
@@ -24,25 +25,42 @@ export function pauseProcess(cluster: Cluster, node: NodeId, ms: number): void {
   const { since } = cluster.node(node);
   cluster.at(cluster.now + ms, (now) => {
     // The process may have been killed and started again.
-    if (cluster.node(node).state === "paused" && cluster.node(node).since === since) cluster.node(node).resume(now);
+    if (cluster.node(node).state === "paused" && cluster.node(node).since === since) {
+      cluster.node(node).resume(now);
+    }
     end();
   });
 }
 
 /** The whole machine is paused (a migration, a snapshot). Its clocks can stand still meanwhile. */
-export function pauseMachine(cluster: Cluster, node: NodeId, ms: number, clockStands = false): void {
+export function pauseMachine(
+  cluster: Cluster,
+  node: NodeId,
+  ms: number,
+  clockStands = false,
+): void {
   if (cluster.node(node).state !== "running") return;
   const end = cluster.fault("machinePause", `${nodeName(node)} ${ms.toFixed(0)} ms`);
   cluster.node(node).freeze(cluster.now);
   const { since } = cluster.node(node);
   cluster.at(cluster.now + ms, (now) => {
-    if (cluster.node(node).state === "frozen" && cluster.node(node).since === since) cluster.node(node).resume(now, clockStands);
+    if (cluster.node(node).state === "frozen" && cluster.node(node).since === since) {
+      cluster.node(node).resume(now, clockStands);
+    }
     end();
   });
 }
 
-/** The process is killed, and starts again after a time. The failure ends when the new process can take part. */
-export function restart(cluster: Cluster, node: NodeId, downMs: number, way: "kill" | "stop" | "update" | "powerOff" = "kill"): void {
+/**
+ * The process is killed, and starts again after a time. The failure ends when the new process can
+ * take part.
+ */
+export function restart(
+  cluster: Cluster,
+  node: NodeId,
+  downMs: number,
+  way: "kill" | "stop" | "update" | "powerOff" = "kill",
+): void {
   const { state } = cluster.node(node);
   if (state !== "running") return;
   const end = cluster.fault(way, `${nodeName(node)} ${downMs.toFixed(0)} ms`);
@@ -63,7 +81,10 @@ function bootWhenGone(cluster: Cluster, node: NodeId, at: number, booted: () => 
   });
 }
 
-/** The node loses power permanently. This doesn't count as an active failure, because the other nodes must work without it. */
+/**
+ * The node loses power permanently. This doesn't count as an active failure, because the other
+ * nodes must work without it.
+ */
 export function powerOffForGood(cluster: Cluster, node: NodeId): void {
   const end = cluster.fault("powerOff", `${nodeName(node)} for good`);
   cluster.node(node).powerOff(cluster.now);
@@ -86,22 +107,41 @@ export function comeBack(cluster: Cluster, node: NodeId): void {
 }
 
 /** No packet gets from one set of hosts to the other, in this direction. */
-export function cut(cluster: Cluster, from: readonly HostId[], to: readonly HostId[], kind: FaultKind = "oneWay"): End {
+export function cut(
+  cluster: Cluster,
+  from: readonly HostId[],
+  to: readonly HostId[],
+  kind: FaultKind = "oneWay",
+): End {
   return cutPairs(cluster, directed(from, to), { kind, text: `${list(from)} -> ${list(to)}` });
 }
 
 /** Two sides that can't reach each other. Other hosts can reach both. */
-export function partition(cluster: Cluster, left: readonly HostId[], right: readonly HostId[], kind: FaultKind = "partition"): End {
-  return cutPairs(cluster, [...directed(left, right), ...directed(right, left)], { kind, text: `${list(left)} | ${list(right)}` });
+export function partition(
+  cluster: Cluster,
+  left: readonly HostId[],
+  right: readonly HostId[],
+  kind: FaultKind = "partition",
+): End {
+  return cutPairs(cluster, [...directed(left, right), ...directed(right, left)], {
+    kind,
+    text: `${list(left)} | ${list(right)}`,
+  });
 }
 
 type Direction = readonly [from: HostId, to: HostId];
 
 function directed(from: readonly HostId[], to: readonly HostId[]): Direction[] {
-  return from.flatMap((left) => to.filter((right) => right !== left).map((right) => [left, right] as const));
+  return from.flatMap((left) =>
+    to.filter((right) => right !== left).map((right) => [left, right] as const),
+  );
 }
 
-function cutPairs(cluster: Cluster, pairs: readonly Direction[], { kind, text }: { readonly kind: FaultKind; readonly text: string }): End {
+function cutPairs(
+  cluster: Cluster,
+  pairs: readonly Direction[],
+  { kind, text }: { readonly kind: FaultKind; readonly text: string },
+): End {
   for (const [left, right] of pairs) cluster.perform({ kind: "cut", from: left, to: right });
   const end = cluster.fault(kind, text);
   let isOver = false;
@@ -120,8 +160,8 @@ export function blackout(cluster: Cluster, ms: number): void {
 }
 
 /**
- * The effect of a flapping link. With `carrier`, the kernel notices it and informs the process. With `uplink`, the gateway
- * and the client stay reachable.
+ * The effect of a flapping link. With `carrier`, the kernel notices it and informs the process.
+ * With `uplink`, the gateway and the client stay reachable.
  */
 export interface UnplugOptions {
   readonly carrier?: boolean;
@@ -130,8 +170,17 @@ export interface UnplugOptions {
 }
 
 /** The node's cable is disconnected, or that of its switch. */
-export function unplug(cluster: Cluster, node: NodeId, { carrier = false, uplink = false, kind = "flap" }: UnplugOptions): End {
-  const end = partition(cluster, [node], others(cluster, node).filter((host) => !uplink || host < cluster.nodes.length), kind);
+export function unplug(
+  cluster: Cluster,
+  node: NodeId,
+  { carrier = false, uplink = false, kind = "flap" }: UnplugOptions,
+): End {
+  const end = partition(
+    cluster,
+    [node],
+    others(cluster, node).filter((host) => !uplink || host < cluster.nodes.length),
+    kind,
+  );
   if (carrier) cluster.node(node).setCarrier(false, cluster.now);
   let isOver = false;
   return () => {
@@ -158,8 +207,16 @@ export function degrade(cluster: Cluster, quality: Partial<LinkQuality>): End {
 }
 
 /** The node's watch ends or hangs for a time. */
-export function loseApi(cluster: Cluster, nodes: readonly NodeId[], ms: number, way: "away" | "hung"): void {
-  const end = cluster.fault(way === "away" ? "apiAway" : "apiHung", `${list(nodes)} ${ms.toFixed(0)} ms`);
+export function loseApi(
+  cluster: Cluster,
+  nodes: readonly NodeId[],
+  ms: number,
+  way: "away" | "hung",
+): void {
+  const end = cluster.fault(
+    way === "away" ? "apiAway" : "apiHung",
+    `${list(nodes)} ${ms.toFixed(0)} ms`,
+  );
   for (const node of nodes) {
     if (way === "away") cluster.api.goAway(node, cluster.now);
     else cluster.api.hang(node, cluster.now);
@@ -171,7 +228,11 @@ export function loseApi(cluster: Cluster, nodes: readonly NodeId[], ms: number, 
 }
 
 /** Events of the API are late at the node for a time. */
-export function delayApi(cluster: Cluster, node: NodeId, { lagMs, ms }: { readonly lagMs: number; readonly ms: number }): void {
+export function delayApi(
+  cluster: Cluster,
+  node: NodeId,
+  { lagMs, ms }: { readonly lagMs: number; readonly ms: number },
+): void {
   const end = cluster.fault("apiLag", `${nodeName(node)} ${lagMs.toFixed(0)} ms`);
   cluster.api.setLag(node, lagMs);
   cluster.at(cluster.now + ms, () => cluster.api.setLag(node, 20));
@@ -187,7 +248,9 @@ export function stepClock(cluster: Cluster, node: NodeId, byMs: number): void {
 
 /** All hosts except one: nodes, gateway, and client. */
 export function others(cluster: Cluster, node: NodeId): readonly HostId[] {
-  return Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host).filter((host) => host !== node);
+  return Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host).filter(
+    (host) => host !== node,
+  );
 }
 
 function list(hosts: readonly HostId[]): string {

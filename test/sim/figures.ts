@@ -1,16 +1,15 @@
 /**
- * Measures the cost of the messages, the time until a dead node is noticed, and the number of wrong takeovers. The results are
- * in docs/contributing/leadership-simulation.md. The same seeds give the same numbers, except for CPU time and memory.
+ * Measures the cost of the messages, the time until a dead node is noticed, and the number of wrong
+ * takeovers. The results are in docs/contributing/leadership-simulation.md. The same seeds give the
+ * same numbers, except for CPU time and memory.
  */
 
 import { strict as assert } from "node:assert";
-
-import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
 import type { DetectionProfile } from "../../speaker/election/failure-detector/failure-detector-protocol.ts";
+import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
 import { Cluster } from "./cluster.ts";
 import { groupRows, pick } from "./draw.ts";
-import { nodeIdOf } from "./events.ts";
-import type { NodeId } from "./events.ts";
+import { type NodeId, nodeIdOf } from "./events.ts";
 import * as faults from "./faults.ts";
 import { machines } from "./machines.ts";
 
@@ -35,23 +34,41 @@ function cluster({ nodes, profile = "default", groups = 2 * nodes, seed = 1 }: S
   assert.ok(machine !== undefined);
   const made = new Cluster({ seed, nodes, profile: PROFILES[profile], machine, checkers: [] });
   const candidates = made.nodes.map(({ name }) => ({ node: name, score: 0 }));
-  for (let index = 0; index < groups; index++) for (const row of groupRows(index, candidates)) made.api.upsert(row, 0);
+  for (let index = 0; index < groups; index++) {
+    for (const row of groupRows(index, candidates)) made.api.upsert(row, 0);
+  }
   made.run(12_000);
   return made;
 }
 
-/** Packets and bits that one node sends without failures, and the CPU time of its simulation, on average. */
-function traffic(world: Cluster, seconds: number): { readonly packets: number; readonly kbit: number; readonly processorMs: number } {
+/**
+ * Packets and bits that one node sends without failures, and the CPU time of its simulation, on
+ * average.
+ */
+function traffic(
+  world: Cluster,
+  seconds: number,
+): { readonly packets: number; readonly kbit: number; readonly processorMs: number } {
   const nodes = world.nodes.length;
   const count = (): { datagrams: number; bytes: number } =>
-    world.nodes.reduce((sum, { sent }) => ({ datagrams: sum.datagrams + sent.datagrams, bytes: sum.bytes + sent.bytes + HEADER_BYTES * sent.datagrams }), { datagrams: 0, bytes: 0 });
+    world.nodes.reduce(
+      (sum, { sent }) => ({
+        datagrams: sum.datagrams + sent.datagrams,
+        bytes: sum.bytes + sent.bytes + HEADER_BYTES * sent.datagrams,
+      }),
+      { datagrams: 0, bytes: 0 },
+    );
   const before = count();
   const begun = process.cpuUsage();
   world.run(seconds * 1000);
   const { user, system } = process.cpuUsage(begun);
   const after = count();
   const kbit = ((after.bytes - before.bytes) * 8) / 1000 / nodes / seconds;
-  return { packets: (after.datagrams - before.datagrams) / nodes / seconds, kbit, processorMs: (user + system) / 1000 / nodes / seconds };
+  return {
+    packets: (after.datagrams - before.datagrams) / nodes / seconds,
+    kbit,
+    processorMs: (user + system) / 1000 / nodes / seconds,
+  };
 }
 
 /** Times from a loss of power until all other nodes know that the node is dead. */
@@ -64,7 +81,13 @@ function deaths(world: Cluster, count: number): number[] {
     const begin = world.now;
     const deadFor = new Set<NodeId>();
     world.onEvent = (event) => {
-      if (event.kind === "member" && event.state === "dead" && nodeIdOf(event.about) === victim.id) deadFor.add(event.node);
+      if (
+        event.kind === "member" &&
+        event.state === "dead" &&
+        nodeIdOf(event.about) === victim.id
+      ) {
+        deadFor.add(event.node);
+      }
     };
     faults.restart(world, victim.id, DOWN_MS, "powerOff");
     while (world.now - begin < DOWN_MS && deadFor.size < living.length - 1) world.run(1);
@@ -76,12 +99,23 @@ function deaths(world: Cluster, count: number): number[] {
 }
 
 /** The share of pauses of a whole machine that moved an address. */
-function pauses({ profile, ms, count }: { readonly profile: DetectionProfile["name"]; readonly ms: number; readonly count: number }): number {
+function pauses({
+  profile,
+  ms,
+  count,
+}: {
+  readonly profile: DetectionProfile["name"];
+  readonly ms: number;
+  readonly count: number;
+}): number {
   const world = cluster({ nodes: 5, profile });
   let moved = 0;
   for (let index = 0; index < count; index++) {
     world.run(500 * world.random.next());
-    const leader = pick(world.random, world.nodes.filter(({ led }) => led.size > 0));
+    const leader = pick(
+      world.random,
+      world.nodes.filter(({ led }) => led.size > 0),
+    );
     const before = world.counters.moves;
     faults.pauseMachine(world, leader.id, ms);
     world.run(ms + REST_MS);
@@ -116,14 +150,26 @@ function head(...cells: readonly string[]): void {
 }
 
 /** Prints all tables, or one of them. `nodes` contains the sizes for the table by size. */
-export function printFigures({ nodes: sizes, only }: { readonly nodes: readonly number[]; readonly only: string }): void {
+export function printFigures({
+  nodes: sizes,
+  only,
+}: {
+  readonly nodes: readonly number[];
+  readonly only: string;
+}): void {
   const wanted = (part: string): boolean => only === "" || only === part;
   if (wanted("size")) {
     head("nodes", "packets/s a node", "kbit/s a node", "processor ms/s a node", "heap MB a node");
     for (const nodes of sizes) {
       const world = cluster({ nodes, groups: Math.min(50, 2 * nodes) });
       const { packets, kbit, processorMs } = traffic(world, 30);
-      row(nodes, packets.toFixed(1), kbit.toFixed(1), processorMs.toFixed(1), (process.memoryUsage().heapUsed / 1e6 / nodes).toFixed(1));
+      row(
+        nodes,
+        packets.toFixed(1),
+        kbit.toFixed(1),
+        processorMs.toFixed(1),
+        (process.memoryUsage().heapUsed / 1e6 / nodes).toFixed(1),
+      );
     }
   }
   if (wanted("profiles")) {
@@ -135,10 +181,19 @@ export function printFigures({ nodes: sizes, only }: { readonly nodes: readonly 
   }
   if (wanted("pauses")) {
     head("pause of the machine, ms", ...PROFILE_NAMES);
-    for (const ms of [300, 500, 900, 1500, 3000, 6000]) row(ms, ...PROFILE_NAMES.map((profile) => `${Math.round(100 * pauses({ profile, ms, count: 100 }))} %`));
+    for (const ms of [300, 500, 900, 1500, 3000, 6000]) {
+      row(
+        ms,
+        ...PROFILE_NAMES.map(
+          (profile) => `${Math.round(100 * pauses({ profile, ms, count: 100 }))} %`,
+        ),
+      );
+    }
   }
   if (wanted("loss")) {
     head("packets lost", ...PROFILE_NAMES);
-    for (const loss of [0.01, 0.02, 0.05, 0.1, 0.2, 0.3]) row(`${Math.round(100 * loss)} %`, ...PROFILE_NAMES.map((profile) => losses(profile, loss)));
+    for (const loss of [0.01, 0.02, 0.05, 0.1, 0.2, 0.3]) {
+      row(`${Math.round(100 * loss)} %`, ...PROFILE_NAMES.map((profile) => losses(profile, loss)));
+    }
   }
 }

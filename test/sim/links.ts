@@ -1,6 +1,6 @@
 /**
- * The connections between hosts in the simulated network, and their quality. Several failures can cut a direction at the
- * same time. It works again when all of them have ended.
+ * The connections between hosts in the simulated network, and their quality. Several failures can
+ * cut a direction at the same time. It works again when all of them have ended.
  */
 
 import type { Random } from "../../speaker/machine.ts";
@@ -20,7 +20,14 @@ export interface LinkQuality {
   readonly lateMs: number;
 }
 
-export const GOOD_LINKS: LinkQuality = { latencyMs: 0.1, jitterMs: 0.2, loss: 0, duplication: 0, late: 0, lateMs: 0 };
+export const GOOD_LINKS: LinkQuality = {
+  latencyMs: 0.1,
+  jitterMs: 0.2,
+  loss: 0,
+  duplication: 0,
+  late: 0,
+  lateMs: 0,
+};
 
 export interface LinkCounters {
   sent: number;

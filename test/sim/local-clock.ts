@@ -1,4 +1,7 @@
-/** The clocks of one simulated node. Both are a little too fast or too slow, and the wall clock can be set. */
+/**
+ * The clocks of one simulated node. Both are a little too fast or too slow, and the wall clock can
+ * be set.
+ */
 
 import type { Instant } from "../../speaker/machine.ts";
 
@@ -13,14 +16,28 @@ export class LocalClock {
   /** How far the wall clock is ahead, in ms. */
   wallOffsetMs: number;
 
-  /** @param options `ratePpm`: how much the clock is too fast; `origin`: monotonic time at the start of the run. */
-  constructor({ origin, ratePpm, wallOffsetMs }: { readonly origin: Instant; readonly ratePpm: number; readonly wallOffsetMs: number }) {
+  /**
+   * @param options `ratePpm`: how much the clock is too fast; `origin`: monotonic time at the start
+   *   of the run.
+   */
+  constructor({
+    origin,
+    ratePpm,
+    wallOffsetMs,
+  }: {
+    readonly origin: Instant;
+    readonly ratePpm: number;
+    readonly wallOffsetMs: number;
+  }) {
     this.#origin = origin;
     this.#rate = 1 + ratePpm / 1e6;
     this.wallOffsetMs = wallOffsetMs;
   }
 
-  /** The clocks stood still for this time until now. A hypervisor does this to a guest that it pauses. */
+  /**
+   * The clocks stood still for this time until now. A hypervisor does this to a guest that it
+   * pauses.
+   */
   standStill(ms: number): void {
     this.#stoodMs += ms;
   }

@@ -1,21 +1,21 @@
 /**
  * `node test/sim/main.ts` and one of:
  *
- * - `--seed N`, `--seeds N [--from N]`, each with `[--nodes N]`: runs random seeds, and prints a summary. If a rule is
- *   broken, it prints the seed and the last events, and exits with 1. With 20 seeds or more, every kind of event must
- *   happen.
- * - `--scenarios [--only TEXT] [--seed N] [--seeds N]`: runs the scenarios whose name contains the text. With `--seeds`, it runs
- *   the fast ones with this number of seeds.
+ * - `--seed N`, `--seeds N [--from N]`, each with `[--nodes N]`: runs random seeds, and prints a
+ *   summary. If a rule is broken, it prints the seed and the last events, and exits with 1. With 20
+ *   seeds or more, every kind of event must happen.
+ * - `--scenarios [--only TEXT] [--seed N] [--seeds N]`: runs the scenarios whose name contains the
+ *   text. With `--seeds`, it runs the fast ones with this number of seeds.
  * - `--canaries`: runs machines with an error on purpose. A rule must find each error.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
  *   docs/contributing/leadership-simulation.md.
  *
- * `--verbose` prints more, `--machine NAME` tests another machine, and `--threads N` runs this number of seeds at a time.
+ * `--verbose` prints more, `--machine NAME` tests another machine, and `--threads N` runs this
+ * number of seeds at a time.
  */
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-
 import { findOut } from "./canary-run.ts";
 import { printFigures } from "./figures.ts";
 import { machines } from "./machines.ts";
@@ -23,8 +23,13 @@ import type { RunResult } from "./run.ts";
 import { canaries } from "./sabotage.ts";
 import { scenarios, SEEDS } from "./scenarios/all.ts";
 import { Summary } from "./summary.ts";
-import { runOnThreads } from "./threads.ts";
-import type { ScenarioDone, ScenarioJob, SeedDone, SeedJob } from "./threads.ts";
+import {
+  runOnThreads,
+  type ScenarioDone,
+  type ScenarioJob,
+  type SeedDone,
+  type SeedJob,
+} from "./threads.ts";
 
 const { values } = parseArgs({
   options: {
@@ -49,7 +54,9 @@ const FIGURE_SIZES = "3,10,100";
 const MANY_SEEDS = 20;
 
 const machine = machines[values.machine];
-if (machine === undefined) throw new Error(`no machine ${values.machine}; there are ${Object.keys(machines).join(", ")}`);
+if (machine === undefined) {
+  throw new Error(`no machine ${values.machine}; there are ${Object.keys(machines).join(", ")}`);
+}
 const nodes = values.nodes === undefined || values.figures ? undefined : number(values.nodes);
 process.exitCode = (await run()) ? 0 : 1;
 
@@ -62,29 +69,53 @@ async function run(): Promise<boolean> {
 }
 
 async function runAllSeeds(): Promise<boolean> {
-  const seeds = values.seed === undefined ? range(number(values.from), number(values.seeds ?? "10")) : [number(values.seed)];
+  const seeds =
+    values.seed === undefined
+      ? range(number(values.from), number(values.seeds ?? "10"))
+      : [number(values.seed)];
   const summary = new Summary();
   const begin = performance.now();
-  // Every tenth is a large one. Begun last, it would keep a single thread busy while the others wait.
-  const jobs = seeds.toSorted((a, b) => Number(b % 10 === 0) - Number(a % 10 === 0) || a - b).map((seed): SeedJob => ({ seed, nodes, machine: values.machine }));
-  await runOnThreads("seed-thread.ts", jobs, number(values.threads), ({ result, tookMs }: SeedDone) => {
-    summary.add(result);
-    if (values.verbose || result.violation !== undefined) print(result, tookMs);
-  });
+  // Every tenth is a large one. Begun last, it would keep a single thread busy while the others
+  // wait.
+  const jobs = seeds
+    .toSorted((a, b) => Number(b % 10 === 0) - Number(a % 10 === 0) || a - b)
+    .map((seed): SeedJob => ({ seed, nodes, machine: values.machine }));
+  await runOnThreads(
+    "seed-thread.ts",
+    jobs,
+    number(values.threads),
+    ({ result, tookMs }: SeedDone) => {
+      summary.add(result);
+      if (values.verbose || result.violation !== undefined) print(result, tookMs);
+    },
+  );
   process.stdout.write(summary.text(performance.now() - begin));
   return summary.isGood(seeds.length >= MANY_SEEDS);
 }
 
 async function runScenarios(): Promise<boolean> {
   const usual = values.seeds === undefined ? SEEDS : range(1, number(values.seeds));
-  const jobs = scenarios.filter(({ name }) => name.includes(values.only)).flatMap(({ name, seeds = usual }) => {
-    return (values.seed === undefined ? seeds : [number(values.seed)]).map((seed): ScenarioJob => ({ name, seed, machine: values.machine }));
-  });
+  const jobs = scenarios
+    .filter(({ name }) => name.includes(values.only))
+    .flatMap(({ name, seeds = usual }) => {
+      return (values.seed === undefined ? seeds : [number(values.seed)]).map(
+        (seed): ScenarioJob => ({ name, seed, machine: values.machine }),
+      );
+    });
   let failed = 0;
-  await runOnThreads("scenario-thread.ts", jobs, number(values.threads), ({ job, error }: ScenarioDone) => {
-    if (error !== undefined) failed += 1;
-    if (error !== undefined || values.seeds === undefined) process.stdout.write(`${error === undefined ? "ok    " : "FAILED"}  ${job.name}, seed ${job.seed}\n${error === undefined ? "" : `  ${error}\n`}`);
-  });
+  await runOnThreads(
+    "scenario-thread.ts",
+    jobs,
+    number(values.threads),
+    ({ job, error }: ScenarioDone) => {
+      if (error !== undefined) failed += 1;
+      if (error !== undefined || values.seeds === undefined) {
+        process.stdout.write(
+          `${error === undefined ? "ok    " : "FAILED"}  ${job.name}, seed ${job.seed}\n${error === undefined ? "" : `  ${error}\n`}`,
+        );
+      }
+    },
+  );
   process.stdout.write(`sim: ${jobs.length - failed} of ${jobs.length} runs of scenarios passed\n`);
   return failed === 0;
 }
@@ -92,19 +123,30 @@ async function runScenarios(): Promise<boolean> {
 function runCanaries(): boolean {
   const living = canaries.filter((canary) => {
     const { seed, others } = findOut(canary);
-    const verdict = seed === undefined ? `NOT FOUND OUT by "${canary.rule}"` : `found out by "${canary.rule}", seed ${seed}`;
-    process.stdout.write(`${canary.name}: ${verdict}${others.length === 0 ? "" : `, before by ${others.join(", ")}`} (${canary.broken})\n`);
+    const verdict =
+      seed === undefined
+        ? `NOT FOUND OUT by "${canary.rule}"`
+        : `found out by "${canary.rule}", seed ${seed}`;
+    process.stdout.write(
+      `${canary.name}: ${verdict}${others.length === 0 ? "" : `, before by ${others.join(", ")}`} (${canary.broken})\n`,
+    );
     return seed === undefined;
   });
-  process.stdout.write(`sim: ${canaries.length - living.length} of ${canaries.length} canaries found out\n`);
+  process.stdout.write(
+    `sim: ${canaries.length - living.length} of ${canaries.length} canaries found out\n`,
+  );
   return living.length === 0;
 }
 
 function print(result: RunResult, tookMs: number): void {
-  process.stdout.write(`seed ${result.seed}: ${result.nodes} nodes, ${result.groups} groups, ${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms, ${result.moves} moves, longest overlap ${result.longestOverlapMs.toFixed(0)} ms, ${JSON.stringify(result.applied)}\n`);
+  process.stdout.write(
+    `seed ${result.seed}: ${result.nodes} nodes, ${result.groups} groups, ${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms, ${result.moves} moves, longest overlap ${result.longestOverlapMs.toFixed(0)} ms, ${JSON.stringify(result.applied)}\n`,
+  );
   if (result.violation === undefined) return;
   for (const event of result.story.slice(-STORY_EVENTS)) process.stdout.write(`  ${event}\n`);
-  process.stdout.write(`FAILED seed ${result.seed}: ${result.violation.rule}: ${result.violation.message}\n  again: npm run sim -- --seed ${result.seed}${nodes === undefined ? "" : ` --nodes ${nodes}`}\n`);
+  process.stdout.write(
+    `FAILED seed ${result.seed}: ${result.violation.rule}: ${result.violation.message}\n  again: npm run sim -- --seed ${result.seed}${nodes === undefined ? "" : ` --nodes ${nodes}`}\n`,
+  );
 }
 
 function range(from: number, count: number): number[] {

@@ -1,10 +1,14 @@
 /**
- * A simple election, kept as a canary: each node sends its name, and the first candidate with a recent message leads the
- * address. The checkers must find its errors.
+ * A simple election, kept as a canary: each node sends its name, and the first candidate with a
+ * recent message leads the address. The checkers must find its errors.
  */
 
-import type { ElectionInput, ElectionOptions, ElectionOutput } from "../../speaker/election/election-protocol.ts";
 import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
+import type {
+  ElectionInput,
+  ElectionOptions,
+  ElectionOutput,
+} from "../../speaker/election/election-protocol.ts";
 import type { NetworkInterface } from "../../speaker/layer2/network-interface.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
 import type { ElectionMachine } from "./node.ts";
@@ -38,7 +42,9 @@ export class NaiveElection implements ElectionMachine {
   handle(input: ElectionInput, now: Instant): ElectionOutput[] {
     const outputs: ElectionOutput[] = [];
     this.#next ??= now;
-    if (input.kind === "datagram") this.#hear(new TextDecoder().decode(input.bytes.subarray(2)), now);
+    if (input.kind === "datagram") {
+      this.#hear(new TextDecoder().decode(input.bytes.subarray(2)), now);
+    }
     if (input.kind === "peers") this.#peers = input.peers;
     if (input.kind === "row") this.#rows.set(input.row.address, input.row);
     if (input.kind === "removeRow") this.#rows.delete(input.address);
@@ -62,17 +68,27 @@ export class NaiveElection implements ElectionMachine {
   }
 
   #elect(now: Instant, outputs: ElectionOutput[]): void {
-    const isAlive = (node: string): boolean => node === this.#options.node || now - (this.#heard.get(node) ?? -1e9) < SILENCE_MS;
-    const returnedAt = ({ node }: { readonly node: string }): Instant => (this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0);
+    const isAlive = (node: string): boolean =>
+      node === this.#options.node || now - (this.#heard.get(node) ?? -1e9) < SILENCE_MS;
+    const returnedAt = ({ node }: { readonly node: string }): Instant =>
+      this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0;
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {
       const candidates = this.#rows.get(address)?.candidates ?? [];
       // Each address begins with another candidate.
       const turn = address.charCodeAt(address.length - 1) % Math.max(1, candidates.length);
-      const first = [...candidates.slice(turn), ...candidates.slice(0, turn)].sort((a, b) => returnedAt(b) - returnedAt(a)).find(({ node }) => isAlive(node));
+      const first = [...candidates.slice(turn), ...candidates.slice(0, turn)]
+        .sort((a, b) => returnedAt(b) - returnedAt(a))
+        .find(({ node }) => isAlive(node));
       const mine = first?.node === this.#options.node;
       if (mine && !this.#led.has(address)) {
         this.#led.add(address);
-        outputs.push({ kind: "leads", address, reason: "LeaderDead", interfaces: this.#interfaces, taken: true });
+        outputs.push({
+          kind: "leads",
+          address,
+          reason: "LeaderDead",
+          interfaces: this.#interfaces,
+          taken: true,
+        });
       } else if (!mine && this.#led.delete(address)) {
         outputs.push({ kind: "lost", address, reason: "BetterClaim" });
       }

@@ -1,10 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
-
-import type { Instant } from "../../speaker/machine.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
+import type { Instant } from "../../speaker/machine.ts";
 import { GOOD_LINKS } from "./links.ts";
-import { Network, RING_PACKETS } from "./network.ts";
-import type { NetworkInput, NetworkOutput } from "./network.ts";
+import { Network, type NetworkInput, type NetworkOutput, RING_PACKETS } from "./network.ts";
 
 const ADDRESSES = ["10.0.0.0", "10.0.0.1", "10.0.0.2"];
 const to = (host: number): string => ADDRESSES[host] ?? "";
@@ -20,7 +18,11 @@ function perform(input: NetworkInput): void {
 
 function run(ms: number): void {
   const end = now + ms;
-  for (let next = network.nextTimeout(); next !== undefined && next <= end; next = network.nextTimeout()) {
+  for (
+    let next = network.nextTimeout();
+    next !== undefined && next <= end;
+    next = network.nextTimeout()
+  ) {
     now = next;
     perform({ kind: "timeout" });
   }
@@ -39,7 +41,11 @@ describe("datagrams", () => {
     perform({ kind: "datagram", from: 0, to: to(1), bytes: bytes("a") });
     run(10);
     expect(arrived).toHaveLength(1);
-    expect(arrived[0]).toMatchObject({ host: 1, from: 0, input: { kind: "datagram", from: "10.0.0.0" } });
+    expect(arrived[0]).toMatchObject({
+      host: 1,
+      from: 0,
+      input: { kind: "datagram", from: "10.0.0.0" },
+    });
     expect(arrived[0]?.at).toBeGreaterThanOrEqual(GOOD_LINKS.latencyMs);
   });
 
@@ -60,13 +66,31 @@ describe("datagrams", () => {
   });
 
   test("are lost, doubled and overtaken as often as the quality says", () => {
-    perform({ kind: "quality", quality: { ...GOOD_LINKS, loss: 0.2, duplication: 0.1, late: 0.1, lateMs: 50 } });
-    for (let index = 0; index < 2000; index++) perform({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index >> 8, index & 255) });
+    perform({
+      kind: "quality",
+      quality: { ...GOOD_LINKS, loss: 0.2, duplication: 0.1, late: 0.1, lateMs: 50 },
+    });
+    for (let index = 0; index < 2000; index++) {
+      perform({
+        kind: "datagram",
+        from: 0,
+        to: to(1),
+        bytes: Uint8Array.of(index >> 8, index & 255),
+      });
+    }
     run(100);
     const { lost, duplicated, late } = network.links.counters;
-    for (const [count, expected] of [[lost, 400], [duplicated, 160], [late, 176]] as const) expect(Math.abs(count - expected)).toBeLessThan(60);
+    for (const [count, expected] of [
+      [lost, 400],
+      [duplicated, 160],
+      [late, 176],
+    ] as const) {
+      expect(Math.abs(count - expected)).toBeLessThan(60);
+    }
     expect(arrived).toHaveLength(2000 - lost + duplicated);
-    const order = arrived.map(({ input }) => (input.kind === "datagram" ? (input.bytes[0] ?? 0) * 256 + (input.bytes[1] ?? 0) : 0));
+    const order = arrived.map(({ input }) =>
+      input.kind === "datagram" ? (input.bytes[0] ?? 0) * 256 + (input.bytes[1] ?? 0) : 0,
+    );
     expect(order).not.toEqual(order.toSorted((a, b) => a - b));
   });
 
@@ -74,10 +98,17 @@ describe("datagrams", () => {
     const story = (): string => {
       const twin = new Network(ADDRESSES, seededRandom(7));
       twin.handle({ kind: "process", host: 1, isRunning: true }, 0);
-      twin.handle({ kind: "quality", quality: { ...GOOD_LINKS, loss: 0.5, late: 0.5, lateMs: 9 } }, 0);
-      for (let index = 0; index < 50; index++) twin.handle({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index) }, index);
+      twin.handle(
+        { kind: "quality", quality: { ...GOOD_LINKS, loss: 0.5, late: 0.5, lateMs: 9 } },
+        0,
+      );
+      for (let index = 0; index < 50; index++) {
+        twin.handle({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index) }, index);
+      }
       const outputs: unknown[] = [];
-      for (let next = twin.nextTimeout(); next !== undefined; next = twin.nextTimeout()) outputs.push(next, twin.handle({ kind: "timeout" }, Math.max(next, 50)));
+      for (let next = twin.nextTimeout(); next !== undefined; next = twin.nextTimeout()) {
+        outputs.push(next, twin.handle({ kind: "timeout" }, Math.max(next, 50)));
+      }
       return JSON.stringify(outputs);
     };
     expect(story()).toBe(story());
@@ -112,7 +143,9 @@ describe("kernels", () => {
 
   test("a frozen one answers what its card's ring still holds, and no more than that", () => {
     perform({ kind: "kernel", host: 1, state: "frozen" });
-    for (let index = 0; index < RING_PACKETS + 10; index++) perform({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index & 255) });
+    for (let index = 0; index < RING_PACKETS + 10; index++) {
+      perform({ kind: "datagram", from: 0, to: to(1), bytes: Uint8Array.of(index & 255) });
+    }
     run(100);
     expect(arrived).toEqual([]);
     perform({ kind: "kernel", host: 1, state: "on" });
@@ -123,10 +156,16 @@ describe("kernels", () => {
   test("all others receive a broadcast, and a request is answered", () => {
     perform({ kind: "broadcast", from: 0 });
     run(10);
-    expect(arrived.map(({ host, from }) => [host, from]).toSorted()).toEqual([[1, 0], [2, 0]]);
+    expect(arrived.map(({ host, from }) => [host, from]).toSorted()).toEqual([
+      [1, 0],
+      [2, 0],
+    ]);
     arrived = [];
     perform({ kind: "arp", from: 0, to: 2 });
     run(10);
-    expect(arrived.map(({ host, from }) => [host, from])).toEqual([[2, 0], [0, 2]]);
+    expect(arrived.map(({ host, from }) => [host, from])).toEqual([
+      [2, 0],
+      [0, 2],
+    ]);
   });
 });

@@ -17,7 +17,10 @@ export interface Phase {
 export const QUIET_PHASES: readonly FaultKind[] = ["pause", "deaf", "flap", "blackout", "update"];
 const START_MS = faults.START_MS;
 
-/** Pauses that must not move anything: short ones of all machines, often at the same time, and long ones of speakers. */
+/**
+ * Pauses that must not move anything: short ones of all machines, often at the same time, and long
+ * ones of speakers.
+ */
 const shortPauses: Phase = {
   name: "pause",
   begin(cluster, random) {
@@ -26,7 +29,11 @@ const shortPauses: Phase = {
       const at = cluster.now + random.next() * 4000;
       const node = pick(random, cluster.nodes).id;
       const [isMachine, length] = [random.next() < 0.4, random.next()];
-      cluster.at(at, () => (isMachine ? faults.pauseMachine(cluster, node, 20 + 880 * length) : faults.pauseProcess(cluster, node, 50 + 3000 * length ** 2)));
+      cluster.at(at, () =>
+        isMachine
+          ? faults.pauseMachine(cluster, node, 20 + 880 * length)
+          : faults.pauseProcess(cluster, node, 50 + 3000 * length ** 2),
+      );
     }
     return 7100;
   },
@@ -60,11 +67,17 @@ const blackouts: Phase = {
   },
 };
 
-/** Two nodes can't reach each other, in one or both directions, during another failure. All others can reach both. */
+/**
+ * Two nodes can't reach each other, in one or both directions, during another failure. All others
+ * can reach both.
+ */
 const pairs: Phase = {
   name: "pair",
   begin(cluster, random) {
-    const [left, right] = shuffled(random, cluster.nodes.map(({ id }) => id));
+    const [left, right] = shuffled(
+      random,
+      cluster.nodes.map(({ id }) => id),
+    );
     if (left === undefined || right === undefined) return 0;
     const ends = [faults.cut(cluster, [left], [right], "pair")];
     if (random.next() < 0.6) ends.push(faults.cut(cluster, [right], [left], "pair"));
@@ -78,7 +91,10 @@ const pairs: Phase = {
 const split: Phase = {
   name: "partition",
   begin(cluster, random) {
-    const hosts = shuffled(random, Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host));
+    const hosts = shuffled(
+      random,
+      Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host),
+    );
     const size = between(random, 1, hosts.length - 1);
     const ms = 100 + 7000 * random.next() ** 2;
     const end = faults.partition(cluster, hosts.slice(0, size), hosts.slice(size));
@@ -90,7 +106,10 @@ const split: Phase = {
 const oneWay: Phase = {
   name: "oneWay",
   begin(cluster, random) {
-    const hosts = shuffled(random, Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host));
+    const hosts = shuffled(
+      random,
+      Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host),
+    );
     const size = between(random, 1, hosts.length - 1);
     const ms = 100 + 5000 * random.next() ** 2;
     cluster.at(cluster.now + ms, faults.cut(cluster, hosts.slice(0, size), hosts.slice(size)));
@@ -115,7 +134,12 @@ const flap: Phase = {
     const [node] = someNodes(cluster, random, 1);
     const ms = 100 + 4000 * random.next() ** 2;
     const draw = random.next();
-    if (node !== undefined) cluster.at(cluster.now + ms, faults.unplug(cluster, node, { carrier: draw < 0.3, uplink: draw > 0.6 }));
+    if (node !== undefined) {
+      cluster.at(
+        cluster.now + ms,
+        faults.unplug(cluster, node, { carrier: draw < 0.3, uplink: draw > 0.6 }),
+      );
+    }
     return ms;
   },
 };
@@ -125,10 +149,15 @@ const crashes: Phase = {
   name: "kill",
   begin(cluster, random) {
     const isAll = random.next() < 0.2;
-    const nodes = isAll ? cluster.nodes.map(({ id }) => id) : someNodes(cluster, random, Math.min(5, cluster.nodes.length - 1));
+    const nodes = isAll
+      ? cluster.nodes.map(({ id }) => id)
+      : someNodes(cluster, random, Math.min(5, cluster.nodes.length - 1));
     let last = 0;
     for (const node of nodes) {
-      const [at, downMs] = [isAll ? random.next() * 20 : random.next() * 2000, 20 + 3000 * random.next() ** 2];
+      const [at, downMs] = [
+        isAll ? random.next() * 20 : random.next() * 2000,
+        20 + 3000 * random.next() ** 2,
+      ];
       cluster.at(cluster.now + at, () => faults.restart(cluster, node, downMs));
       last = Math.max(last, at + downMs + START_MS);
     }
@@ -149,7 +178,10 @@ const powerOffs: Phase = {
   },
 };
 
-/** Speakers or nodes that are away for long. Before they return, the others are stable without them, and have all addresses. */
+/**
+ * Speakers or nodes that are away for long. Before they return, the others are stable without them,
+ * and have all addresses.
+ */
 const absences: Phase = {
   name: "absent",
   begin(cluster, random) {
@@ -157,7 +189,8 @@ const absences: Phase = {
     const awayMs = 6500 + 2000 * random.next();
     cluster.fault("absent", `${nodes.map(nodeName).join(", ")} for ${awayMs.toFixed(0)} ms`)();
     for (const node of nodes) {
-      // A single remaining node can only know that its network works from the kernel of a node whose process has ended.
+      // A single remaining node can only know that its network works from the kernel of a node
+      // whose process has ended.
       const mayBeOff = !cluster.isBare || cluster.nodes.length - nodes.length >= 2;
       if (random.next() < 0.5 && mayBeOff) faults.powerOffForGood(cluster, node);
       else faults.killForGood(cluster, node);
@@ -167,7 +200,12 @@ const absences: Phase = {
     const index = between(random, 300, 900);
     cluster.at(cluster.now + 3500, (now) => {
       const end = cluster.fault("rows", "another group");
-      for (const row of groupRows(index, cluster.nodes.map(({ name }) => ({ node: name, score: 0 })))) cluster.api.upsert(row, now);
+      for (const row of groupRows(
+        index,
+        cluster.nodes.map(({ name }) => ({ node: name, score: 0 })),
+      )) {
+        cluster.api.upsert(row, now);
+      }
       end();
     });
     return awayMs + START_MS;
@@ -175,7 +213,10 @@ const absences: Phase = {
 };
 
 /** Speakers are replaced, one by one or almost at the same time. */
-const updates: Phase = { name: "update", begin: (cluster, random) => replace(cluster, random, "update") };
+const updates: Phase = {
+  name: "update",
+  begin: (cluster, random) => replace(cluster, random, "update"),
+};
 
 /** Speakers hand over their addresses and stop, and others start. */
 const stops: Phase = { name: "stop", begin: (cluster, random) => replace(cluster, random, "stop") };
@@ -183,7 +224,11 @@ const stops: Phase = { name: "stop", begin: (cluster, random) => replace(cluster
 function replace(cluster: Cluster, random: Random, way: "update" | "stop"): number {
   const gapMs = 50 + 1500 * random.next();
   const nodes = someNodes(cluster, random, Math.min(6, cluster.nodes.length - 1));
-  for (const [index, node] of nodes.entries()) cluster.at(cluster.now + index * gapMs, () => faults.restart(cluster, node, 1200 + 500 * random.next(), way));
+  for (const [index, node] of nodes.entries()) {
+    cluster.at(cluster.now + index * gapMs, () =>
+      faults.restart(cluster, node, 1200 + 500 * random.next(), way),
+    );
+  }
   return nodes.length * gapMs + 2000 + START_MS;
 }
 
@@ -212,8 +257,16 @@ const api: Phase = {
     const ms = 1000 + 5000 * random.next();
     for (const node of someNodes(cluster, random, cluster.nodes.length)) {
       const draw = random.next();
-      if (draw < 0.4) faults.delayApi(cluster, node, { lagMs: 1500 * random.next(), ms });
-      else faults.loseApi(cluster, [node], ms * (0.3 + 0.7 * random.next()), draw < 0.7 ? "away" : "hung");
+      if (draw < 0.4) {
+        faults.delayApi(cluster, node, { lagMs: 1500 * random.next(), ms });
+      } else {
+        faults.loseApi(
+          cluster,
+          [node],
+          ms * (0.3 + 0.7 * random.next()),
+          draw < 0.7 ? "away" : "hung",
+        );
+      }
     }
     changeRows(cluster, random, ms);
     return ms + 1500;
@@ -231,13 +284,21 @@ const rows: Phase = {
 const clocks: Phase = {
   name: "clockStep",
   begin(cluster, random) {
-    for (const node of someNodes(cluster, random, cluster.nodes.length)) faults.stepClock(cluster, node, (random.next() - 0.5) * 20_000);
-    const other = pick(random, phases.filter(({ name }) => name !== "clockStep" && !QUIET_PHASES.includes(name)));
+    for (const node of someNodes(cluster, random, cluster.nodes.length)) {
+      faults.stepClock(cluster, node, (random.next() - 0.5) * 20_000);
+    }
+    const other = pick(
+      random,
+      phases.filter(({ name }) => name !== "clockStep" && !QUIET_PHASES.includes(name)),
+    );
     return other.begin(cluster, random);
   },
 };
 
-/** Groups that are deleted, created, created again at once, or get other candidates, within this time. */
+/**
+ * Groups that are deleted, created, created again at once, or get other candidates, within this
+ * time.
+ */
 function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   const end = cluster.fault("rows", "change");
   cluster.at(cluster.now + withinMs, end);
@@ -245,7 +306,9 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   for (const group of shuffled(random, groups).slice(0, between(random, 1, 5))) {
     const at = cluster.now + random.next() * withinMs * 0.8;
     const draw = random.next();
-    const candidates = cluster.nodes.filter(() => random.next() < 0.6).map(({ id }) => ({ node: nodeName(id), score: random.next() < 0.2 ? 1 : 0 }));
+    const candidates = cluster.nodes
+      .filter(() => random.next() < 0.6)
+      .map(({ id }) => ({ node: nodeName(id), score: random.next() < 0.2 ? 1 : 0 }));
     cluster.at(at, (now) => {
       for (const row of cluster.rows().filter((row) => row.group === group)) {
         if (draw < 0.3) cluster.api.remove(row.address, now);
@@ -256,7 +319,27 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
   }
   const index = groups.length + between(random, 100, 200);
   const everyone = cluster.nodes.map(({ id }) => ({ node: nodeName(id), score: 0 }));
-  cluster.at(cluster.now + random.next() * withinMs * 0.8, (now) => groupRows(index, everyone).forEach((row) => cluster.api.upsert(row, now)));
+  cluster.at(cluster.now + random.next() * withinMs * 0.8, (now) =>
+    groupRows(index, everyone).forEach((row) => cluster.api.upsert(row, now)),
+  );
 }
 
-export const phases: readonly Phase[] = [shortPauses, blackouts, updates, pairs, longPauses, split, oneWay, deafness, flap, crashes, powerOffs, absences, stops, storm, api, rows, clocks];
+export const phases: readonly Phase[] = [
+  shortPauses,
+  blackouts,
+  updates,
+  pairs,
+  longPauses,
+  split,
+  oneWay,
+  deafness,
+  flap,
+  crashes,
+  powerOffs,
+  absences,
+  stops,
+  storm,
+  api,
+  rows,
+  clocks,
+];

@@ -1,16 +1,14 @@
 /** Runs one seed, and returns the result. */
 
+import { seededRandom } from "../../lib/runtime/random.ts";
 import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
 import type { Instant } from "../../speaker/machine.ts";
-import { seededRandom } from "../../lib/runtime/random.ts";
 import { allCheckers } from "./checkers/all.ts";
-import { Cluster } from "./cluster.ts";
-import type { MachineFactory } from "./cluster.ts";
+import { Cluster, type MachineFactory } from "./cluster.ts";
+import { describeEvent } from "./events.ts";
 import type { LinkCounters } from "./links.ts";
 import { groupsOf, isBareIn, letLoose, nodesOf, START_UP_MS } from "./schedule.ts";
-import type { FaultKind } from "./world.ts";
-import { describeEvent } from "./events.ts";
-import { Violation } from "./world.ts";
+import { type FaultKind, Violation } from "./world.ts";
 
 export interface RunOptions {
   readonly seed: number;
@@ -50,12 +48,26 @@ const ENCRYPTED_EVERY = 7;
 const KEY = Uint8Array.from({ length: 32 }, (_, index) => index);
 
 /** Runs a seed to its end, or to the first broken rule. The same seed always gives the same events. */
-export function runSeed({ seed, nodes: wanted, machine, onStart, isClear = false }: RunOptions): RunResult {
+export function runSeed({
+  seed,
+  nodes: wanted,
+  machine,
+  onStart,
+  isClear = false,
+}: RunOptions): RunResult {
   const random = seededRandom(seed ^ 0x5ced);
   const nodes = wanted ?? nodesOf(seed, random);
   const keys = !isClear && seed % ENCRYPTED_EVERY === 3 && nodes <= 16 ? [KEY] : [];
   const rules = allCheckers(keys);
-  const cluster = new Cluster({ seed, nodes, profile: PROFILES.default, machine, checkers: Object.values(rules), keys, isBare: isBareIn(seed) });
+  const cluster = new Cluster({
+    seed,
+    nodes,
+    profile: PROFILES.default,
+    machine,
+    checkers: Object.values(rules),
+    keys,
+    isBare: isBareIn(seed),
+  });
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
   for (const row of groups.flat()) cluster.api.upsert(row, 0);
@@ -66,7 +78,9 @@ export function runSeed({ seed, nodes: wanted, machine, onStart, isClear = false
     while (cluster.now < loose.endsAt()) cluster.run(1000);
     cluster.finish();
     const quietSince = cluster.quietSince();
-    if (quietSince === undefined || cluster.now - quietSince < 4000) cluster.fail("the schedule ends in peace", "faults are still at work");
+    if (quietSince === undefined || cluster.now - quietSince < 4000) {
+      cluster.fail("the schedule ends in peace", "faults are still at work");
+    }
   });
   return {
     seed,
@@ -79,10 +93,13 @@ export function runSeed({ seed, nodes: wanted, machine, onStart, isClear = false
     links: cluster.network.links.counters,
     unread: cluster.network.unread,
     faults: cluster.counters.faults,
-    applied: Object.fromEntries(Object.entries(rules).map(([name, { applied }]) => [name, applied])),
+    applied: Object.fromEntries(
+      Object.entries(rules).map(([name, { applied }]) => [name, applied]),
+    ),
     longestOverlapMs: rules.overlap.longestMs,
     longestLossyOverlapMs: rules.overlap.longestLossyMs,
-    violation: violation === undefined ? undefined : { rule: violation.rule, message: violation.message },
+    violation:
+      violation === undefined ? undefined : { rule: violation.rule, message: violation.message },
     story: violation === undefined ? [] : cluster.story.map(describeEvent),
   };
 }
@@ -94,6 +111,10 @@ function judge(run: () => void): Violation | undefined {
     return undefined;
   } catch (error) {
     if (error instanceof Violation) return error;
-    return new Violation("no machine throws", 0, error instanceof Error ? (error.stack ?? error.message) : String(error));
+    return new Violation(
+      "no machine throws",
+      0,
+      error instanceof Error ? (error.stack ?? error.message) : String(error),
+    );
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Canaries: the tested machine with one error on purpose, added from outside. The rule for this error must find it.
- * Otherwise, the simulation doesn't check this rule.
+ * Canaries: the tested machine with one error on purpose, added from outside. The rule for this
+ * error must find it. Otherwise, the simulation doesn't check this rule.
  */
 
 import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
@@ -21,7 +21,10 @@ export interface Canary {
   readonly machine: MachineFactory;
 }
 
-type Wrap = (handle: (input: ElectionInput) => ElectionOutput[], input: ElectionInput) => ElectionOutput[];
+type Wrap = (
+  handle: (input: ElectionInput) => ElectionOutput[],
+  input: ElectionInput,
+) => ElectionOutput[];
 
 /** A machine whose inputs and outputs pass through `wrap`. */
 function wrapped(machine: ElectionMachine, wrap: Wrap): ElectionMachine {
@@ -56,13 +59,18 @@ export const canaries: readonly Canary[] = [
     broken: "claims never reach anybody",
     rule: "no two leaders that can learn of each other",
     machine: (options, random, wallMs) =>
-      wrapped(agreement(options, random, wallMs), (handle, input) => handle(input).filter((output) => !hasClaims(output))),
+      wrapped(agreement(options, random, wallMs), (handle, input) =>
+        handle(input).filter((output) => !hasClaims(output)),
+      ),
   },
   {
     name: "tables",
     broken: "no node ever learns that its table is complete, so that no address has an leader",
     rule: "one leader",
-    machine: (options, random, wallMs) => wrapped(agreement(options, random, wallMs), (handle, input) => (input.kind === "ready" ? [] : handle(input))),
+    machine: (options, random, wallMs) =>
+      wrapped(agreement(options, random, wallMs), (handle, input) =>
+        input.kind === "ready" ? [] : handle(input),
+      ),
   },
   {
     name: "terms",
@@ -75,7 +83,12 @@ export const canaries: readonly Canary[] = [
     broken: "silence of 60 ms is death, whatever the kernel says",
     rule: "only a dead node loses its addresses",
     machine: (options, random, wallMs) => {
-      const profile = { ...options.profile, beatIntervalMs: 30, askAfterMs: 35, kernelSilentForMs: 25 };
+      const profile = {
+        ...options.profile,
+        beatIntervalMs: 30,
+        askAfterMs: 35,
+        kernelSilentForMs: 25,
+      };
       return agreement({ ...options, profile }, random, wallMs);
     },
   },

@@ -1,7 +1,6 @@
 /** A thread that runs scenarios. */
 
 import { parentPort } from "node:worker_threads";
-
 import { machines } from "./machines.ts";
 import { scenarios } from "./scenarios/all.ts";
 import type { ScenarioDone, ScenarioJob } from "./threads.ts";

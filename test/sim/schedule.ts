@@ -1,6 +1,6 @@
 /**
- * The random schedule of a run: a cluster, services, and phases with failures, all from the seed. At the end, there is a
- * time without failures.
+ * The random schedule of a run: a cluster, services, and phases with failures, all from the seed.
+ * At the end, there is a time without failures.
  */
 
 import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
@@ -26,8 +26,8 @@ export const TAIL_MS = 8000;
 const REST_MS = 5000;
 
 /**
- * One of this number of seeds has only two nodes, and one of this number has only nodes in its network. One of twelve has
- * both.
+ * One of this number of seeds has only two nodes, and one of this number has only nodes in its
+ * network. One of twelve has both.
  */
 export const TWO_NODES_EVERY = 6;
 export const BARE_EVERY = 4;
@@ -40,7 +40,9 @@ export function isBareIn(seed: number): boolean {
 export function nodesOf(seed: number, random: Random): number {
   if (seed % TWO_NODES_EVERY === TWO_NODES_EVERY - 1) return 2;
   // Usually 50 and not 100, because the duration grows faster than the number of nodes.
-  if (seed % LARGE_EVERY === 0) return LARGE_NODES + Math.floor((MOST_NODES + 1 - LARGE_NODES) * random.next() ** 3);
+  if (seed % LARGE_EVERY === 0) {
+    return LARGE_NODES + Math.floor((MOST_NODES + 1 - LARGE_NODES) * random.next() ** 3);
+  }
   return random.next() < 0.2 ? between(random, 17, 40) : between(random, 3, 16);
 }
 
@@ -72,7 +74,12 @@ export function letLoose(cluster: Cluster, random: Random): { readonly endsAt: (
     const duration = phase.begin(cluster, random);
     endsAt = Math.max(endsAt, cluster.now + duration + TAIL_MS);
     const isFollowedByQuiet = next !== undefined && QUIET_PHASES.includes(next.name);
-    cluster.at(cluster.now + duration + (isFollowedByQuiet || QUIET_PHASES.includes(phase.name) ? REST_MS : random.next() * 2000), begin);
+    cluster.at(
+      cluster.now +
+        duration +
+        (isFollowedByQuiet || QUIET_PHASES.includes(phase.name) ? REST_MS : random.next() * 2000),
+      begin,
+    );
   };
   cluster.at(START_UP_MS, begin);
   return { endsAt: () => endsAt };

@@ -1,7 +1,6 @@
 /** A thread that runs seeds one after another, on request. */
 
 import { parentPort } from "node:worker_threads";
-
 import { machines } from "./machines.ts";
 import { runSeed } from "./run.ts";
 import type { SeedDone, SeedJob } from "./threads.ts";

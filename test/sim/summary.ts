@@ -3,7 +3,24 @@
 import type { RunResult } from "./run.ts";
 import type { FaultKind } from "./world.ts";
 
-const KINDS: readonly FaultKind[] = ["partition", "oneWay", "pause", "machinePause", "kill", "stop", "powerOff", "absent", "deaf", "flap", "loss", "apiAway", "apiHung", "apiLag", "clockStep", "rows"];
+const KINDS: readonly FaultKind[] = [
+  "partition",
+  "oneWay",
+  "pause",
+  "machinePause",
+  "kill",
+  "stop",
+  "powerOff",
+  "absent",
+  "deaf",
+  "flap",
+  "loss",
+  "apiAway",
+  "apiHung",
+  "apiLag",
+  "clockStep",
+  "rows",
+];
 
 export class Summary {
   readonly #counts = new Map<string, number>();
@@ -29,11 +46,17 @@ export class Summary {
       "packets cut off": links.cut,
     };
     for (const kind of KINDS) counts[`fault ${kind}`] = faults.get(kind) ?? 0;
-    counts["restarts"] = (faults.get("kill") ?? 0) + (faults.get("stop") ?? 0) + (faults.get("powerOff") ?? 0);
+    counts["restarts"] =
+      (faults.get("kill") ?? 0) + (faults.get("stop") ?? 0) + (faults.get("powerOff") ?? 0);
     for (const [rule, count] of Object.entries(applied)) counts[`rule ${rule} applied`] = count;
-    for (const [name, count] of Object.entries(counts)) this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
+    for (const [name, count] of Object.entries(counts)) {
+      this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
+    }
     this.#longestOverlapMs = Math.max(this.#longestOverlapMs, result.longestOverlapMs);
-    this.#longestLossyOverlapMs = Math.max(this.#longestLossyOverlapMs, result.longestLossyOverlapMs);
+    this.#longestLossyOverlapMs = Math.max(
+      this.#longestLossyOverlapMs,
+      result.longestLossyOverlapMs,
+    );
     if (result.violation !== undefined) this.#failed.push(result.seed);
   }
 
@@ -43,10 +66,13 @@ export class Summary {
   }
 
   text(tookMs: number): string {
-    const counts = [...this.#counts].map(([name, count]) => `${name} ${Math.round(count)}`).join(", ");
+    const counts = [...this.#counts]
+      .map(([name, count]) => `${name} ${Math.round(count)}`)
+      .join(", ");
     const zeros = this.#zeros();
     const zeroText = zeros.length === 0 ? "" : `never happened: ${zeros.join(", ")}\n`;
-    const failed = this.#failed.length === 0 ? "all rules held" : `BROKEN in seeds ${this.#failed.join(" ")}`;
+    const failed =
+      this.#failed.length === 0 ? "all rules held" : `BROKEN in seeds ${this.#failed.join(" ")}`;
     return `sim: ${counts}; longest overlap ${this.#longestOverlapMs.toFixed(0)} ms, with loss ${this.#longestLossyOverlapMs.toFixed(0)} ms\n${zeroText}sim: ${failed}, ${(tookMs / 1000).toFixed(1)} s\n`;
   }
 

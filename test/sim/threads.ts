@@ -1,7 +1,9 @@
-/** Runs seeds and scenarios on several threads. Each run is a separate world, so the order doesn't matter. */
+/**
+ * Runs seeds and scenarios on several threads. Each run is a separate world, so the order doesn't
+ * matter.
+ */
 
 import { Worker } from "node:worker_threads";
-
 import type { RunResult } from "./run.ts";
 
 /** For seed-thread.ts. `machine` is the name of the machine under test. */
@@ -29,13 +31,30 @@ export interface ScenarioDone {
   readonly error: string | undefined;
 }
 
-/** Starts threads with this program in this directory, which answers each job with one message. @throws the error that ends a thread */
-export async function runOnThreads<Job, Done>(program: string, jobs: readonly Job[], threads: number, done: (answer: Done) => void): Promise<void> {
+/**
+ * Starts threads with this program in this directory, which answers each job with one message.
+ *
+ * @throws the error that ends a thread
+ */
+export async function runOnThreads<Job, Done>(
+  program: string,
+  jobs: readonly Job[],
+  threads: number,
+  done: (answer: Done) => void,
+): Promise<void> {
   const queue = [...jobs];
-  await Promise.all(Array.from({ length: Math.max(1, Math.min(threads, jobs.length)) }, () => runThread(program, queue, done)));
+  await Promise.all(
+    Array.from({ length: Math.max(1, Math.min(threads, jobs.length)) }, () =>
+      runThread(program, queue, done),
+    ),
+  );
 }
 
-function runThread<Job, Done>(program: string, queue: Job[], done: (answer: Done) => void): Promise<void> {
+function runThread<Job, Done>(
+  program: string,
+  queue: Job[],
+  done: (answer: Done) => void,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(new URL(program, import.meta.url));
     const next = (): void => {

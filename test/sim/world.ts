@@ -58,7 +58,11 @@ export interface World {
   hasCurrentView(node: NodeId): boolean;
   /** Start of the time without failures, except for these kinds. Undefined while there is one. */
   quietSince(except?: readonly FaultKind[]): Instant | undefined;
-  /** Reports that the rule is broken. @throws Violation always */
+  /**
+   * Reports that the rule is broken.
+   *
+   * @throws Violation always
+   */
   fail(rule: string, text: string): never;
 }
 

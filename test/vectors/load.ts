@@ -1,7 +1,8 @@
 /**
- * Test vectors: one text file per case with `key: value` lines. `origin` is the source of the bytes, and `hex` contains them
- * (with optional spaces). `json` is the decoded value, or `error` the clause that rejects the bytes. `padding` is the number
- * of unused bytes at the end, which aren't encoded again.
+ * Test vectors: one text file per case with `key: value` lines. `origin` is the source of the
+ * bytes, and `hex` contains them (with optional spaces). `json` is the decoded value, or `error`
+ * the clause that rejects the bytes. `padding` is the number of unused bytes at the end, which
+ * aren't encoded again.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -16,12 +17,18 @@ export interface Vector {
   readonly clause: string | undefined;
 }
 
-/** All vectors in a directory next to this file. @throws Error when there is none, or one is incomplete. */
+/**
+ * All vectors in a directory next to this file.
+ *
+ * @throws Error when there is none, or one is incomplete.
+ */
 export function loadVectors(folder: string): Vector[] {
   const url = new URL(`${folder}/`, import.meta.url);
   const vectors = readdirSync(url)
     .filter((file) => file.endsWith(".txt"))
-    .map((file) => parseVector(file.slice(0, -".txt".length), readFileSync(new URL(file, url), "utf8")));
+    .map((file) =>
+      parseVector(file.slice(0, -".txt".length), readFileSync(new URL(file, url), "utf8")),
+    );
   if (vectors.length === 0) throw new Error(`no vectors in ${folder}`);
   return vectors;
 }
@@ -32,8 +39,14 @@ function parseVector(name: string, text: string): Vector {
     const match = /^(\w+):\s*(.*)$/.exec(line);
     if (match !== null) fields.set(match[1] ?? "", match[2] ?? "");
   }
-  const [origin, hex, json, clause] = ["origin", "hex", "json", "error"].map((key) => fields.get(key));
-  if (origin === undefined || hex === undefined || (json === undefined) === (clause === undefined)) {
+  const [origin, hex, json, clause] = ["origin", "hex", "json", "error"].map((key) =>
+    fields.get(key),
+  );
+  if (
+    origin === undefined ||
+    hex === undefined ||
+    (json === undefined) === (clause === undefined)
+  ) {
     throw new Error(`vector ${name} wants origin, hex, and either json or error`);
   }
   const digits = hex.replaceAll(" ", "");

@@ -5,7 +5,10 @@ import { fieldsOf, textOf } from "../speaker-statuses.ts";
 
 const EFFECT = "Herald uses the rest of the configuration.";
 
-export function configurationProblems({ errors, snapshot: { namespace, configurationStates } }: ClusterView): Problem[] {
+export function configurationProblems({
+  errors,
+  snapshot: { namespace, configurationStates },
+}: ClusterView): Problem[] {
   if (errors.length > 0) {
     return [...Map.groupBy(errors, ({ kind, name }) => `${kind} ${name}`).values()].map((own) => {
       const { kind = "", name = "" } = own[0] ?? {};
@@ -23,13 +26,15 @@ export function configurationProblems({ errors, snapshot: { namespace, configura
   return configurationStates.flatMap(({ metadata: { name }, status }): Problem[] => {
     const { result, errorSummary } = fieldsOf(status);
     if (result !== "Invalid") return [];
-    return [{
-      severity: "error",
-      subject: { kind: "ConfigurationState", namespace, name },
-      reason: "ConfigurationError",
-      message: `${textOf(errorSummary)}. ${EFFECT}`,
-      nextStep: "Correct the resource in this message.",
-      command: `kubectl describe configurationstate ${name} --namespace ${namespace}`,
-    }];
+    return [
+      {
+        severity: "error",
+        subject: { kind: "ConfigurationState", namespace, name },
+        reason: "ConfigurationError",
+        message: `${textOf(errorSummary)}. ${EFFECT}`,
+        nextStep: "Correct the resource in this message.",
+        command: `kubectl describe configurationstate ${name} --namespace ${namespace}`,
+      },
+    ];
   });
 }

@@ -1,4 +1,7 @@
-/** Faults that speakers and controllers report as events: closed ports, and other programs or machines that use a Service's address. */
+/**
+ * Faults that speakers and controllers report as events: closed ports, and other programs or
+ * machines that use a Service's address.
+ */
 import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
 import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";
@@ -6,13 +9,28 @@ import { poolOfService } from "../reachability.ts";
 import { splitAdvice } from "../service-report.ts";
 import { podsOf } from "../speaker-settings.ts";
 
-/** How long an event counts (milliseconds). Events about a lasting fault are repeated in less than half of this time. */
-const LASTS_MS: Readonly<Record<string, number>> = { SpeakersUnreachable: 11 * 60_000, [ADDRESS_CONFLICT]: 11 * 60_000, StatusContested: 30_000 };
+/**
+ * How long an event counts (milliseconds). Events about a lasting fault are repeated in less than
+ * half of this time.
+ */
+const LASTS_MS: Readonly<Record<string, number>> = {
+  SpeakersUnreachable: 11 * 60_000,
+  [ADDRESS_CONFLICT]: 11 * 60_000,
+  StatusContested: 30_000,
+};
 
 export function networkProblems(view: ClusterView): Problem[] {
   const { pods } = view.snapshot;
   // A new speaker doesn't know what the former one reported.
-  const unreachable = podsOf(pods, "speaker").flatMap(({ metadata: { creationTimestamp = "" }, spec: { nodeName: name = "" } = {} }) => recent(view, { kind: "Node", name }, ["SpeakersUnreachable", "SpeakersReachable"], creationTimestamp));
+  const unreachable = podsOf(pods, "speaker").flatMap(
+    ({ metadata: { creationTimestamp = "" }, spec: { nodeName: name = "" } = {} }) =>
+      recent(
+        view,
+        { kind: "Node", name },
+        ["SpeakersUnreachable", "SpeakersReachable"],
+        creationTimestamp,
+      ),
+  );
   return [...unreachable, ...[...view.services.values()].flatMap((entry) => contests(view, entry))];
 }
 
@@ -22,18 +40,52 @@ export function addressConflict(entry: ServiceEntry, view: ClusterView): Problem
 }
 
 /** Other programs or machines that use the address of the Service. */
-function contests(view: ClusterView, { object: { metadata: { namespace = "", name } }, facts }: ServiceEntry): Problem[] {
+function contests(
+  view: ClusterView,
+  {
+    object: {
+      metadata: { namespace = "", name },
+    },
+    facts,
+  }: ServiceEntry,
+): Problem[] {
   const subject = { kind: "Service", namespace, name };
   const pool = poolOfService(facts, view.cluster)?.name;
-  const conflicts = recent(view, subject, [ADDRESS_CONFLICT]).filter(({ message }) => facts.ingress.includes(readConflict(message)?.address))
-    .map((problem) => (pool === undefined ? problem : { ...problem, command: `kubectl edit ipaddresspool ${pool} --namespace ${view.snapshot.namespace}` }));
-  const overwritten = recent(view, subject, ["StatusContested"]).map((problem) => ({ ...problem, command: `kubectl get service ${name} --namespace ${namespace} --output yaml --show-managed-fields` }));
+  const conflicts = recent(view, subject, [ADDRESS_CONFLICT])
+    .filter(({ message }) => facts.ingress.includes(readConflict(message)?.address))
+    .map((problem) =>
+      pool === undefined
+        ? problem
+        : {
+            ...problem,
+            command: `kubectl edit ipaddresspool ${pool} --namespace ${view.snapshot.namespace}`,
+          },
+    );
+  const overwritten = recent(view, subject, ["StatusContested"]).map((problem) => ({
+    ...problem,
+    command: `kubectl get service ${name} --namespace ${namespace} --output yaml --show-managed-fields`,
+  }));
   return [...conflicts, ...overwritten];
 }
 
-/** The latest event with one of these reasons, if it reports a fault that still counts. @param since RFC 3339 */
-function recent({ snapshot: { at }, events }: ClusterView, subject: Problem["subject"], reasons: readonly string[], since = ""): Problem[] {
+/**
+ * The latest event with one of these reasons, if it reports a fault that still counts.
+ *
+ * @param since RFC 3339
+ */
+function recent(
+  { snapshot: { at }, events }: ClusterView,
+  subject: Problem["subject"],
+  reasons: readonly string[],
+  since = "",
+): Problem[] {
   const event = events.get(subjectKey(subject))?.findLast(({ reason }) => reasons.includes(reason));
-  if (event === undefined || timeOf(event) < since || Date.parse(at) - Date.parse(timeOf(event)) > (LASTS_MS[event.reason] ?? 0)) return [];
+  if (
+    event === undefined ||
+    timeOf(event) < since ||
+    Date.parse(at) - Date.parse(timeOf(event)) > (LASTS_MS[event.reason] ?? 0)
+  ) {
+    return [];
+  }
   return [{ severity: "error", subject, reason: event.reason, ...splitAdvice(event.message) }];
 }

@@ -1,34 +1,74 @@
-/** Next hops that no node answers for, or that a node needs for itself. Nodes without next hops, and packets that circle. */
+/**
+ * Next hops that no node answers for, or that a node needs for itself. Nodes without next hops, and
+ * packets that circle.
+ */
 import type { ClusterView } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";
 import { planNextHops } from "../rebalance.ts";
 import { listOf } from "../wording.ts";
 
 export function nextHopProblems(view: ClusterView): Problem[] {
-  const { snapshot: { namespace, nodes }, cluster: { parts } } = view;
+  const {
+    snapshot: { namespace, nodes },
+    cluster: { parts },
+  } = view;
   const idleNodes = idleNodesOf(view);
-  const owners = new Map(nodes.flatMap(({ metadata, status }) => (status?.addresses ?? []).map(({ address }) => [address, metadata.name])));
+  const owners = new Map(
+    nodes.flatMap(({ metadata, status }) =>
+      (status?.addresses ?? []).map(({ address }) => [address, metadata.name]),
+    ),
+  );
   return parts.config.l2Advertisements.flatMap(({ name, nextHops = [] }) => {
     const subject = { kind: "L2Advertisement", namespace, name };
     const hops = parts.nextHops.filter(({ address }) => nextHops.includes(address));
-    const problems: Problem[] = hops.filter(({ address }) => owners.has(address)).map(({ address }) => ({
-      severity: "error",
-      subject,
-      reason: "NodeAddressIsNextHop",
-      message: `The next hop ${address} is the address of ${owners.get(address)}. If this node fails, another one takes the address, and the node can't return.`,
-      nextStep: "Remove the address from the route of your router, and then from the nextHops.",
-      command: `kubectl edit l2advertisement ${name} --namespace ${namespace}`,
-    }));
-    const broken = hops.filter(({ node, result }) => node === undefined || result === "NoHost" || result === "OtherHost").map(({ address }) => address);
+    const problems: Problem[] = hops
+      .filter(({ address }) => owners.has(address))
+      .map(({ address }) => ({
+        severity: "error",
+        subject,
+        reason: "NodeAddressIsNextHop",
+        message: `The next hop ${address} is the address of ${owners.get(address)}. If this node fails, another one takes the address, and the node can't return.`,
+        nextStep: "Remove the address from the route of your router, and then from the nextHops.",
+        command: `kubectl edit l2advertisement ${name} --namespace ${namespace}`,
+      }));
+    const broken = hops
+      .filter(
+        ({ node, result }) => node === undefined || result === "NoHost" || result === "OtherHost",
+      )
+      .map(({ address }) => address);
     if (broken.length > 0) {
-      problems.push({ severity: "error", subject, reason: "NextHopFails", message: `No node answers for ${listOf(broken)}, or another machine does. So connections fail that a router sends there.`, nextStep: "Find out which machine answers, and give it another address.", command: `kubectl herald who-has ${broken[0]}` });
+      problems.push({
+        severity: "error",
+        subject,
+        reason: "NextHopFails",
+        message: `No node answers for ${listOf(broken)}, or another machine does. So connections fail that a router sends there.`,
+        nextStep: "Find out which machine answers, and give it another address.",
+        command: `kubectl herald who-has ${broken[0]}`,
+      });
     }
     if (hops.some(({ result }) => result === "Circle")) {
-      problems.push({ severity: "warning", subject, reason: "PacketsCircle", message: "Packets to addresses that no Service has can circle between your router and the nodes. A few senders can fill your network with them.", nextStep: "Add the rule that the guide about next hops describes to your router. This command prints it for Linux.", command: "kubectl herald next-hops" });
+      problems.push({
+        severity: "warning",
+        subject,
+        reason: "PacketsCircle",
+        message:
+          "Packets to addresses that no Service has can circle between your router and the nodes. A few senders can fill your network with them.",
+        nextStep:
+          "Add the rule that the guide about next hops describes to your router. This command prints it for Linux.",
+        command: "kubectl herald next-hops",
+      });
     }
     const idle = [...new Set(nextHops.flatMap((address) => idleNodes.get(address) ?? []))].sort();
     if (idle.length > 0) {
-      problems.push({ severity: "warning", subject, reason: "IdleNode", message: `${listOf(idle)} ${idle.length === 1 ? "has" : "have"} no next hop, so routers send no traffic there.`, nextStep: "This command spreads the next hops again. It asks first, because each move breaks connections. Exclude nodes of other networks with the nodeSelectors.", command: "kubectl herald rebalance" });
+      problems.push({
+        severity: "warning",
+        subject,
+        reason: "IdleNode",
+        message: `${listOf(idle)} ${idle.length === 1 ? "has" : "have"} no next hop, so routers send no traffic there.`,
+        nextStep:
+          "This command spreads the next hops again. It asks first, because each move breaks connections. Exclude nodes of other networks with the nodeSelectors.",
+        command: "kubectl herald rebalance",
+      });
     }
     return problems;
   });
@@ -37,5 +77,9 @@ export function nextHopProblems(view: ClusterView): Problem[] {
 /** Nodes without a next hop, by those that `kubectl herald rebalance` would give them. */
 function idleNodesOf(view: ClusterView): ReadonlyMap<string, string> {
   const busy = new Set(view.cluster.parts.nextHops.map(({ node }) => node));
-  return new Map(planNextHops(view).flatMap(({ addresses, to }) => (busy.has(to) ? [] : addresses.map((address) => [address, to] as const))));
+  return new Map(
+    planNextHops(view).flatMap(({ addresses, to }) =>
+      busy.has(to) ? [] : addresses.map((address) => [address, to] as const),
+    ),
+  );
 }

@@ -16,34 +16,75 @@ interface Fault {
 const IMAGE_REASONS = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"];
 
 export function podProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {
-  const faults = Map.groupBy(pods.flatMap((pod) => faultOf(pod) ?? []), ({ reason, cause }) => `${reason} ${cause}`);
-  return [...faults.values()].flatMap((same) => (same[0] === undefined ? [] : [explain(same[0], same, namespace)]));
+  const faults = Map.groupBy(
+    pods.flatMap((pod) => faultOf(pod) ?? []),
+    ({ reason, cause }) => `${reason} ${cause}`,
+  );
+  return [...faults.values()].flatMap((same) =>
+    same[0] === undefined ? [] : [explain(same[0], same, namespace)],
+  );
 }
 
 /** Undefined if the pod works, or can still start by itself. */
 export function faultOf(pod: Pod): Fault | undefined {
   const { status: { conditions = [], containerStatuses = [] } = {} } = pod;
   if (isReady(pod)) return undefined;
-  const unscheduled = conditions.find(({ type, status }) => type === "PodScheduled" && status === "False");
-  if (unscheduled !== undefined) return { pod, reason: "NotScheduled", cause: unscheduled.message ?? "" };
+  const unscheduled = conditions.find(
+    ({ type, status }) => type === "PodScheduled" && status === "False",
+  );
+  if (unscheduled !== undefined) {
+    return { pod, reason: "NotScheduled", cause: unscheduled.message ?? "" };
+  }
   for (const { image = "", state } of containerStatuses) {
     const reason = state?.waiting?.reason ?? "";
     if (IMAGE_REASONS.includes(reason)) return { pod, reason: "ImageMissing", cause: image };
-    if (reason === "CrashLoopBackOff") return { pod, reason: "Crashing", cause: pod.metadata.labels?.["app.kubernetes.io/component"] ?? "" };
+    if (reason === "CrashLoopBackOff") {
+      return {
+        pod,
+        reason: "Crashing",
+        cause: pod.metadata.labels?.["app.kubernetes.io/component"] ?? "",
+      };
+    }
   }
   return undefined;
 }
 
-function explain({ pod: { metadata: { name } }, reason, cause }: Fault, same: readonly Fault[], namespace: string): Problem {
+function explain(
+  {
+    pod: {
+      metadata: { name },
+    },
+    reason,
+    cause,
+  }: Fault,
+  same: readonly Fault[],
+  namespace: string,
+): Problem {
   const nodes = [...new Set(same.flatMap(({ pod }) => pod.spec?.nodeName ?? []))].sort();
   const problem = { severity: "error", subject: { kind: "Pod", namespace, name }, reason } as const;
   const describe = `kubectl describe pod ${name} --namespace ${namespace}`;
   switch (reason) {
     case "ImageMissing":
-      return { ...problem, message: `The image ${cause} isn't on ${listOf(nodes)}, and can't be pulled. Herald's pods can't start there.`, nextStep: `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, or correct its name in the values of the chart. This command shows the answer of the registry.`, command: describe };
+      return {
+        ...problem,
+        message: `The image ${cause} isn't on ${listOf(nodes)}, and can't be pulled. Herald's pods can't start there.`,
+        nextStep: `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, or correct its name in the values of the chart. This command shows the answer of the registry.`,
+        command: describe,
+      };
     case "NotScheduled":
-      return { ...problem, message: `Kubernetes finds no node for ${listOf(same.map(({ pod }) => pod.metadata.name))}: ${cause}`, nextStep: "Correct what the message names, such as a port that another program uses, or a taint.", command: describe };
+      return {
+        ...problem,
+        message: `Kubernetes finds no node for ${listOf(same.map(({ pod }) => pod.metadata.name))}: ${cause}`,
+        nextStep:
+          "Correct what the message names, such as a port that another program uses, or a taint.",
+        command: describe,
+      };
     case "Crashing":
-      return { ...problem, message: `The ${cause} ends again and again on ${listOf(nodes)}.`, nextStep: "The last lines of its log say why.", command: `kubectl logs ${name} --namespace ${namespace} --previous --tail 20` };
+      return {
+        ...problem,
+        message: `The ${cause} ends again and again on ${listOf(nodes)}.`,
+        nextStep: "The last lines of its log say why.",
+        command: `kubectl logs ${name} --namespace ${namespace} --previous --tail 20`,
+      };
   }
 }

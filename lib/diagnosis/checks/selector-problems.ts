@@ -3,18 +3,25 @@ import { matchesAny } from "../../config/label-selector.ts";
 import type { ClusterView } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
-export function selectorProblems({ snapshot: { namespace }, cluster: { parts: { nodes, config, bgp } } }: ClusterView): Problem[] {
+export function selectorProblems({
+  snapshot: { namespace },
+  cluster: {
+    parts: { nodes, config, bgp },
+  },
+}: ClusterView): Problem[] {
   const resources = [
     ...config.l2Advertisements.map((resource) => ({ kind: "L2Advertisement", ...resource })),
     ...bgp.advertisements.map((resource) => ({ kind: "BGPAdvertisement", ...resource })),
     ...[...bgp.peers.values()].map((resource) => ({ kind: "BGPPeer", ...resource })),
   ];
-  return resources.filter(({ nodeSelectors }) => !nodes.some(({ labels }) => matchesAny(nodeSelectors, labels))).map(({ kind, name }): Problem => ({
-    severity: "warning",
-    subject: { kind, namespace, name },
-    reason: "NoNodeSelected",
-    message: `The nodeSelectors of ${kind} "${name}" match no node, so Herald doesn't use it.`,
-    nextStep: "Correct the nodeSelectors, or label a node.",
-    command: `kubectl edit ${kind.toLowerCase()} ${name} --namespace ${namespace}`,
-  }));
+  return resources
+    .filter(({ nodeSelectors }) => !nodes.some(({ labels }) => matchesAny(nodeSelectors, labels)))
+    .map(({ kind, name }): Problem => ({
+      severity: "warning",
+      subject: { kind, namespace, name },
+      reason: "NoNodeSelected",
+      message: `The nodeSelectors of ${kind} "${name}" match no node, so Herald doesn't use it.`,
+      nextStep: "Correct the nodeSelectors, or label a node.",
+      command: `kubectl edit ${kind.toLowerCase()} ${name} --namespace ${namespace}`,
+    }));
 }

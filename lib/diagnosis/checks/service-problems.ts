@@ -1,20 +1,45 @@
+import type { ClusterView } from "../cluster-view.ts";
 /** Services without an address, or with one that isn't reachable. */
 import type { Problem } from "../problem.ts";
 import { isOnPurpose } from "../reachability.ts";
 import { assignmentOf, type ServiceReport, splitAdvice } from "../service-report.ts";
-import type { ClusterView } from "../cluster-view.ts";
 
-export function serviceProblems({ services }: ClusterView, reports: readonly ServiceReport[]): Problem[] {
-  return reports.filter(({ state }) => state !== "starting").flatMap(({ service, problem, proof, summary }): Problem[] => {
-    const [namespace = "", name = ""] = service.split("/");
-    const subject = { kind: "Service", namespace, name };
-    if (problem !== undefined) return [{ severity: isOnPurpose(problem) ? "warning" : "error", subject, ...problem }];
-    // With the policy Local, pods see the addresses of clients, so a NetworkPolicy can allow clients but not nodes.
-    if (proof === "silent" && services.get(service)?.facts.localTraffic !== true) {
-      return [{ severity: "warning", subject, reason: "ConnectionTimeout", message: summary, nextStep: "Check the NetworkPolicies in the namespace of the Service, and the firewalls of the nodes.", command: `kubectl get networkpolicies --namespace ${namespace}` }];
-    }
-    const condition = assignmentOf(services.get(service)?.object.status);
-    if (condition?.reason !== "RequestRefused") return [];
-    return [{ severity: "warning", subject, reason: condition.reason, ...splitAdvice(condition.message) }];
-  });
+export function serviceProblems(
+  { services }: ClusterView,
+  reports: readonly ServiceReport[],
+): Problem[] {
+  return reports
+    .filter(({ state }) => state !== "starting")
+    .flatMap(({ service, problem, proof, summary }): Problem[] => {
+      const [namespace = "", name = ""] = service.split("/");
+      const subject = { kind: "Service", namespace, name };
+      if (problem !== undefined) {
+        return [{ severity: isOnPurpose(problem) ? "warning" : "error", subject, ...problem }];
+      }
+      // With the policy Local, pods see the addresses of clients, so a NetworkPolicy can allow
+      // clients but not nodes.
+      if (proof === "silent" && services.get(service)?.facts.localTraffic !== true) {
+        return [
+          {
+            severity: "warning",
+            subject,
+            reason: "ConnectionTimeout",
+            message: summary,
+            nextStep:
+              "Check the NetworkPolicies in the namespace of the Service, and the firewalls of the nodes.",
+            command: `kubectl get networkpolicies --namespace ${namespace}`,
+          },
+        ];
+      }
+      const condition = assignmentOf(services.get(service)?.object.status);
+      if (condition?.reason !== "RequestRefused") return [];
+      return [
+        {
+          severity: "warning",
+          subject,
+          reason: condition.reason,
+          ...splitAdvice(condition.message),
+        },
+      ];
+    });
 }

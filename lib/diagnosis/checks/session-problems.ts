@@ -2,14 +2,27 @@
 import type { ClusterView } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
-export function sessionProblems({ snapshot: { namespace }, cluster: { parts: { sessions } } }: ClusterView): Problem[] {
+export function sessionProblems({
+  snapshot: { namespace },
+  cluster: {
+    parts: { sessions },
+  },
+}: ClusterView): Problem[] {
   // The report already has the node whose sessions are unknown.
-  return sessions.filter(({ state, lastError }) => state !== "Unknown" && (state !== "Established" || lastError !== "")).map(({ node, peer, state, lastError }) => ({
-    severity: state === "Established" ? "warning" : "error",
-    subject: { kind: "Node", name: node },
-    reason: "BgpSessionDown",
-    message: state === "Established" ? `The BGP session of ${node} with ${peer} has a problem: ${lastError}` : `The BGP session of ${node} with ${peer} isn't established.${lastError === "" ? "" : ` ${lastError}`}`,
-    nextStep: "Check the BGPPeer, port 179, and the configuration of the router.",
-    command: `kubectl get bgpsessionstates --namespace ${namespace}`,
-  }));
+  return sessions
+    .filter(
+      ({ state, lastError }) =>
+        state !== "Unknown" && (state !== "Established" || lastError !== ""),
+    )
+    .map(({ node, peer, state, lastError }) => ({
+      severity: state === "Established" ? "warning" : "error",
+      subject: { kind: "Node", name: node },
+      reason: "BgpSessionDown",
+      message:
+        state === "Established"
+          ? `The BGP session of ${node} with ${peer} has a problem: ${lastError}`
+          : `The BGP session of ${node} with ${peer} isn't established.${lastError === "" ? "" : ` ${lastError}`}`,
+      nextStep: "Check the BGPPeer, port 179, and the configuration of the router.",
+      command: `kubectl get bgpsessionstates --namespace ${namespace}`,
+    }));
 }

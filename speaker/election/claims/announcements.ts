@@ -1,11 +1,11 @@
 /**
- * What this node announces. Compares the addresses and interfaces of a group with what it announced before, and reports only
- * the difference. So an address that moves from one group of this node to another continues without a gap.
+ * What this node announces. Compares the addresses and interfaces of a group with what it announced
+ * before, and reports only the difference. So an address that moves from one group of this node to
+ * another continues without a gap.
  */
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { AddressRow, ClaimsOutput, LostReason, LeadReason } from "./claims-protocol.ts";
-import { sameInterfaces } from "./group-table.ts";
-import type { Group, GroupTable } from "./group-table.ts";
+import { type Group, type GroupTable, sameInterfaces } from "./group-table.ts";
 
 /** `blocked`: this node would announce the address, but has no suitable interface. */
 type Announcement =
@@ -35,13 +35,23 @@ export class Announcements {
       const isLed = before?.state === "leads";
       if (isLed && sameInterfaces(before.interfaces, interfaces)) continue;
       this.#current.set(address, { state: "leads", interfaces });
-      this.#emit({ kind: "leads", address, reason: isLed ? "InterfacesChanged" : reason, interfaces, taken: !isLed });
+      this.#emit({
+        kind: "leads",
+        address,
+        reason: isLed ? "InterfacesChanged" : reason,
+        interfaces,
+        taken: !isLed,
+      });
     }
   }
 
   /** Announces the addresses again, because another node announced them although its claim lost. */
   repeat(group: Group): void {
-    for (const address of group.rows.keys()) if (this.#current.get(address)?.state === "leads") this.#emit({ kind: "reannounce", address });
+    for (const address of group.rows.keys()) {
+      if (this.#current.get(address)?.state === "leads") {
+        this.#emit({ kind: "reannounce", address });
+      }
+    }
   }
 
   /** Continues to answer for the group until `to` takes it. */
@@ -71,7 +81,9 @@ export class Announcements {
   #block({ address, interfaces: wanted }: AddressRow): void {
     const before = this.#current.get(address);
     if (before?.state === "blocked" && String(before.wanted) === String(wanted)) return;
-    if (before !== undefined && before.state !== "blocked") this.remove(address, "NoUsableInterface");
+    if (before !== undefined && before.state !== "blocked") {
+      this.remove(address, "NoUsableInterface");
+    }
     this.#current.set(address, { state: "blocked", wanted });
     this.#emit({ kind: "blocked", address, wanted });
   }

@@ -33,22 +33,26 @@ export class Candidates {
   }
 
   /**
-   * Number of the group's addresses that the node could announce if it took the group now or in a moment. Addresses outside of its
-   * networks count less. The node can be this one.
+   * Number of the group's addresses that the node could announce if it took the group now or in a
+   * moment. Addresses outside of its networks count less. The node can be this one.
    */
   reach(group: Group, node: string): number {
     const { peers, status, table } = this.#options;
     if (!group.scores.has(node)) return 0;
     const rows = [...group.rows.values()];
     const peer = peers.get(node);
-    const isAble = node === this.#options.node ? status.ready && !status.stopping : peer?.isPresent === true && peer.isReady;
-    const stations = node === this.#options.node ? table.stations : (peer?.list?.facts.stations ?? []);
+    const isAble =
+      node === this.#options.node
+        ? status.ready && !status.stopping
+        : peer?.isPresent === true && peer.isReady;
+    const stations =
+      node === this.#options.node ? table.stations : (peer?.list?.facts.stations ?? []);
     return isAble ? rows.reduce((sum, row) => sum + fitOf(stations, row), 0) : 0;
   }
 
   /**
-   * The nodes that can take the group, in order of rank. Most nodes can announce all addresses of the group. If no node can,
-   * those with the most addresses are suitable.
+   * The nodes that can take the group, in order of rank. Most nodes can announce all addresses of
+   * the group. If no node can, those with the most addresses are suitable.
    */
   suitable(group: Group): string[] {
     const reaches = group.order.map((node) => this.reach(group, node));
@@ -60,7 +64,9 @@ export class Candidates {
   position(group: Group): number | undefined {
     const { node } = this.#options;
     const nodes = this.suitable(group);
-    return nodes.includes(node) ? positionOf(node, this.#loadOf(node) >= this.#cap(nodes), { nodes, scores: group.scores }) : undefined;
+    return nodes.includes(node)
+      ? positionOf(node, this.#loadOf(node) >= this.#cap(nodes), { nodes, scores: group.scores })
+      : undefined;
   }
 
   /** The other node that gets the group if this one gives it up. Undefined if there is none. */
@@ -75,29 +81,39 @@ export class Candidates {
   /** The successor, if the user prefers it over this node. */
   preferred(group: Group): string | undefined {
     const to = this.successor(group);
-    return to !== undefined && (group.scores.get(to) ?? 0) > (group.scores.get(this.#options.node) ?? 0) ? to : undefined;
+    return to !== undefined &&
+      (group.scores.get(to) ?? 0) > (group.scores.get(this.#options.node) ?? 0)
+      ? to
+      : undefined;
   }
 
   /** The first suitable node that ranks before this one. With `--failback rank`, it gets the group. */
   betterRanked(group: Group): string | undefined {
     const { node, peers } = this.#options;
-    const first = this.suitable(group).find((other) => other === node || peers.get(other)?.isAttended === true);
+    const first = this.suitable(group).find(
+      (other) => other === node || peers.get(other)?.isAttended === true,
+    );
     return first === node ? undefined : first;
   }
 
   /**
-   * The first in rank, if its speaker has just started for the first time. Speakers that will start count too, so the groups of a new
-   * installation move once at most.
+   * The first in rank, if its speaker has just started for the first time. Speakers that will start
+   * count too, so the groups of a new installation move once at most.
    */
   newcomer(group: Group, now: Instant): string | undefined {
     const { peers } = this.#options;
     const suitable = new Set(this.suitable(group));
-    const first = group.order.find((other) => suitable.has(other) || peers.get(other)?.isExpected === true);
+    const first = group.order.find(
+      (other) => suitable.has(other) || peers.get(other)?.isExpected === true,
+    );
     const peer = peers.get(first ?? "");
     return peer?.isAttended === true && now < peer.knownSince + JUST_STARTED_MS ? first : undefined;
   }
 
-  /** Number of groups from which a node has its share. Unsuitable nodes don't count, because they can't take theirs. */
+  /**
+   * Number of groups from which a node has its share. Unsuitable nodes don't count, because they
+   * can't take theirs.
+   */
   #cap(suitable: readonly string[]): number {
     return capOf(this.#options.table.size, suitable.length);
   }

@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
 import { ListCopy, MAX_CHANGES_PER_UPDATE, OwnList } from "./claim-list.ts";
 import type { ClaimEntry, ClaimsUpdate, NodeFacts } from "./claims-protocol.ts";
 
@@ -18,7 +17,17 @@ function copyOf(updates: readonly ClaimsUpdate[]): ListCopy {
 describe("the list of this node", () => {
   test("has a first version with the facts about its node, and no other until something changes", () => {
     const own = list();
-    expect(own.takeChanges()).toEqual([{ publisher: "a", boot: 5, version: 1, isWhole: false, facts: FACTS, entries: [], removed: [] }]);
+    expect(own.takeChanges()).toEqual([
+      {
+        publisher: "a",
+        boot: 5,
+        version: 1,
+        isWhole: false,
+        facts: FACTS,
+        entries: [],
+        removed: [],
+      },
+    ]);
     expect(own.takeChanges()).toEqual([]);
   });
 
@@ -39,7 +48,11 @@ describe("the list of this node", () => {
     const own = list();
     for (let index = 0; index < 100; index++) own.set(claim(`10.0.0.${index}`));
     const updates = own.takeChanges();
-    expect(updates.map(({ entries }) => entries.length)).toEqual([MAX_CHANGES_PER_UPDATE, MAX_CHANGES_PER_UPDATE, 20]);
+    expect(updates.map(({ entries }) => entries.length)).toEqual([
+      MAX_CHANGES_PER_UPDATE,
+      MAX_CHANGES_PER_UPDATE,
+      20,
+    ]);
     expect(updates.map(({ version }) => version)).toEqual([1, 2, 3]);
   });
 });

@@ -1,15 +1,22 @@
 /**
- * Lists of claims: the one of this node, and its copies of the others. Each change increases the version of a list by one.
- * So a node that missed a change notices it, and requests the whole list.
+ * Lists of claims: the one of this node, and its copies of the others. Each change increases the
+ * version of a list by one. So a node that missed a change notices it, and requests the whole
+ * list.
  */
 import type { ClaimEntry, ClaimsDigest, ClaimsUpdate, NodeFacts } from "./claims-protocol.ts";
 
 /** Most entries of one node that are kept. The rest of an update is dropped. */
 export const MAX_ENTRIES_PER_OWNER = 20_000;
-/** Most entries and removed addresses in one update, so that it fits into a datagram. Whole lists can be longer. */
+/**
+ * Most entries and removed addresses in one update, so that it fits into a datagram. Whole lists
+ * can be longer.
+ */
 export const MAX_CHANGES_PER_UPDATE = 40;
 
-/** Whether the node announces the address. It claims the address, or still answers during a handover. */
+/**
+ * Whether the node announces the address. It claims the address, or still answers during a
+ * handover.
+ */
 export function isActive(entry: ClaimEntry): boolean {
   return entry.state === "claim" || entry.state === "releasing";
 }
@@ -37,7 +44,13 @@ class ClaimList {
 
   /** The whole list, for nodes that request it. */
   whole(): ClaimsUpdate {
-    return { ...this.digest(), facts: this.facts, isWhole: true, entries: [...this.entries.values()], removed: [] };
+    return {
+      ...this.digest(),
+      facts: this.facts,
+      isWhole: true,
+      entries: [...this.entries.values()],
+      removed: [],
+    };
   }
 }
 
@@ -106,14 +119,18 @@ export interface ListChange {
 /** A copy of another node's list. */
 export class ListCopy extends ClaimList {
   /**
-   * Applies a whole list, or changes. If earlier changes are missing, the version stays the same, so the copy still counts as
-   * outdated.
+   * Applies a whole list, or changes. If earlier changes are missing, the version stays the same,
+   * so the copy still counts as outdated.
    */
   apply(update: ClaimsUpdate): ListChange {
     const named = new Set(update.entries.map(({ address }) => address));
-    const removed = update.isWhole ? [...this.entries.keys()].filter((address) => !named.has(address)) : update.removed;
+    const removed = update.isWhole
+      ? [...this.entries.keys()].filter((address) => !named.has(address))
+      : update.removed;
     const changed = removed.filter((address) => this.#replace(address, undefined));
-    for (const entry of update.entries) if (this.#replace(entry.address, entry)) changed.push(entry.address);
+    for (const entry of update.entries) {
+      if (this.#replace(entry.address, entry)) changed.push(entry.address);
+    }
     const factsChanged = !isSame(this.facts, update.facts);
     if (factsChanged) this.facts = update.facts;
     if (update.isWhole || update.version === this.version + 1) this.version = update.version;
@@ -123,7 +140,12 @@ export class ListCopy extends ClaimList {
   /** Returns false if this changes nothing. */
   #replace(address: string, entry: ClaimEntry | undefined): boolean {
     const before = this.get(address);
-    if (isSame(before, entry) || (before === undefined && this.entries.size >= MAX_ENTRIES_PER_OWNER)) return false;
+    if (
+      isSame(before, entry) ||
+      (before === undefined && this.entries.size >= MAX_ENTRIES_PER_OWNER)
+    ) {
+      return false;
+    }
     if (entry === undefined) this.entries.delete(address);
     else this.entries.set(address, entry);
     return true;
@@ -133,5 +155,7 @@ export class ListCopy extends ClaimList {
 /** Whether two entries, or two sets of facts, are equal. */
 function isSame<T extends ClaimEntry | NodeFacts>(a: T | undefined, b: T | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return (Object.keys(a) as (keyof T)[]).every((key) => a[key] === b[key] || JSON.stringify(a[key]) === JSON.stringify(b[key]));
+  return (Object.keys(a) as (keyof T)[]).every(
+    (key) => a[key] === b[key] || JSON.stringify(a[key]) === JSON.stringify(b[key]),
+  );
 }

@@ -1,6 +1,7 @@
 /**
- * Decides which of two claims for an address wins. The result is the same on every node. The claim of a node that was cut
- * off from most others always loses, with any term. So addresses that it took while it was alone move nothing.
+ * Decides which of two claims for an address wins. The result is the same on every node. The claim
+ * of a node that was cut off from most others always loses, with any term. So addresses that it
+ * took while it was alone move nothing.
  */
 import type { ClaimEntry } from "./claims-protocol.ts";
 
@@ -14,7 +15,10 @@ export interface NodeClaim {
   readonly entry: ClaimEntry;
 }
 
-/** Negative if `a` wins, positive if `b` wins, and never 0 for two nodes. With `Array.sort`, the best comes first. */
+/**
+ * Negative if `a` wins, positive if `b` wins, and never 0 for two nodes. With `Array.sort`, the
+ * best comes first.
+ */
 export function compareClaims(a: NodeClaim, b: NodeClaim): number {
   const byState = Number(a.entry.state !== "claim") - Number(b.entry.state !== "claim");
   if (byState !== 0) return byState;
@@ -25,7 +29,10 @@ export function compareClaims(a: NodeClaim, b: NodeClaim): number {
 }
 
 /** The better of two claims. Undefined means that there is none. */
-export function betterClaim(a: NodeClaim | undefined, b: NodeClaim | undefined): NodeClaim | undefined {
+export function betterClaim(
+  a: NodeClaim | undefined,
+  b: NodeClaim | undefined,
+): NodeClaim | undefined {
   if (a === undefined) return b;
   if (b === undefined) return a;
   return compareClaims(a, b) <= 0 ? a : b;

@@ -1,9 +1,11 @@
 /**
- * Decides which node leads which address. Each node claims groups of addresses and sends its claims to all others. If two
- * claims meet, every node applies the same rules. docs/contributing/leadership.md has these rules.
+ * Decides which node leads which address. Each node claims groups of addresses and sends its claims
+ * to all others. If two claims meet, every node applies the same rules.
+ * docs/contributing/leadership.md has these rules.
  *
- * A speaker that starts publishes no list at first. It loads its table, and learns from the others what they claim and what
- * it led before its restart. It takes that back, and then publishes its first list.
+ * A speaker that starts publishes no list at first. It loads its table, and learns from the others
+ * what they claim and what it led before its restart. It takes that back, and then publishes its
+ * first list.
  *
  * A group has these states on the node that leads it:
  *
@@ -11,41 +13,43 @@
  *     releasing --(successor's claim received, or 1 s)--> none
  *     claim --(better claim received, or no usable interface)--> none
  *
- * | File | Content |
- * |---|---|
- * | `claim-list.ts` | this node's list, and copies of the others |
- * | `peer-lists.ts`, `peer.ts` | the state of the other nodes, and how the copies are kept up to date |
- * | `claim-order.ts` | which of two claims wins |
- * | `group-table.ts` | the rows of the table by group, and the interfaces |
- * | `group-keeper.ts` | the decision about one group: take it, keep it, or hand it over |
- * | `candidates.ts`, `lib/placement/placement.ts`, `lib/placement/rank.ts` | which nodes are suitable, and in which order |
- * | `announcements.ts` | the addresses that this node announces because of its claims |
- * | `networks.ts` | which interfaces of a node can announce an address |
- * | `conflict-detector.ts` | asking the network who has an address, before this node takes it |
- * | `proxy-responder.ts` | answering for a node that has no speaker |
- * | `local-status.ts` | whether this node may take addresses, and belongs to the majority |
+ * | File                                                                   | Content                                                              |
+ * | ---------------------------------------------------------------------- | -------------------------------------------------------------------- |
+ * | `claim-list.ts`                                                        | this node's list, and copies of the others                           |
+ * | `peer-lists.ts`, `peer.ts`                                             | the state of the other nodes, and how the copies are kept up to date |
+ * | `claim-order.ts`                                                       | which of two claims wins                                             |
+ * | `group-table.ts`                                                       | the rows of the table by group, and the interfaces                   |
+ * | `group-keeper.ts`                                                      | the decision about one group: take it, keep it, or hand it over      |
+ * | `candidates.ts`, `lib/placement/placement.ts`, `lib/placement/rank.ts` | which nodes are suitable, and in which order                         |
+ * | `announcements.ts`                                                     | the addresses that this node announces because of its claims         |
+ * | `networks.ts`                                                          | which interfaces of a node can announce an address                   |
+ * | `conflict-detector.ts`                                                 | asking the network who has an address, before this node takes it     |
+ * | `proxy-responder.ts`                                                   | answering for a node that has no speaker                             |
+ * | `local-status.ts`                                                      | whether this node may take addresses, and belongs to the majority    |
  */
 import { Deadlines } from "../../deadlines.ts";
-import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { CONTROL_ADDRESS } from "../../layer2/neighbor-frames.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { Instant, Machine, Random } from "../../machine.ts";
 import { Announcements } from "./announcements.ts";
 import { Candidates } from "./candidates.ts";
 import { OwnList } from "./claim-list.ts";
 import type { ClaimsDigest, ClaimsInput, ClaimsOutput, ClaimsTimer } from "./claims-protocol.ts";
+import { ConflictDetector } from "./conflict-detector.ts";
 import { GroupKeeper } from "./group-keeper.ts";
-import { GroupTable } from "./group-table.ts";
-import type { Group } from "./group-table.ts";
+import { type Group, GroupTable } from "./group-table.ts";
 import { LocalStatus, START_AFTER_MS } from "./local-status.ts";
 import { PeerLists } from "./peer-lists.ts";
 import { ProxyResponder } from "./proxy-responder.ts";
-import { ConflictDetector } from "./conflict-detector.ts";
 
-/** Delay before groups are checked after other nodes changed. Several nodes often change at the same time. */
+/**
+ * Delay before groups are checked after other nodes changed. Several nodes often change at the same
+ * time.
+ */
 const RELOOK_AFTER_MS = 5;
 /**
- * Most work in one step, in candidates. After that, the packet thread first answers requests. A group whose candidates don't matter
- * costs as much as ten of them.
+ * Most work in one step, in candidates. After that, the packet thread first answers requests. A
+ * group whose candidates don't matter costs as much as ten of them.
  */
 const WORK_PER_STEP = 1000;
 const WORK_PER_GROUP = 10;
@@ -86,8 +90,8 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   #membersChanged = false;
   #pendingInterfaces: readonly NetworkInterface[] = [];
   /**
-   * Number of groups that this node must still check since it may claim. It takes back what it led before its restart. Undefined before
-   * and after that.
+   * Number of groups that this node must still check since it may claim. It takes back what it led
+   * before its restart. Undefined before and after that.
    */
   #toResume: number | undefined;
   #isPublished = false;
@@ -100,7 +104,11 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     this.#options = options;
     const [table, deadlines] = [this.#table, this.#deadlines];
     const emit = (output: ClaimsOutput): void => void this.#outputs.push(output);
-    const own = new OwnList({ publisher: node, boot, facts: { ready: false, fresh: false, inMajority: false, stations: [] } });
+    const own = new OwnList({
+      publisher: node,
+      boot,
+      facts: { ready: false, fresh: false, inMajority: false, stations: [] },
+    });
     const peers = new PeerLists({
       node,
       events: {
@@ -118,8 +126,25 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     this.#peers = peers;
     this.#status = status;
     this.#announcements = announcements;
-    const questions = (this.#questions = new ConflictDetector({ table, emit, random: options.random }));
-    this.#keeper = new GroupKeeper({ node, wallMs, failback, own, peers, status, table, candidates, announcements, deadlines, questions, emit });
+    const questions = (this.#questions = new ConflictDetector({
+      table,
+      emit,
+      random: options.random,
+    }));
+    this.#keeper = new GroupKeeper({
+      node,
+      wallMs,
+      failback,
+      own,
+      peers,
+      status,
+      table,
+      candidates,
+      announcements,
+      deadlines,
+      questions,
+      emit,
+    });
     this.#proxyMac = new ProxyResponder({ node, peers, table, status });
   }
 
@@ -141,9 +166,15 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   }
 
   /** The content of a heartbeat to this node. */
-  heartbeatFor(to: string): { readonly isReady: boolean; readonly digests: readonly ClaimsDigest[] } {
+  heartbeatFor(to: string): {
+    readonly isReady: boolean;
+    readonly digests: readonly ClaimsDigest[];
+  } {
     const others = this.#peers.digestsFor(to);
-    return { isReady: this.#own.facts.ready, digests: this.#isPublished ? [this.#own.digest(), ...others] : others };
+    return {
+      isReady: this.#own.facts.ready,
+      digests: this.#isPublished ? [this.#own.digest(), ...others] : others,
+    };
   }
 
   /** See `ProxyResponder`. */
@@ -179,9 +210,16 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
         // A flapping link is as harmless as a short silence.
         return this.#deadlines.setEarlier("interfaces", now + this.#options.patienceMs);
       case "members":
-        // A node that was cut off may have announced addresses of this one, or its clients may have missed announcements.
-        if (input.members.some(({ node, state }) => state === "alive" && this.#peers.get(node)?.state === "dead")) {
-          for (const group of this.#table.groups()) if (group.leader === this.#node) this.#announcements.repeat(group);
+        // A node that was cut off may have announced addresses of this one, or its clients may have
+        // missed announcements.
+        if (
+          input.members.some(
+            ({ node, state }) => state === "alive" && this.#peers.get(node)?.state === "dead",
+          )
+        ) {
+          for (const group of this.#table.groups()) {
+            if (group.leader === this.#node) this.#announcements.repeat(group);
+          }
         }
         if (this.#peers.setMembers(input.members)) this.#status.updateMajority(now);
         return;
@@ -224,7 +262,13 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
         this.#own.setFacts({ ready: false });
         return this.#touchOwn();
       case "timeout":
-        for (let timer = this.#deadlines.takeDue(now); timer !== undefined; timer = this.#deadlines.takeDue(now)) this.#due(timer, now);
+        for (
+          let timer = this.#deadlines.takeDue(now);
+          timer !== undefined;
+          timer = this.#deadlines.takeDue(now)
+        ) {
+          this.#due(timer, now);
+        }
         return;
     }
   }
@@ -267,9 +311,13 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   }
 
   #pulled(from: string, publisher: string): void {
-    if (publisher !== this.#node) this.#peers.pulled(from, publisher);
-    else if (this.#isPublished) this.#outputs.push({ kind: "send", to: from, update: this.#own.whole() });
-    else this.#outputs.push({ kind: "greet", to: from });
+    if (publisher !== this.#node) {
+      this.#peers.pulled(from, publisher);
+    } else if (this.#isPublished) {
+      this.#outputs.push({ kind: "send", to: from, update: this.#own.whole() });
+    } else {
+      this.#outputs.push({ kind: "greet", to: from });
+    }
   }
 
   #due(timer: ClaimsTimer, now: Instant): void {
@@ -293,7 +341,7 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
         if (this.#options.failback === "rank") this.#touchOwn();
         return;
       default:
-        // "groups" and "majority": what follows each input is enough.
+      // "groups" and "majority": what follows each input is enough.
     }
   }
 
@@ -311,12 +359,16 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
       this.#touched.delete(group);
       group.isRanked = false;
       this.#keeper.decide(group, now);
-      // The other node may have announced the group. New announcements correct the caches of other hosts.
-      if (this.#contested.delete(group) && group.leader === this.#node) this.#announcements.repeat(group);
+      // The other node may have announced the group. New announcements correct the caches of other
+      // hosts.
+      if (this.#contested.delete(group) && group.leader === this.#node) {
+        this.#announcements.repeat(group);
+      }
       work += WORK_PER_GROUP + (group.isRanked ? group.scores.size : 0);
       if (this.#toResume !== undefined) this.#toResume -= 1;
     }
-    // Groups that were touched again meanwhile come last. In a large cluster, there can always be some.
+    // Groups that were touched again meanwhile come last. In a large cluster, there can always be
+    // some.
     if (this.#toResume !== undefined && this.#toResume <= 0) {
       // The old list no longer counts, and the rest of it is free.
       this.#toResume = undefined;
@@ -325,11 +377,16 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     if (this.#touched.size > 0) this.#deadlines.set("groups", now);
   }
 
-  /** Updates whether this node belongs to the majority. After it was cut off, it waits until it knows the current claims. */
+  /**
+   * Updates whether this node belongs to the majority. After it was cut off, it waits until it
+   * knows the current claims.
+   */
   #noteMajority(now: Instant): void {
     const { majoritySince } = this.#status;
     const inMajority = majoritySince !== undefined && now >= majoritySince + BACK_AFTER_MS;
-    if (majoritySince !== undefined && !inMajority) this.#deadlines.set("majority", majoritySince + BACK_AFTER_MS);
+    if (majoritySince !== undefined && !inMajority) {
+      this.#deadlines.set("majority", majoritySince + BACK_AFTER_MS);
+    }
     if (inMajority === this.#own.facts.inMajority) return;
     this.#own.setFacts({ inMajority });
     this.#touchOwn();
@@ -342,10 +399,13 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
     this.#status.settled = true;
     this.#deadlines.clear("settle");
     this.#outputs.push({ kind: "settled" });
-    // In a cold start of a large cluster, the nodes begin with different groups. So each group soon has a leader.
+    // In a cold start of a large cluster, the nodes begin with different groups. So each group soon
+    // has a leader.
     const groups = [...this.#table.groups()];
     const first = Math.floor(this.#options.random.next() * groups.length);
-    for (const group of [...groups.slice(first), ...groups.slice(0, first)]) this.#touched.add(group);
+    for (const group of [...groups.slice(first), ...groups.slice(0, first)]) {
+      this.#touched.add(group);
+    }
     this.#toResume = this.#touched.size;
   }
 
@@ -353,9 +413,16 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   #send(): void {
     if (!this.#status.settled || this.#toResume !== undefined) return;
     const updates = this.#own.takeChanges();
-    // The heartbeat shows speakers that start at the same time that this one has published its list.
-    if (!this.#isPublished) this.#outputs.push({ kind: "send", to: "all", update: this.#own.whole() }, { kind: "greet", to: "all" });
-    else for (const update of updates) this.#outputs.push({ kind: "send", to: "all", update });
+    // The heartbeat shows speakers that start at the same time that this one has published its
+    // list.
+    if (!this.#isPublished) {
+      this.#outputs.push(
+        { kind: "send", to: "all", update: this.#own.whole() },
+        { kind: "greet", to: "all" },
+      );
+    } else {
+      for (const update of updates) this.#outputs.push({ kind: "send", to: "all", update });
+    }
     this.#isPublished = true;
     if (!this.#status.stopping || this.#isReleased || this.#own.hasClaims) return;
     this.#isReleased = true;
@@ -370,10 +437,14 @@ export class Claims implements Machine<ClaimsInput, ClaimsOutput> {
   }
 
   #touchOwn(): void {
-    for (const group of this.#table.groups()) if (group.leader === this.#node) this.#touched.add(group);
+    for (const group of this.#table.groups()) {
+      if (group.leader === this.#node) this.#touched.add(group);
+    }
   }
 
   #touchOpen(): void {
-    for (const group of this.#table.groups()) if (this.#keeper.isOpen(group)) this.#touched.add(group);
+    for (const group of this.#table.groups()) {
+      if (this.#keeper.isOpen(group)) this.#touched.add(group);
+    }
   }
 }

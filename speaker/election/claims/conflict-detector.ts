@@ -1,6 +1,7 @@
 /**
- * Asks the network before this node takes a group: "who has this address?" A machine that answers keeps it. So a node that can't
- * talk to the other speakers takes nothing from them, and an address that another machine uses stays unused.
+ * Asks the network before this node takes a group: "who has this address?" A machine that answers
+ * keeps it. So a node that can't talk to the other speakers takes nothing from them, and an address
+ * that another machine uses stays unused.
  *
  *     ask --(no answer within ANSWER_WITHIN_MS)--> free
  *     ask --(answer)--> in use --(a growing delay, or another host asks for the address)--> ask
@@ -10,18 +11,27 @@ import type { Instant, Random } from "../../machine.ts";
 import type { ClaimsOutput } from "./claims-protocol.ts";
 import type { Group, GroupTable } from "./group-table.ts";
 
-/** When to ask, counted from the first question. More than one, because a question or its answer can get lost. */
+/**
+ * When to ask, counted from the first question. More than one, because a question or its answer can
+ * get lost.
+ */
 const QUESTIONS_AT_MS: readonly number[] = [0, 35, 70];
 /** Without an answer for this time, no machine has the address. */
 export const ANSWER_WITHIN_MS = 100;
 /** The same for an address of a machine that answered later than that. */
 const LATE_ANSWER_WITHIN_MS = 1_000;
-/** Time from an answer to the next question. It doubles up to the second value, because most answers stay the same. */
+/**
+ * Time from an answer to the next question. It doubles up to the second value, because most answers
+ * stay the same.
+ */
 export const RETRY_MS = { first: 150, longest: 5_000 } as const;
 /** If another host asks for the address, this time is enough. */
 const RETRY_SOON_MS = 1_000;
 
-/** A machine answers for the address. `node`: it's this node. `strangers`: it may be one of these, because their lists haven't arrived. */
+/**
+ * A machine answers for the address. `node`: it's this node. `strangers`: it may be one of these,
+ * because their lists haven't arrived.
+ */
 export interface AddressUse {
   readonly address: string;
   readonly mac: string;
@@ -50,7 +60,11 @@ export class ConflictDetector {
   /** MAC addresses of routers with proxy ARP. */
   readonly #proxies = new Set<string>();
 
-  constructor(options: { readonly table: GroupTable; readonly emit: (output: ClaimsOutput) => void; readonly random: Random }) {
+  constructor(options: {
+    readonly table: GroupTable;
+    readonly emit: (output: ClaimsOutput) => void;
+    readonly random: Random;
+  }) {
     this.#table = options.table;
     this.#emit = options.emit;
     this.#random = options.random;
@@ -61,7 +75,10 @@ export class ConflictDetector {
     return this.#questions.get(group.name)?.holder;
   }
 
-  /** Asks, or waits for answers. Returns when to call again. Undefined: no machine has the group, so this node can take it now. */
+  /**
+   * Asks, or waits for answers. Returns when to call again. Undefined: no machine has the group, so
+   * this node can take it now.
+   */
   next(group: Group, now: Instant, delayMs: number): Instant | undefined {
     const question = this.#questions.get(group.name) ?? this.#begin(group, now + delayMs);
     if (now < question.since) return question.since;
@@ -70,7 +87,8 @@ export class ConflictDetector {
     const withinMs = group.answersLate ? LATE_ANSWER_WITHIN_MS : ANSWER_WITHIN_MS;
     if (now >= question.since + withinMs) {
       if (!question.isRead) {
-        // On a busy machine, answers may wait in the socket. They must be read before the silence counts.
+        // On a busy machine, answers may wait in the socket. They must be read before the silence
+        // counts.
         question.isRead = true;
         this.#emit({ kind: "readFrames" });
         return now;
@@ -86,7 +104,9 @@ export class ConflictDetector {
   }
 
   ask(group: Group): void {
-    for (const row of group.rows.values()) this.#emit({ kind: "whoHas", address: row.address, interfaces: this.#table.usableFor(row) });
+    for (const row of group.rows.values()) {
+      this.#emit({ kind: "whoHas", address: row.address, interfaces: this.#table.usableFor(row) });
+    }
   }
 
   /** Looks for routers with proxy ARP. A speaker does this when it starts, because they answer late. */
@@ -105,7 +125,10 @@ export class ConflictDetector {
 
   /** Another machine has an address of the group. */
   answered(group: Group, use: AddressUse, now: Instant): void {
-    const retryMs = Math.min(this.#questions.get(group.name)?.retryMs ?? RETRY_MS.first, RETRY_MS.longest);
+    const retryMs = Math.min(
+      this.#questions.get(group.name)?.retryMs ?? RETRY_MS.first,
+      RETRY_MS.longest,
+    );
     const question = this.#begin(group, now + retryMs * (0.75 + this.#random.next() / 2));
     question.retryMs = 2 * retryMs;
     this.#emit({ kind: "inUse", ...use });
@@ -116,7 +139,9 @@ export class ConflictDetector {
   /** Another host wants the address. If the machine that had it is gone, that host must not wait. */
   wanted(group: Group, now: Instant): void {
     const question = this.#questions.get(group.name);
-    if (question?.asked === 0 && question.holder !== undefined) question.since = Math.min(question.since, Math.max(now, question.answeredAt + RETRY_SOON_MS));
+    if (question?.asked === 0 && question.holder !== undefined) {
+      question.since = Math.min(question.since, Math.max(now, question.answeredAt + RETRY_SOON_MS));
+    }
   }
 
   /** Another speaker leads the group, or this one. */

@@ -1,6 +1,7 @@
 /**
- * The rows of the table by group, and the interfaces of this node. All addresses of a group have the same leader. The name of
- * a group is its first address, so it changes when another address becomes the first one.
+ * The rows of the table by group, and the interfaces of this node. All addresses of a group have
+ * the same leader. The name of a group is its first address, so it changes when another address
+ * becomes the first one.
  */
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
 import { hasOtherScores } from "../../../lib/placement/placement.ts";
@@ -59,7 +60,10 @@ export class Group {
     return this.rows.values().next().value?.order !== undefined;
   }
 
-  /** All candidates in order of rank. Unsuitable ones are skipped later, so the order of the others stays the same. */
+  /**
+   * All candidates in order of rank. Unsuitable ones are skipped later, so the order of the others
+   * stays the same.
+   */
   get order(): readonly string[] {
     this.isRanked = true;
     this.#order ??= this.rows.values().next().value?.order ?? rank(this.name, this.#candidates);
@@ -106,7 +110,10 @@ export class GroupTable {
 
   /** A usable interface isn't usable any more. */
   wouldLose(interfaces: readonly NetworkInterface[]): boolean {
-    return this.usable.some(({ index, mac }) => !interfaces.some((fact) => fact.index === index && fact.mac === mac && fact.usable));
+    return this.usable.some(
+      ({ index, mac }) =>
+        !interfaces.some((fact) => fact.index === index && fact.mac === mac && fact.usable),
+    );
   }
 
   get size(): number {
@@ -149,8 +156,12 @@ export class GroupTable {
   /** Updates the interfaces. Returns true if a usable one was added, removed, or changed. */
   setInterfaces(interfaces: readonly NetworkInterface[]): boolean {
     const usable = interfaces.filter((candidate) => candidate.usable);
-    this.#ownMacs = new Set(interfaces.filter((each) => each.usable || each.reason === "enslaved").map(({ mac }) => mac));
-    if (this.#usable !== undefined && JSON.stringify(usable) === JSON.stringify(this.#usable)) return false;
+    this.#ownMacs = new Set(
+      interfaces.filter((each) => each.usable || each.reason === "enslaved").map(({ mac }) => mac),
+    );
+    if (this.#usable !== undefined && JSON.stringify(usable) === JSON.stringify(this.#usable)) {
+      return false;
+    }
     this.#usable = usable;
     this.#stations = stationsOf(usable);
     return true;
@@ -173,7 +184,10 @@ export class GroupTable {
   }
 }
 
-/** By list of candidates: the rows of one message share their lists. With a thousand nodes, a map for each row would need a gigabyte. */
+/**
+ * By list of candidates: the rows of one message share their lists. With a thousand nodes, a map
+ * for each row would need a gigabyte.
+ */
 const knownScores = new WeakMap<readonly Candidate[], ReadonlyMap<string, number>>();
 
 function scoresOf(candidates: readonly Candidate[]): ReadonlyMap<string, number> {
@@ -184,15 +198,37 @@ function scoresOf(candidates: readonly Candidate[]): ReadonlyMap<string, number>
   return scores;
 }
 
-/** The last comparison. With a thousand nodes, a change of them changes the candidates of thousands of groups alike. */
-let compared: { readonly before: readonly Candidate[]; readonly after: readonly Candidate[]; readonly result: boolean } | undefined;
+/**
+ * The last comparison. With a thousand nodes, a change of them changes the candidates of thousands
+ * of groups alike.
+ */
+let compared:
+  | {
+      readonly before: readonly Candidate[];
+      readonly after: readonly Candidate[];
+      readonly result: boolean;
+    }
+  | undefined;
 
 function prefersOthers(before: readonly Candidate[], after: readonly Candidate[]): boolean {
-  if (compared?.before !== before || compared.after !== after) compared = { before, after, result: hasOtherScores(scoresOf(before), scoresOf(after)) };
+  if (compared?.before !== before || compared.after !== after) {
+    compared = { before, after, result: hasOtherScores(scoresOf(before), scoresOf(after)) };
+  }
   return compared.result;
 }
 
-export function sameInterfaces(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
+export function sameInterfaces(
+  a: readonly NetworkInterface[],
+  b: readonly NetworkInterface[],
+): boolean {
   if (a === b) return true;
-  return a.length === b.length && a.every((fact, index) => fact.index === b[index]?.index && fact.mac === b[index]?.mac && fact.name === b[index]?.name);
+  return (
+    a.length === b.length &&
+    a.every(
+      (fact, index) =>
+        fact.index === b[index]?.index &&
+        fact.mac === b[index]?.mac &&
+        fact.name === b[index]?.name,
+    )
+  );
 }

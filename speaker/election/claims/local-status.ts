@@ -1,13 +1,14 @@
 /**
- * The situation of this node: whether it may take addresses, and whether it receives messages from a majority of the
- * speakers.
+ * The situation of this node: whether it may take addresses, and whether it receives messages from
+ * a majority of the speakers.
  */
 import type { Instant } from "../../machine.ts";
 import type { Peer } from "./peer.ts";
 
 /**
- * Time for which a speaker that has loaded its table takes no address. It learns what the others lead, and what it led before its
- * restart. In a cold start, it gives other nodes the chance to get their share.
+ * Time for which a speaker that has loaded its table takes no address. It learns what the others
+ * lead, and what it led before its restart. In a cold start, it gives other nodes the chance to get
+ * their share.
  */
 export const START_AFTER_MS = 1000;
 
@@ -15,7 +16,10 @@ export const START_AFTER_MS = 1000;
 const HEARD_AS_A_WHOLE = 16;
 /** The nodes whose heartbeats arrived within this time are a sample of a large cluster. */
 const SAMPLE_WITHIN_MS = 3000;
-/** More than half of the sample must have sent a heartbeat within two intervals, and at least within this time. */
+/**
+ * More than half of the sample must have sent a heartbeat within two intervals, and at least within
+ * this time.
+ */
 const SAMPLE_HEARD_WITHIN_MS = 600;
 
 /** A node that has received nothing for this time takes no address. */
@@ -74,7 +78,12 @@ export class LocalStatus {
   /** Returns true if the nodes are different from before. */
   setKnown(nodes: readonly string[], now: Instant): boolean {
     const known = new Set([this.#node, ...nodes]);
-    if (this.#known?.size === known.size && nodes.every((node) => this.#known?.has(node) === true)) return false;
+    if (
+      this.#known?.size === known.size &&
+      nodes.every((node) => this.#known?.has(node) === true)
+    ) {
+      return false;
+    }
     this.#known = known;
     this.updateMajority(now);
     return true;
@@ -89,9 +98,10 @@ export class LocalStatus {
   }
 
   /**
-   * Counts the nodes that are alive and missed no heartbeat, and decides whether they are a majority. In a large cluster,
-   * this node knows the state of most others only from reports. If it is cut off, these reports are wrong for some seconds.
-   * So it also checks the nodes whose heartbeats it receives itself.
+   * Counts the nodes that are alive and missed no heartbeat, and decides whether they are a
+   * majority. In a large cluster, this node knows the state of most others only from reports. If it
+   * is cut off, these reports are wrong for some seconds. So it also checks the nodes whose
+   * heartbeats it receives itself.
    */
   updateMajority(now: Instant): void {
     const known = this.#known ?? new Set([this.#node]);

@@ -1,25 +1,31 @@
+import type { Instant } from "../../machine.ts";
 /**
- * Copies of the lists that the other nodes published, with an index by address. Changes, whole lists, and digests keep them
- * up to date. A node with an outdated copy requests the whole list.
+ * Copies of the lists that the other nodes published, with an index by address. Changes, whole
+ * lists, and digests keep them up to date. A node with an outdated copy requests the whole list.
  *
- * A list is valid until its node publishes another one, also while the node has no speaker. It becomes void when the node dies, or
- * leaves the cluster.
+ * A list is valid until its node publishes another one, also while the node has no speaker. It
+ * becomes void when the node dies, or leaves the cluster.
  *
- * The list that this node published before its process restarted is among them, because the others still have it.
+ * The list that this node published before its process restarted is among them, because the others
+ * still have it.
  */
 import { observerRing, type ObserverRing, observersOf } from "../failure-detector/observers.ts";
-import type { Instant } from "../../machine.ts";
-import { isActive, ListCopy } from "./claim-list.ts";
-import type { ListChange } from "./claim-list.ts";
-import { betterClaim } from "./claim-order.ts";
-import type { NodeClaim } from "./claim-order.ts";
-import type { ClaimsDigest, ClaimsDropReason, ClaimsInput, ClaimsOutput, ClaimsUpdate, ElectionMember } from "./claims-protocol.ts";
+import { isActive, type ListChange, ListCopy } from "./claim-list.ts";
+import { betterClaim, type NodeClaim } from "./claim-order.ts";
+import type {
+  ClaimsDigest,
+  ClaimsDropReason,
+  ClaimsInput,
+  ClaimsOutput,
+  ClaimsUpdate,
+  ElectionMember,
+} from "./claims-protocol.ts";
 import { fitsOf } from "./networks.ts";
 import { Peer } from "./peer.ts";
 
 /**
- * Shortest interval between two requests for the same list. If there is no answer, the next heartbeat that reports the list
- * repeats the request.
+ * Shortest interval between two requests for the same list. If there is no answer, the next
+ * heartbeat that reports the list repeats the request.
  */
 export const REQUEST_INTERVAL_MS = 100;
 /** Most nodes that a report of another machine names. */
@@ -33,7 +39,8 @@ type ListVersion = Pick<ClaimsDigest, "boot" | "version">;
 export interface PeerEvents {
   emit(output: ClaimsOutput): void;
   /**
-   * The entries of the address changed. `isNewClaim`: the node may have announced the address just now.
+   * The entries of the address changed. `isNewClaim`: the node may have announced the address just
+   * now.
    */
   touch(address: string, isNewClaim: boolean): void;
   /** A node can take addresses now, or no longer can. */
@@ -67,14 +74,21 @@ export class PeerLists {
 
   /** The node with an interface that has this MAC address. */
   byMac(mac: string): Peer | undefined {
-    for (const peer of this.#peers.values()) if (peer.list?.facts.stations.some((station) => station.mac === mac) === true) return peer;
+    for (const peer of this.#peers.values()) {
+      if (peer.list?.facts.stations.some((station) => station.mac === mac) === true) return peer;
+    }
     return undefined;
   }
 
-  /** Live nodes whose MAC addresses aren't known, because their lists haven't arrived. When a large cluster starts, these are some of them. */
+  /**
+   * Live nodes whose MAC addresses aren't known, because their lists haven't arrived. When a large
+   * cluster starts, these are some of them.
+   */
   get strangers(): string[] {
     const strangers: string[] = [];
-    for (const { isExpected, node } of this.#peers.values()) if (isExpected && strangers.push(node) === MOST_STRANGERS) break;
+    for (const { isExpected, node } of this.#peers.values()) {
+      if (isExpected && strangers.push(node) === MOST_STRANGERS) break;
+    }
     return strangers;
   }
 
@@ -99,20 +113,26 @@ export class PeerLists {
   /** The highest known term of the address. */
   highestTerm(address: string): number {
     let highest = 0;
-    for (const peer of this.listing(address)) highest = Math.max(highest, peer.list?.get(address)?.term ?? 0);
+    for (const peer of this.listing(address)) {
+      highest = Math.max(highest, peer.list?.get(address)?.term ?? 0);
+    }
     return highest;
   }
 
   /**
-   * The versions of the other nodes' lists, for a heartbeat to this node, or to all. A few in turn, so that two nodes that can't reach
-   * each other learn about each other's lists. A speaker that is starting also gets the version of its own list from before its restart,
-   * and it gets all versions from the nodes that send it heartbeats regularly.
+   * The versions of the other nodes' lists, for a heartbeat to this node, or to all. A few in turn,
+   * so that two nodes that can't reach each other learn about each other's lists. A speaker that is
+   * starting also gets the version of its own list from before its restart, and it gets all
+   * versions from the nodes that send it heartbeats regularly.
    */
   digestsFor(to: string): ClaimsDigest[] {
     const { ring } = this;
     const peer = this.#peers.get(to);
     const isStarting = peer?.isPresent === true && !peer.isAttended;
-    const most = isStarting && observersOf(this.#former.node, ring).includes(to) ? ring.length : DIGESTS_IN_TURN;
+    const most =
+      isStarting && observersOf(this.#former.node, ring).includes(to)
+        ? ring.length
+        : DIGESTS_IN_TURN;
     const digests = isStarting ? this.#digestOf(to) : [];
     for (let step = 0; step < ring.length && digests.length < most; step++) {
       this.#turn = (this.#turn + 1) % ring.length;
@@ -143,10 +163,20 @@ export class PeerLists {
     return isDifferent;
   }
 
-  /** Handles a heartbeat: records whether its sender has published a list, and compares the digests with the copies. */
-  heartbeat({ from, boot, isReady, digests }: Extract<ClaimsInput, { kind: "heartbeat" }>, now: Instant): void {
+  /**
+   * Handles a heartbeat: records whether its sender has published a list, and compares the digests
+   * with the copies.
+   */
+  heartbeat(
+    { from, boot, isReady, digests }: Extract<ClaimsInput, { kind: "heartbeat" }>,
+    now: Instant,
+  ): void {
     const peer = this.#peers.get(from);
-    if (peer !== undefined && boot >= peer.newestBoot && digests.every(({ publisher }) => publisher !== from)) {
+    if (
+      peer !== undefined &&
+      boot >= peer.newestBoot &&
+      digests.every(({ publisher }) => publisher !== from)
+    ) {
       if (peer.startingBoot !== boot || peer.isStartReady !== isReady) this.#events.changed();
       peer.newestBoot = boot;
       peer.startingBoot = boot;
@@ -168,7 +198,8 @@ export class PeerLists {
     } else if (update.isWhole) {
       this.#restarted(peer, update, now);
     } else {
-      // Only a whole list replaces the one from before a restart. Otherwise, addresses would look free in the meantime.
+      // Only a whole list replaces the one from before a restart. Otherwise, addresses would look
+      // free in the meantime.
       this.#request(peer, update, update.publisher, now);
     }
     this.#confirm(peer);
@@ -177,7 +208,9 @@ export class PeerLists {
   /** A node requests the list of `publisher`, which can be its own list from before its restart. */
   pulled(from: string, publisher: string): void {
     const peer = this.#peers.get(publisher);
-    if (peer?.list !== undefined && !peer.isVoid) this.#events.emit({ kind: "send", to: from, update: peer.list.whole() });
+    if (peer?.list !== undefined && !peer.isVoid) {
+      this.#events.emit({ kind: "send", to: from, update: peer.list.whole() });
+    }
   }
 
   /** The speaker missed a heartbeat, or sends heartbeats again. */
@@ -199,9 +232,11 @@ export class PeerLists {
     const [wasPresent, wasDead] = [peer.isPresent, peer.state === "dead"];
     peer.state = state;
     if (!wasPresent && peer.isPresent) {
-      // FailureDetector forgets dead nodes. All others stay suspected until it receives something from them.
+      // FailureDetector forgets dead nodes. All others stay suspected until it receives something
+      // from them.
       if (wasDead) peer.isSuspected = false;
-      // A node ignores messages of nodes that it doesn't know yet, so both may have missed the list of the other.
+      // A node ignores messages of nodes that it doesn't know yet, so both may have missed the list
+      // of the other.
       this.#events.emit({ kind: "greet", to: node });
       this.#events.emit({ kind: "pull", to: node, publisher: node });
     }
@@ -226,7 +261,9 @@ export class PeerLists {
 
   /** Requests a list that is newer than the copy from a node that has it. */
   #request(peer: Peer, newest: ListVersion, from: string, now: Instant): void {
-    if (peer.behind === undefined || isNewer(newest, peer.behind)) peer.behind = { boot: newest.boot, version: newest.version };
+    if (peer.behind === undefined || isNewer(newest, peer.behind)) {
+      peer.behind = { boot: newest.boot, version: newest.version };
+    }
     if (now < peer.requestedAt + REQUEST_INTERVAL_MS) return;
     peer.requestedAt = now;
     this.#events.emit({ kind: "pull", to: from, publisher: peer.node });
@@ -243,10 +280,15 @@ export class PeerLists {
   }
 
   /**
-   * Must be called after each update: updates the index, reports what changed, and requests the whole list if the copy is
-   * still outdated.
+   * Must be called after each update: updates the index, reports what changed, and requests the
+   * whole list if the copy is still outdated.
    */
-  #applied(peer: Peer, update: ClaimsUpdate, now: Instant, { changed, factsChanged }: ListChange): void {
+  #applied(
+    peer: Peer,
+    update: ClaimsUpdate,
+    now: Instant,
+    { changed, factsChanged }: ListChange,
+  ): void {
     const { list } = peer;
     if (list === undefined) return;
     for (const address of changed) {
@@ -270,7 +312,10 @@ export class PeerLists {
     else peer.behind = undefined;
   }
 
-  /** The copy is up to date, and the speaker that published it is alive. If its claims were void, they count again. */
+  /**
+   * The copy is up to date, and the speaker that published it is alive. If its claims were void,
+   * they count again.
+   */
   #confirm(peer: Peer): void {
     if (!peer.isVoid || !peer.isPresent || peer.list?.boot !== peer.newestBoot) return;
     peer.isVoid = false;
@@ -284,7 +329,9 @@ export class PeerLists {
   }
 
   #touchActive(peer: Peer, isNewClaim = false): void {
-    for (const entry of peer.list?.entries.values() ?? []) if (isActive(entry)) this.#events.touch(entry.address, isNewClaim);
+    for (const entry of peer.list?.entries.values() ?? []) {
+      if (isActive(entry)) this.#events.touch(entry.address, isNewClaim);
+    }
   }
 
   #index(peer: Peer, address: string): void {

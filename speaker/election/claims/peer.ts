@@ -1,10 +1,10 @@
 /**
- * Another node: the state of its speaker, the last list that it published, and which of its claims count. The list remains
- * valid without the speaker, because the node's kernel continues to forward traffic.
+ * Another node: the state of its speaker, the last list that it published, and which of its claims
+ * count. The list remains valid without the speaker, because the node's kernel continues to forward
+ * traffic.
  */
 import type { Instant } from "../../machine.ts";
-import { isActive } from "./claim-list.ts";
-import type { ListCopy } from "./claim-list.ts";
+import { isActive, type ListCopy } from "./claim-list.ts";
 import type { NodeClaim } from "./claim-order.ts";
 import type { ElectionMember } from "./claims-protocol.ts";
 
@@ -12,15 +12,15 @@ export class Peer {
   readonly node: string;
   state: ElectionMember["state"];
   /**
-   * The last list that its speaker published. A speaker that starts publishes a list only after it has learned what its node
-   * led before.
+   * The last list that its speaker published. A speaker that starts publishes a list only after it
+   * has learned what its node led before.
    */
   list: ListCopy | undefined;
   /** When its first list arrived. */
   knownSince: Instant = Infinity;
   /**
-   * The claims don't count, because the node died or had no speaker for too long. They count again if the speaker that made
-   * them turns out to be alive.
+   * The claims don't count, because the node died or had no speaker for too long. They count again
+   * if the speaker that made them turns out to be alive.
    */
   isVoid = false;
   /** The highest known boot id of the node. */
@@ -53,7 +53,12 @@ export class Peer {
 
   /** Its speaker runs and has published a list since it started. */
   get isAttended(): boolean {
-    return this.isPresent && !this.isVoid && this.list !== undefined && this.list.boot === this.newestBoot;
+    return (
+      this.isPresent &&
+      !this.isVoid &&
+      this.list !== undefined &&
+      this.list.boot === this.newestBoot
+    );
   }
 
   /** Its speaker can answer for the node's addresses. */
@@ -63,7 +68,12 @@ export class Peer {
 
   /** Its speaker runs, but hasn't published a list since it started. */
   get isStarting(): boolean {
-    return this.isPresent && !this.isAttended && this.startingBoot > 0 && this.startingBoot === this.newestBoot;
+    return (
+      this.isPresent &&
+      !this.isAttended &&
+      this.startingBoot > 0 &&
+      this.startingBoot === this.newestBoot
+    );
   }
 
   /** No speaker on this node has ever published a list, but one may start. */
@@ -80,6 +90,8 @@ export class Peer {
   claimOn(address: string): NodeClaim | undefined {
     if (this.isVoid || this.list === undefined) return undefined;
     const entry = this.list.get(address);
-    return entry !== undefined && isActive(entry) ? { node: this.node, boot: this.list.boot, inMajority: this.list.facts.inMajority, entry } : undefined;
+    return entry !== undefined && isActive(entry)
+      ? { node: this.node, boot: this.list.boot, inMajority: this.list.facts.inMajority, entry }
+      : undefined;
   }
 }

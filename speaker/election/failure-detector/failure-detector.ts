@@ -1,28 +1,40 @@
 /**
- * Finds dead nodes. SWIM's probes only show that a speaker is silent. This machine also asks the kernel of its node, because
- * the kernel continues to forward traffic when the speaker has stopped.
+ * Finds dead nodes. SWIM's probes only show that a speaker is silent. This machine also asks the
+ * kernel of its node, because the kernel continues to forward traffic when the speaker has
+ * stopped.
  *
- * Every speaker sends heartbeats to its observers (`observers.ts`). An observer that misses a heartbeat asks the kernel of
- * the silent node (`peer-watch.ts`). If the kernel is silent as well, the observer repeatedly sends a report to all
- * speakers. Each speaker decides by itself:
- * - An observer must notice the silence itself, and needs one other observer that does too, unless it receives nothing from
- *   other observers.
- * - A speaker that doesn't observe the node needs the reports of two. Any message of the node's speaker ends suspicion,
- *   reports, and decision.
+ * Every speaker sends heartbeats to its observers (`observers.ts`). An observer that misses a
+ * heartbeat asks the kernel of the silent node (`peer-watch.ts`). If the kernel is silent as well,
+ * the observer repeatedly sends a report to all speakers. Each speaker decides by itself:
+ *
+ * - An observer must notice the silence itself, and needs one other observer that does too, unless it
+ *   receives nothing from other observers.
+ * - A speaker that doesn't observe the node needs the reports of two. Any message of the node's
+ *   speaker ends suspicion, reports, and decision.
  *
  * **Without a connection.** A node that receives nothing at all decides nothing (`reception.ts`).
  *
- * **After a pause.** If this process was paused for more than WOKE_LAG_MS, the pause doesn't count as silence.
+ * **After a pause.** If this process was paused for more than WOKE_LAG_MS, the pause doesn't count
+ * as silence.
  *
  * Limits: state per listed peer; reports per peer, one of each listed peer.
  */
 
 import { strict as assert } from "node:assert";
-
 import type { Instant, Machine } from "../../machine.ts";
-import type { FailureDetectorInput, FailureDetectorOutput, DetectionProfile, WatchedPeer } from "./failure-detector-protocol.ts";
-import { observedBy, observerRing, observersOf, receiversOf } from "./observers.ts";
-import type { ObserverRing } from "./observers.ts";
+import type {
+  FailureDetectorInput,
+  FailureDetectorOutput,
+  DetectionProfile,
+  WatchedPeer,
+} from "./failure-detector-protocol.ts";
+import {
+  observedBy,
+  observerRing,
+  type ObserverRing,
+  observersOf,
+  receiversOf,
+} from "./observers.ts";
 import { PeerWatch } from "./peer-watch.ts";
 import { Reception } from "./reception.ts";
 
@@ -40,8 +52,8 @@ export const REPORT_TTL_MS = 1_000;
 const WOKE_LAG_MS = 100;
 
 /**
- * Silence of a speaker on a node that lives, after which the user should look at the port. A speaker that isn't a member may
- * only be starting, and pulling its image.
+ * Silence of a speaker on a node that lives, after which the user should look at the port. A
+ * speaker that isn't a member may only be starting, and pulling its image.
  */
 export const UNREACHABLE_AFTER_MS = { member: 10_000, absent: 90_000 } as const;
 
@@ -121,7 +133,10 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
     return next;
   }
 
-  /** This node watches the speaker itself, and receives its messages. So the reports of others don't matter. */
+  /**
+   * This node watches the speaker itself, and receives its messages. So the reports of others don't
+   * matter.
+   */
   hears(node: string): boolean {
     const peer = this.#peers.get(node);
     return peer?.watch !== undefined && !peer.isSuspect;
@@ -131,7 +146,9 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
     const listed = new Map(peers.map((peer) => [peer.node, peer]));
     listed.delete(this.#node);
     const before = this.#peers.size;
-    for (const peer of this.#peers.values()) if (!listed.has(peer.node)) this.#forget(peer, outputs);
+    for (const peer of this.#peers.values()) {
+      if (!listed.has(peer.node)) this.#forget(peer, outputs);
+    }
     const areSame = this.#peers.size === before && listed.size === before;
     for (const { node, address, isLive } of listed.values()) {
       const known = this.#peers.get(node);
@@ -154,7 +171,9 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
       }
     }
     // A node that was found dead has left the peers before, and is still on the ring.
-    if (!areSame || this.#ring.length !== this.#peers.size + 1) this.#ring = observerRing([this.#node, ...this.#peers.keys()]);
+    if (!areSame || this.#ring.length !== this.#peers.size + 1) {
+      this.#ring = observerRing([this.#node, ...this.#peers.keys()]);
+    }
     this.#observeNeighbors(now, outputs);
     this.#receivers = receiversOf(this.#node, this.#ring, this.#isLive);
     this.#nextBeat = this.#receivers.length === 0 ? undefined : (this.#nextBeat ?? now);
@@ -166,7 +185,8 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
     for (const { reports } of this.#peers.values()) reports.delete(peer.node);
   }
 
-  readonly #isLive = (node: string): boolean => node === this.#node || this.#peers.get(node)?.isLive === true;
+  readonly #isLive = (node: string): boolean =>
+    node === this.#node || this.#peers.get(node)?.isLive === true;
 
   #observeNeighbors(now: Instant, outputs: FailureDetectorOutput[]): void {
     const observed = new Set(observedBy(this.#node, this.#ring, this.#isLive));
@@ -203,7 +223,11 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
     }
   }
 
-  #takeReport({ from, about, boot, class: reported }: Extract<FailureDetectorInput, { kind: "report" }>, now: Instant, outputs: FailureDetectorOutput[]): void {
+  #takeReport(
+    { from, about, boot, class: reported }: Extract<FailureDetectorInput, { kind: "report" }>,
+    now: Instant,
+    outputs: FailureDetectorOutput[],
+  ): void {
     const peer = this.#peers.get(about);
     // A report about an earlier start says nothing about this one.
     if (peer === undefined || from === about || !this.#peers.has(from) || boot < peer.boot) return;
@@ -247,14 +271,20 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
     if (!watch.isSuspected) return;
     if (watch.takeAsk(now)) outputs.push({ kind: "ask", address: peer.address });
     const patienceMs = UNREACHABLE_AFTER_MS[peer.isLive ? "member" : "absent"];
-    if (!watch.isDead(now) && now - watch.silentSince >= patienceMs) setUnreachable(peer, true, outputs);
+    if (!watch.isDead(now) && now - watch.silentSince >= patienceMs) {
+      setUnreachable(peer, true, outputs);
+    }
     const isSilent = watch.isDead(now) && this.#reception.provesSilenceSince(watch.lastSignAt, now);
     if (!isSilent) {
       if (peer.reportedAt !== undefined) this.#report(peer, false, now, outputs);
       return;
     }
-    if (peer.reportedAt === undefined || now >= peer.reportedAt + REPORT_INTERVAL_MS) this.#report(peer, true, now, outputs);
-    if (peer.reports.size > 0 || !this.#hearsAnotherObserver(peer)) this.#declareDead(peer, now - watch.silentSince, outputs);
+    if (peer.reportedAt === undefined || now >= peer.reportedAt + REPORT_INTERVAL_MS) {
+      this.#report(peer, true, now, outputs);
+    }
+    if (peer.reports.size > 0 || !this.#hearsAnotherObserver(peer)) {
+      this.#declareDead(peer, now - watch.silentSince, outputs);
+    }
   }
 
   #lookAtReports(peer: Peer, now: Instant, outputs: FailureDetectorOutput[]): void {
@@ -273,16 +303,27 @@ export class FailureDetector implements Machine<FailureDetectorInput, FailureDet
 
   /** Whether a second opinion can be had. */
   #hearsAnotherObserver(peer: Peer): boolean {
-    return observersOf(peer.node, this.#ring, this.#isLive).some((node) => node !== this.#node && this.#peers.get(node)?.isSuspect === false);
+    return observersOf(peer.node, this.#ring, this.#isLive).some(
+      (node) => node !== this.#node && this.#peers.get(node)?.isSuspect === false,
+    );
   }
 
   #report(peer: Peer, isSilent: boolean, now: Instant, outputs: FailureDetectorOutput[]): void {
     peer.reportedAt = isSilent ? now : undefined;
-    outputs.push({ kind: "report", about: peer.node, boot: peer.boot, class: isSilent ? "silent" : "heard" });
+    outputs.push({
+      kind: "report",
+      about: peer.node,
+      boot: peer.boot,
+      class: isSilent ? "silent" : "heard",
+    });
   }
 }
 
-function setUnreachable(peer: Peer, isUnreachable: boolean, outputs: FailureDetectorOutput[]): void {
+function setUnreachable(
+  peer: Peer,
+  isUnreachable: boolean,
+  outputs: FailureDetectorOutput[],
+): void {
   if (peer.isUnreachable === isUnreachable) return;
   peer.isUnreachable = isUnreachable;
   outputs.push({ kind: "unreachable", node: peer.node, isUnreachable });

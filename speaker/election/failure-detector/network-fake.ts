@@ -1,17 +1,24 @@
 /**
- * A network for tests: nodes that run FailureDetector, whose kernels and processes can be off, and links that lose messages.
- * Latency is 1 ms.
+ * A network for tests: nodes that run FailureDetector, whose kernels and processes can be off, and
+ * links that lose messages. Latency is 1 ms.
  */
 
 import type { Instant } from "../../machine.ts";
+import type {
+  FailureDetectorInput,
+  FailureDetectorOutput,
+  DetectionProfile,
+} from "./failure-detector-protocol.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import type { FailureDetectorInput, FailureDetectorOutput, DetectionProfile } from "./failure-detector-protocol.ts";
 
 interface Host {
   readonly name: string;
   readonly detection: FailureDetector;
   boot: number;
-  /** off: neither kernel nor process; gone: no process; paused: the process is paused; frozen: the whole machine is paused. */
+  /**
+   * off: neither kernel nor process; gone: no process; paused: the process is paused; frozen: the
+   * whole machine is paused.
+   */
   state: "on" | "off" | "gone" | "paused" | "frozen";
   /** Messages that wait for a paused process or machine. */
   readonly waiting: FailureDetectorInput[];
@@ -36,7 +43,11 @@ export class FakeSegment {
   now: Instant = 0;
   readonly deaths: SeenDeath[] = [];
   /** Everything except heartbeats and questions, by node: [time, output]. */
-  readonly log: { readonly at: Instant; readonly by: string; readonly output: FailureDetectorOutput }[] = [];
+  readonly log: {
+    readonly at: Instant;
+    readonly by: string;
+    readonly output: FailureDetectorOutput;
+  }[] = [];
   beats = 0;
   asked = 0;
   /** Whether a message gets lost. */
@@ -46,11 +57,17 @@ export class FakeSegment {
   readonly #events: { readonly at: Instant; readonly run: () => void }[] = [];
 
   /** @param offsets start time of each node in ms, so that heartbeats aren't sent at the same time. */
-  constructor(names: readonly string[], profile: DetectionProfile, offsets: readonly number[] = []) {
+  constructor(
+    names: readonly string[],
+    profile: DetectionProfile,
+    offsets: readonly number[] = [],
+  ) {
     for (const [index, name] of names.entries()) {
       const detection = new FailureDetector({ node: name, profile });
       this.#hosts.set(name, { name, detection, boot: 1, state: "on", waiting: [], sleepsSince: 0 });
-      const peers = names.filter((other) => other !== name).map((node) => ({ node, address: node, isLive: true }));
+      const peers = names
+        .filter((other) => other !== name)
+        .map((node) => ({ node, address: node, isLive: true }));
       this.at(offsets[index] ?? 0, () => this.#handle(this.#host(name), { kind: "peers", peers }));
     }
   }
@@ -91,7 +108,9 @@ export class FakeSegment {
       this.#deliveries = this.#deliveries.filter(({ at }) => at > this.now);
       for (const { to, input } of due) this.#take(this.#host(to), input);
       for (const host of this.#hosts.values()) {
-        if (host.state === "on" && (host.detection.nextTimeout() ?? Infinity) <= this.now) this.#handle(host, { kind: "timeout" });
+        if (host.state === "on" && (host.detection.nextTimeout() ?? Infinity) <= this.now) {
+          this.#handle(host, { kind: "timeout" });
+        }
       }
     }
     this.now = end;
@@ -100,7 +119,9 @@ export class FakeSegment {
   #nextTime(): Instant {
     let next = this.#events[0]?.at ?? Infinity;
     for (const { at } of this.#deliveries) next = Math.min(next, at);
-    for (const host of this.#hosts.values()) if (host.state === "on") next = Math.min(next, host.detection.nextTimeout() ?? Infinity);
+    for (const host of this.#hosts.values()) {
+      if (host.state === "on") next = Math.min(next, host.detection.nextTimeout() ?? Infinity);
+    }
     return next;
   }
 
@@ -124,7 +145,19 @@ export class FakeSegment {
         this.#ask(host, output.address);
         return;
       case "report":
-        for (const to of this.#hosts.keys()) if (to !== host.name) this.#send(host, to, [{ kind: "report", from: host.name, about: output.about, boot: output.boot, class: output.class }]);
+        for (const to of this.#hosts.keys()) {
+          if (to !== host.name) {
+            this.#send(host, to, [
+              {
+                kind: "report",
+                from: host.name,
+                about: output.about,
+                boot: output.boot,
+                class: output.class,
+              },
+            ]);
+          }
+        }
         break;
       case "nodeDead":
         this.deaths.push({ at: this.now, by: host.name, about: output.node });
@@ -137,14 +170,20 @@ export class FakeSegment {
   #send(from: Host, to: string, inputs: readonly FailureDetectorInput[]): void {
     if (!this.#hosts.has(to) || this.loses(from.name, to)) return;
     const heard: FailureDetectorInput = { kind: "heard", node: from.name, boot: from.boot };
-    for (const input of [heard, ...inputs]) this.#deliveries.push({ at: this.now + LATENCY_MS, to, input });
+    for (const input of [heard, ...inputs]) {
+      this.#deliveries.push({ at: this.now + LATENCY_MS, to, input });
+    }
   }
 
   #ask(host: Host, node: string): void {
     const asked = this.#host(node);
     if (asked.state === "off" || asked.state === "frozen") return;
     if (this.loses(host.name, node) || this.loses(node, host.name)) return;
-    this.#deliveries.push({ at: this.now + 2 * LATENCY_MS, to: host.name, input: { kind: "answer", address: node } });
+    this.#deliveries.push({
+      at: this.now + 2 * LATENCY_MS,
+      to: host.name,
+      input: { kind: "answer", address: node },
+    });
   }
 
   #host(name: string): Host {

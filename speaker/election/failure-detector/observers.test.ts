@@ -1,7 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
-import { MAX_ALL_PAIRS, OBSERVERS, observedBy, observerRing, observersOf, receiversOf } from "./observers.ts";
+import {
+  MAX_ALL_PAIRS,
+  OBSERVERS,
+  observedBy,
+  observerRing,
+  observersOf,
+  receiversOf,
+} from "./observers.ts";
 
 function names(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `worker-${index + 1}`);
@@ -17,16 +23,19 @@ describe("observers", () => {
     }
   });
 
-  test.each([MAX_ALL_PAIRS + 1, 100])("of %i members each has and is one of 8 observers, never its own", (count) => {
-    const ring = observerRing(names(count));
-    for (const node of ring) {
-      const observers = new Set(observersOf(node, ring));
-      expect(observers.size).toBe(OBSERVERS);
-      expect(observers.has(node)).toBe(false);
-      expect(new Set(observedBy(node, ring)).size).toBe(OBSERVERS);
-      for (const observer of observers) expect(observedBy(observer, ring)).toContain(node);
-    }
-  });
+  test.each([MAX_ALL_PAIRS + 1, 100])(
+    "of %i members each has and is one of 8 observers, never its own",
+    (count) => {
+      const ring = observerRing(names(count));
+      for (const node of ring) {
+        const observers = new Set(observersOf(node, ring));
+        expect(observers.size).toBe(OBSERVERS);
+        expect(observers.has(node)).toBe(false);
+        expect(new Set(observedBy(node, ring)).size).toBe(OBSERVERS);
+        for (const observer of observers) expect(observedBy(observer, ring)).toContain(node);
+      }
+    },
+  );
 
   test("the ring does not depend on the order in which members are known, nor on repetition", () => {
     fc.assert(
@@ -38,7 +47,9 @@ describe("observers", () => {
 
   test("names that differ in the last digits only do not stay side by side", () => {
     const ring = observerRing(names(100));
-    const neighbors = ring.filter((node, at) => Number(ring[at + 1]?.slice(7)) - Number(node.slice(7)) === 1);
+    const neighbors = ring.filter(
+      (node, at) => Number(ring[at + 1]?.slice(7)) - Number(node.slice(7)) === 1,
+    );
     expect(neighbors.length).toBeLessThan(10);
   });
 
@@ -46,9 +57,15 @@ describe("observers", () => {
     const ring = observerRing(names(60));
     for (const gone of ring) {
       const rest = observerRing(ring.filter((node) => node !== gone));
-      const changed = rest.filter((node) => observersOf(node, rest).some((observer) => !observersOf(node, ring).includes(observer)));
+      const changed = rest.filter((node) =>
+        observersOf(node, rest).some((observer) => !observersOf(node, ring).includes(observer)),
+      );
       expect(new Set(changed)).toEqual(new Set(observedBy(gone, ring)));
-      for (const node of changed) expect(observersOf(node, rest).filter((observer) => !observersOf(node, ring).includes(observer))).toHaveLength(1);
+      for (const node of changed) {
+        expect(
+          observersOf(node, rest).filter((observer) => !observersOf(node, ring).includes(observer)),
+        ).toHaveLength(1);
+      }
     }
   });
 
@@ -60,7 +77,11 @@ describe("observers", () => {
       const observers = observersOf(node, ring, isLive);
       expect(observers).toHaveLength(OBSERVERS);
       expect(observers.some((observer) => away.has(observer))).toBe(false);
-      for (const other of ring) if (isLive(other)) expect(observedBy(other, ring, isLive).includes(node)).toBe(observers.includes(other));
+      for (const other of ring) {
+        if (isLive(other)) {
+          expect(observedBy(other, ring, isLive).includes(node)).toBe(observers.includes(other));
+        }
+      }
     }
   });
 
@@ -72,7 +93,9 @@ describe("observers", () => {
       const isLive = (node: string): boolean => live.includes(node);
       for (const [sent, expected] of [rings, rings.toReversed()]) {
         for (const node of live) {
-          const observers = live.filter((other) => observedBy(other, expected ?? [], isLive).includes(node));
+          const observers = live.filter((other) =>
+            observedBy(other, expected ?? [], isLive).includes(node),
+          );
           expect(receiversOf(node, sent ?? [], isLive)).toEqual(expect.arrayContaining(observers));
         }
       }

@@ -1,11 +1,11 @@
 /**
- * Decides which node observes which. With up to MAX_ALL_PAIRS nodes, all observe each other. In larger clusters, the
- * OBSERVERS live speakers after a node observe it, on a ring of hashes of the names. Nodes that know the same members
- * compute the same ring, and a new or missing speaker changes few observers. A node without a speaker stays on the ring,
- * because others must notice when it dies. Pure.
+ * Decides which node observes which. With up to MAX_ALL_PAIRS nodes, all observe each other. In
+ * larger clusters, the OBSERVERS live speakers after a node observe it, on a ring of hashes of the
+ * names. Nodes that know the same members compute the same ring, and a new or missing speaker
+ * changes few observers. A node without a speaker stays on the ring, because others must notice
+ * when it dies. Pure.
  */
 import { hash } from "node:crypto";
-
 import { compareText } from "../../../lib/compare-text.ts";
 
 /** Nodes, this one included, up to which all observe all. */
@@ -28,7 +28,11 @@ export function observerRing(nodes: Iterable<string>): ObserverRing {
 }
 
 /** The nodes that observe `node`, and get its heartbeats. Empty if it isn't on the ring. */
-export function observersOf(node: string, ring: ObserverRing, isLive: IsLive = () => true): readonly string[] {
+export function observersOf(
+  node: string,
+  ring: ObserverRing,
+  isLive: IsLive = () => true,
+): readonly string[] {
   const observers: string[] = [];
   for (const other of othersFrom(node, ring, 1)) {
     if (isLive(other)) observers.push(other);
@@ -38,15 +42,22 @@ export function observersOf(node: string, ring: ObserverRing, isLive: IsLive = (
 }
 
 /**
- * The nodes that get the heartbeats of `node`: its observers. Speakers that start at different times can know different dead nodes. So in
- * a cluster with few more than MAX_ALL_PAIRS nodes, all get them, because some may think that they must observe this one.
+ * The nodes that get the heartbeats of `node`: its observers. Speakers that start at different
+ * times can know different dead nodes. So in a cluster with few more than MAX_ALL_PAIRS nodes, all
+ * get them, because some may think that they must observe this one.
  */
 export function receiversOf(node: string, ring: ObserverRing, isLive: IsLive): readonly string[] {
-  return ring.length <= MAX_ALL_PAIRS + MAX_UNKNOWN_DEAD ? [...othersFrom(node, ring, 1)].filter(isLive) : observersOf(node, ring, isLive);
+  return ring.length <= MAX_ALL_PAIRS + MAX_UNKNOWN_DEAD
+    ? [...othersFrom(node, ring, 1)].filter(isLive)
+    : observersOf(node, ring, isLive);
 }
 
 /** The nodes that `node` observes: the same relation, seen from the other side. */
-export function observedBy(node: string, ring: ObserverRing, isLive: IsLive = () => true): readonly string[] {
+export function observedBy(
+  node: string,
+  ring: ObserverRing,
+  isLive: IsLive = () => true,
+): readonly string[] {
   const observed: string[] = [];
   let liveBetween = 0;
   for (const other of othersFrom(node, ring, -1)) {
@@ -64,5 +75,9 @@ function observersIn(ring: ObserverRing): number {
 /** The other nodes, beginning with the next one in that direction. */
 function* othersFrom(node: string, ring: ObserverRing, direction: 1 | -1): Generator<string> {
   const at = ring.indexOf(node);
-  if (at >= 0) for (let step = 1; step < ring.length; step++) yield ring.at((at + direction * step) % ring.length) ?? "";
+  if (at >= 0) {
+    for (let step = 1; step < ring.length; step++) {
+      yield ring.at((at + direction * step) % ring.length) ?? "";
+    }
+  }
 }

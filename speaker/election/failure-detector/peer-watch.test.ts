@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-
 import { PeerWatch } from "./peer-watch.ts";
 import { deadAfterMs, PROFILES } from "./profiles.ts";
 
@@ -7,14 +6,22 @@ const PROFILE = PROFILES.default;
 const DEAD_AT = deadAfterMs(PROFILE);
 
 /**
- * Runs the watch at the requested times until `end`. Returns the times at which the node is dead, isn't dead any more, and
- * is asked.
+ * Runs the watch at the requested times until `end`. Returns the times at which the node is dead,
+ * isn't dead any more, and is asked.
  */
-function run(watch: PeerWatch, end: number, answers: (at: number) => boolean): { changes: number[]; asked: number[] } {
+function run(
+  watch: PeerWatch,
+  end: number,
+  answers: (at: number) => boolean,
+): { changes: number[]; asked: number[] } {
   const changes: number[] = [];
   const asked: number[] = [];
   let before = false;
-  for (let now = watch.nextLook(-Infinity), looks = 0; now <= end; now = watch.nextLook(now), looks++) {
+  for (
+    let now = watch.nextLook(-Infinity), looks = 0;
+    now <= end;
+    now = watch.nextLook(now), looks++
+  ) {
     if (looks > 10_000) throw new Error("the watch has no end");
     watch.suspect(now);
     if (watch.takeAsk(now)) {
@@ -29,9 +36,14 @@ function run(watch: PeerWatch, end: number, answers: (at: number) => boolean): {
 }
 
 describe("PeerWatch", () => {
-  test.each(Object.values(PROFILES))("$name: with a silent kernel the node is dead right at the profile's time", (profile) => {
-    expect(run(new PeerWatch(profile, 0), 20_000, () => false).changes).toEqual([deadAfterMs(profile)]);
-  });
+  test.each(Object.values(PROFILES))(
+    "$name: with a silent kernel the node is dead right at the profile's time",
+    (profile) => {
+      expect(run(new PeerWatch(profile, 0), 20_000, () => false).changes).toEqual([
+        deadAfterMs(profile),
+      ]);
+    },
+  );
 
   test("a node whose kernel answers is not dead, however long its speaker is silent", () => {
     expect(run(new PeerWatch(PROFILE, 0), 300_000, () => true).changes).toEqual([]);

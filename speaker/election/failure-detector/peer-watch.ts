@@ -1,18 +1,17 @@
 /**
  * The observations of this node about one other node.
  *
- * | silence of its speaker | |
- * |---|---|
- * | up to `askAfterMs` | no problem |
- * | from then on | suspected: its kernel is asked every `askIntervalMs` |
- * | no answer of the kernel for `kernelSilentForMs` | dead |
+ * | silence of its speaker                          |                                                      |
+ * | ----------------------------------------------- | ---------------------------------------------------- |
+ * | up to `askAfterMs`                              | no problem                                           |
+ * | from then on                                    | suspected: its kernel is asked every `askIntervalMs` |
+ * | no answer of the kernel for `kernelSilentForMs` | dead                                                 |
  *
- * A node whose kernel answers isn't dead, however long its speaker is silent, because the kernel forwards traffic without
- * the speaker.
+ * A node whose kernel answers isn't dead, however long its speaker is silent, because the kernel
+ * forwards traffic without the speaker.
  */
 
-import { isDue } from "../../machine.ts";
-import type { Instant } from "../../machine.ts";
+import { type Instant, isDue } from "../../machine.ts";
 import type { DetectionProfile } from "./failure-detector-protocol.ts";
 
 export class PeerWatch {
@@ -43,7 +42,10 @@ export class PeerWatch {
     return this.#answeredAt ?? this.#silentSince;
   }
 
-  /** Its speaker sent something, or the silence wasn't the node's fault. Silence and suspicion start again. */
+  /**
+   * Its speaker sent something, or the silence wasn't the node's fault. Silence and suspicion start
+   * again.
+   */
   restart(now: Instant): void {
     this.#silentSince = now;
     this.#suspectedSince = undefined;
@@ -65,7 +67,9 @@ export class PeerWatch {
 
   /** Begins a suspicion if one is due, and says so. */
   suspect(now: Instant): boolean {
-    if (this.#suspectedSince !== undefined || now < this.#silentSince + this.#profile.askAfterMs) return false;
+    if (this.#suspectedSince !== undefined || now < this.#silentSince + this.#profile.askAfterMs) {
+      return false;
+    }
     this.#suspectedSince = now;
     this.#nextAsk = now;
     return true;
@@ -93,6 +97,9 @@ export class PeerWatch {
     if (this.#suspectedSince === undefined) return undefined;
     const { kernelSilentForMs, askIntervalMs } = this.#profile;
     // It may have died right after an answer, and was not asked again for an interval.
-    return (this.#answeredAt === undefined ? this.#suspectedSince : this.#answeredAt + askIntervalMs) + kernelSilentForMs;
+    return (
+      (this.#answeredAt === undefined ? this.#suspectedSince : this.#answeredAt + askIntervalMs) +
+      kernelSilentForMs
+    );
   }
 }

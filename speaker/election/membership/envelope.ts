@@ -1,26 +1,31 @@
 /**
- * Turns messages between speakers into datagrams, and back. A long message is compressed, and sent in parts. With a key, each
- * datagram is encrypted with AES-256-GCM.
+ * Turns messages between speakers into datagrams, and back. A long message is compressed, and sent
+ * in parts. With a key, each datagram is encrypted with AES-256-GCM.
  *
- * A datagram begins with the letter "H", and 1 if the rest is encrypted or else 0. The rest is the number of the message (32 bits),
- * the number of this part and of all parts (16 bits each), and the bytes of the part.
+ * A datagram begins with the letter "H", and 1 if the rest is encrypted or else 0. The rest is the
+ * number of the message (32 bits), the number of this part and of all parts (16 bits each), and the
+ * bytes of the part.
  */
-import { createCipheriv, createDecipheriv, createSecretKey } from "node:crypto";
-import type { KeyObject } from "node:crypto";
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from "node:crypto";
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import type { Random } from "../../machine.ts";
 import { ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { DecodeError } from "../../wire/decode-error.ts";
-import type { Random } from "../../machine.ts";
-import { decodeMessage, encodeMessage } from "./message.ts";
-import type { Message } from "./message.ts";
+import { decodeMessage, encodeMessage, type Message } from "./message.ts";
 
 const MAGIC = 0x48;
 const CIPHER = "aes-256-gcm";
 const [NONCE_BYTES, TAG_BYTES, HEADER_BYTES] = [12, 16, 8];
-/** Bytes of a part. With all headers, the packet has less than the 1,280 bytes that every IPv6 link carries. */
+/**
+ * Bytes of a part. With all headers, the packet has less than the 1,280 bytes that every IPv6 link
+ * carries.
+ */
 export const MAX_PART_BYTES = 1150;
-/** Longest message, compressed and not. A list of 20,000 addresses has 1.4 MB, and a tenth of that when it's compressed. */
+/**
+ * Longest message, compressed and not. A list of 20,000 addresses has 1.4 MB, and a tenth of that
+ * when it's compressed.
+ */
 const MAX_PARTS = 256;
 const MAX_MESSAGE_BYTES = 1 << 21;
 /** Number of senders with an incomplete message. An older one is dropped. */
@@ -49,12 +54,22 @@ export class Envelopes {
   pack(message: Message): Uint8Array[] {
     const text = Buffer.from(encodeMessage(message));
     // JSON begins with a brace, and compressed data of this length doesn't.
-    const bytes = text.length <= MAX_PART_BYTES ? text : Buffer.concat([Uint8Array.of(0), deflateRawSync(text)]);
+    const bytes =
+      text.length <= MAX_PART_BYTES
+        ? text
+        : Buffer.concat([Uint8Array.of(0), deflateRawSync(text)]);
     const id = Math.floor(this.#random.next() * 2 ** 32);
     const count = Math.ceil(bytes.length / MAX_PART_BYTES);
     return Array.from({ length: count }, (_, index) => {
       const part = bytes.subarray(index * MAX_PART_BYTES, (index + 1) * MAX_PART_BYTES);
-      return this.#seal(new ByteWriter(HEADER_BYTES + part.length).u32(id).u16(index).u16(count).bytes(part).finish());
+      return this.#seal(
+        new ByteWriter(HEADER_BYTES + part.length)
+          .u32(id)
+          .u16(index)
+          .u16(count)
+          .bytes(part)
+          .finish(),
+      );
     });
   }
 
@@ -70,7 +85,9 @@ export class Envelopes {
       if (whole === undefined) return "part";
       return decodeMessage(textOf(whole)) ?? "unknownMessage";
     } catch (error) {
-      if (error instanceof DecodeError || (error instanceof Error && "code" in error)) return "malformed";
+      if (error instanceof DecodeError || (error instanceof Error && "code" in error)) {
+        return "malformed";
+      }
       throw error;
     }
   }
@@ -81,15 +98,27 @@ export class Envelopes {
     const nonce = new ByteWriter(NONCE_BYTES);
     while (nonce.length < NONCE_BYTES) nonce.u32(Math.floor(this.#random.next() * 2 ** 32));
     const cipher = createCipheriv(CIPHER, key, nonce.finish(), { authTagLength: TAG_BYTES });
-    return Buffer.concat([Uint8Array.of(MAGIC, 1), nonce.finish(), cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+    return Buffer.concat([
+      Uint8Array.of(MAGIC, 1),
+      nonce.finish(),
+      cipher.update(plain),
+      cipher.final(),
+      cipher.getAuthTag(),
+    ]);
   }
 
   /** Tries each key. */
   #unseal(datagram: Uint8Array): Uint8Array | undefined {
-    const [nonce, sealed, tag] = [datagram.subarray(2, 2 + NONCE_BYTES), datagram.subarray(2 + NONCE_BYTES, -TAG_BYTES), datagram.subarray(-TAG_BYTES)];
+    const [nonce, sealed, tag] = [
+      datagram.subarray(2, 2 + NONCE_BYTES),
+      datagram.subarray(2 + NONCE_BYTES, -TAG_BYTES),
+      datagram.subarray(-TAG_BYTES),
+    ];
     if (datagram.length < 2 + NONCE_BYTES + TAG_BYTES) return undefined;
     for (const key of this.#keys) {
-      const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES }).setAuthTag(tag);
+      const decipher = createDecipheriv(CIPHER, key, nonce, {
+        authTagLength: TAG_BYTES,
+      }).setAuthTag(tag);
       const plain = decipher.update(sealed);
       try {
         decipher.final();
@@ -101,13 +130,19 @@ export class Envelopes {
     return undefined;
   }
 
-  /** The whole message. Undefined while parts are missing. @throws DecodeError */
+  /**
+   * The whole message. Undefined while parts are missing.
+   *
+   * @throws DecodeError
+   */
   #join(from: string, plain: Uint8Array): Uint8Array | undefined {
     const reader = new ByteReader(plain, { clause: "message between speakers" });
     const [id, index, count] = [reader.u32(), reader.u16(), reader.u16()];
     const part = reader.bytes(reader.remaining);
     if (count === 1 && index === 0) return part;
-    if (index >= count || count > MAX_PARTS || part.length > MAX_PART_BYTES) throw reader.error(`part ${index} of ${count}`);
+    if (index >= count || count > MAX_PARTS || part.length > MAX_PART_BYTES) {
+      throw reader.error(`part ${index} of ${count}`);
+    }
     let known = this.#incomplete.get(from);
     if (known?.id !== id || known.parts.length !== count) {
       known = { id, parts: Array.from({ length: count }), missing: count };
@@ -125,6 +160,9 @@ export class Envelopes {
 }
 
 function textOf(bytes: Uint8Array): string {
-  const plain = bytes[0] === 0 ? inflateRawSync(bytes.subarray(1), { maxOutputLength: MAX_MESSAGE_BYTES }) : bytes;
+  const plain =
+    bytes[0] === 0
+      ? inflateRawSync(bytes.subarray(1), { maxOutputLength: MAX_MESSAGE_BYTES })
+      : bytes;
   return Buffer.from(plain.buffer, plain.byteOffset, plain.byteLength).toString();
 }

@@ -1,16 +1,16 @@
+import type { Instant } from "../../machine.ts";
 /**
- * The other nodes, known from the API server's list of speaker pods and from the messages of speakers. Says which speakers run,
- * and which nodes count for a majority.
+ * The other nodes, known from the API server's list of speaker pods and from the messages of
+ * speakers. Says which speakers run, and which nodes count for a majority.
  *
- * | State of a node | |
- * |---|---|
- * | alive | its speaker sends messages |
- * | away | its speaker has stopped, or sent nothing for long. The kernel may still forward traffic |
- * | dead | its kernel doesn't answer either |
+ * | State of a node |                                                                                         |
+ * | --------------- | --------------------------------------------------------------------------------------- |
+ * | alive           | its speaker sends messages                                                              |
+ * | away            | its speaker has stopped, or sent nothing for long. The kernel may still forward traffic |
+ * | dead            | its kernel doesn't answer either                                                        |
  */
 import type { PeerState } from "../claims/claims-protocol.ts";
 import type { WatchedPeer } from "../failure-detector/failure-detector-protocol.ts";
-import type { Instant } from "../../machine.ts";
 import { MAX_PEERS, type Message } from "./message.ts";
 
 /** A node from the API server's list of speaker pods. */
@@ -36,11 +36,17 @@ interface Known {
   boot: number;
   /** When its state last changed, or its pod was last listed. */
   since: Instant;
-  /** The first question to this node since it's dead. Only an answer to this one or a later one shows that it's alive. */
+  /**
+   * The first question to this node since it's dead. Only an answer to this one or a later one
+   * shows that it's alive.
+   */
   provenBy: number;
 }
 
-/** What a message says about its sender. `old`: a newer process runs there. `unproven`: it may be from before the node's death. */
+/**
+ * What a message says about its sender. `old`: a newer process runs there. `unproven`: it may be
+ * from before the node's death.
+ */
 export type Sign = "alive" | "old" | "unproven" | "stranger";
 
 export class Membership {
@@ -74,7 +80,10 @@ export class Membership {
 
   /** Forgets nodes that were removed from the cluster. Returns true if there were any. */
   forgetGone(now: Instant): boolean {
-    const gone = [...this.#known.values()].filter(({ isListed, state, since }) => !isListed && state !== "alive" && now - since > FORGET_AFTER_MS);
+    const gone = [...this.#known.values()].filter(
+      ({ isListed, state, since }) =>
+        !isListed && state !== "alive" && now - since > FORGET_AFTER_MS,
+    );
     for (const { node } of gone) this.#known.delete(node);
     return gone.length > 0;
   }
@@ -84,7 +93,10 @@ export class Membership {
     const known = this.#known.get(sender) ?? this.#add(sender, address, now);
     if (known === undefined || sender === this.#node) return "stranger";
     if (boot < known.boot) return "old";
-    const isProven = known.state !== "dead" || boot > known.boot || (body.kind === "heartbeat" && (body.answers ?? 0) >= known.provenBy);
+    const isProven =
+      known.state !== "dead" ||
+      boot > known.boot ||
+      (body.kind === "heartbeat" && (body.answers ?? 0) >= known.provenBy);
     if (!isProven) return "unproven";
     known.boot = boot;
     known.address = address;
@@ -115,7 +127,10 @@ export class Membership {
     this.#set(known, "dead", now);
   }
 
-  /** Some of the nodes without a running speaker, in turn. So nodes find each other again soon after a split, however many they are. */
+  /**
+   * Some of the nodes without a running speaker, in turn. So nodes find each other again soon after
+   * a split, however many they are.
+   */
   nextAbsent(): string[] {
     const absent = [...this.#known.values()].filter(({ state }) => state !== "alive");
     const next = absent.slice(0, Math.ceil(absent.length / ASK_IN_TURNS));
@@ -159,23 +174,41 @@ export class Membership {
     return [...this.#known.values()].map(({ node, state }) => ({ node, state }));
   }
 
-  /** The nodes that detection watches. A node without a speaker is included, because its addresses must move when it dies. */
+  /**
+   * The nodes that detection watches. A node without a speaker is included, because its addresses
+   * must move when it dies.
+   */
   watched(): WatchedPeer[] {
-    return [...this.#known.values()].flatMap(({ node, address, state }) => (state === "dead" ? [] : [{ node, address, isLive: state === "alive" }]));
+    return [...this.#known.values()].flatMap(({ node, address, state }) =>
+      state === "dead" ? [] : [{ node, address, isLive: state === "alive" }],
+    );
   }
 
   /**
-   * The nodes that count for a majority: this one, and all others except those whose speaker has stopped. A dead node counts while
-   * its pod is listed, or if there is no list. Otherwise, nodes that are cut off would forget the others and look like a majority.
+   * The nodes that count for a majority: this one, and all others except those whose speaker has
+   * stopped. A dead node counts while its pod is listed, or if there is no list. Otherwise, nodes
+   * that are cut off would forget the others and look like a majority.
    */
   majorityNodes(): string[] {
-    const counting = [...this.#known.values()].filter(({ state, isListed, hasLeft }) => !hasLeft && (isListed || !this.#hasList || state === "alive"));
+    const counting = [...this.#known.values()].filter(
+      ({ state, isListed, hasLeft }) =>
+        !hasLeft && (isListed || !this.#hasList || state === "alive"),
+    );
     return [this.#node, ...counting.map(({ node }) => node)];
   }
 
   #add(node: string, address: string, now: Instant): Known | undefined {
     if (node === this.#node || this.#known.size >= MAX_PEERS) return undefined;
-    const known: Known = { node, address, isListed: false, state: "away", hasLeft: false, boot: 0, since: now, provenBy: 0 };
+    const known: Known = {
+      node,
+      address,
+      isListed: false,
+      state: "away",
+      hasLeft: false,
+      boot: 0,
+      since: now,
+      provenBy: 0,
+    };
     this.#known.set(node, known);
     return known;
   }

@@ -1,8 +1,11 @@
-/** The main thread's side of BFD: tells the packet thread which routers to watch, and remembers what it reports. */
+/**
+ * The main thread's side of BFD: tells the packet thread which routers to watch, and remembers what
+ * it reports.
+ */
 import type { BfdProfile } from "../../../lib/config/bfd-profile.ts";
 import type { BgpPeer } from "../../../lib/config/bgp-peer.ts";
-import type { RouterTarget } from "../../linux/sockets/router-connection.ts";
 import type { BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
+import type { RouterTarget } from "../../linux/sockets/router-connection.ts";
 
 export interface BfdStatus {
   /** "N/A": this router isn't watched. */
@@ -14,7 +17,10 @@ export interface BfdStatus {
 export interface BfdPeersOptions {
   /** All routers that the packet thread should watch from now on. */
   readonly watch: (routers: readonly BfdPeer[]) => void;
-  /** What the BGP session with this peer connects to. If BFD ended before the session, the router would end the session. */
+  /**
+   * What the BGP session with this peer connects to. If BFD ended before the session, the router
+   * would end the session.
+   */
   readonly targetOf: (peer: string) => RouterTarget | undefined;
 }
 
@@ -57,7 +63,9 @@ export class BfdPeers {
 
   /** The packet thread reports a change. Returns the names of the BGPPeers with this router. */
   take(session: BfdReport): string[] {
-    const names = [...this.#routers].filter(([, router]) => keyOf(router) === keyOf(session)).map(([name]) => name);
+    const names = [...this.#routers]
+      .filter(([, router]) => keyOf(router) === keyOf(session))
+      .map(([name]) => name);
     if (names.length > 0) this.#reports.set(keyOf(session), session);
     return names;
   }
@@ -67,14 +75,22 @@ export class BfdPeers {
     const router = this.#routers.get(name);
     const report = router === undefined ? undefined : this.#reports.get(keyOf(router));
     const state = report?.state ?? "Down";
-    const echo = state === "Up" && router?.profile.echoMode === true ? `BFD works, but without echo packets. Remove echoMode from BFDProfile ${router.profile.name}, and choose the speed with receiveInterval and transmitInterval.` : undefined;
+    const echo =
+      state === "Up" && router?.profile.echoMode === true
+        ? `BFD works, but without echo packets. Remove echoMode from BFDProfile ${router.profile.name}, and choose the speed with receiveInterval and transmitInterval.`
+        : undefined;
     return { state, problem: report?.problem ?? echo };
   }
 
-  #router({ name, endpoint, vrf, ebgpMultiHop, peerAsn, localAsn, myAsn }: BgpPeer, profile: BfdProfile): BfdPeer | undefined {
+  #router(
+    { name, endpoint, vrf, ebgpMultiHop, peerAsn, localAsn, myAsn }: BgpPeer,
+    profile: BfdProfile,
+  ): BfdPeer | undefined {
     const { address, sourceAddress, device } = this.#options.targetOf(name) ?? {};
     if (address === undefined) return undefined;
-    if (endpoint.kind === "interface") return { address, sourceAddress: undefined, vrf, hops: "one", profile };
+    if (endpoint.kind === "interface") {
+      return { address, sourceAddress: undefined, vrf, hops: "one", profile };
+    }
     const isInternal = peerAsn === "internal" || peerAsn === (localAsn ?? myAsn);
     return {
       address,

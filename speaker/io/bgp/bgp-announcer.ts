@@ -1,6 +1,6 @@
 /**
- * Announces Services over BGP: follows the BGP resources, plans one session for each peer of this node, and reports what became of
- * them.
+ * Announces Services over BGP: follows the BGP resources, plans one session for each peer of this
+ * node, and reports what became of them.
  */
 import { createHash } from "node:crypto";
 import type { Registry } from "prom-client";
@@ -9,26 +9,46 @@ import { describeFieldError } from "../../../lib/config/config.ts";
 import { matchesAny } from "../../../lib/config/label-selector.ts";
 import { type BgpConfig, ofNode, parseBgp } from "../../../lib/config/parse-bgp.ts";
 import { Informer } from "../../../lib/kube/informer.ts";
-import { bfdProfiles, bgpAdvertisements, bgpPeers, bgpSessionStates, communities, type CustomResource, type Node, type ResourceType, serviceBgpStatuses } from "../../../lib/kube/objects.ts";
-import { rfc3339Seconds, sleep, type Timer } from "../../../lib/runtime/clock.ts";
-import type { ConnectToRouter } from "../../linux/sockets/router-connection.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  bgpSessionStates,
+  communities,
+  type CustomResource,
+  type Node,
+  type ResourceType,
+  serviceBgpStatuses,
+} from "../../../lib/kube/objects.ts";
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
-import type { BfdPeer } from "../../bfd/bfd-peer.ts";
-import { BfdPeers } from "./bfd-peers.ts";
-import { type PeerReport, registerBgpMetrics } from "./session-metrics.ts";
-import { type BgpAnnouncement, type BgpContext, routesTo } from "../../../lib/placement/bgp-routes.ts";
+import {
+  type BgpAnnouncement,
+  type BgpContext,
+  routesTo,
+} from "../../../lib/placement/bgp-routes.ts";
+import { parseIngress } from "../../../lib/placement/eligibility.ts";
 import { rank } from "../../../lib/placement/rank.ts";
+import { rfc3339Seconds, sleep, type Timer } from "../../../lib/runtime/clock.ts";
+import type { BfdPeer } from "../../bfd/bfd-peer.ts";
+import type { SessionSettings } from "../../bgp/session.ts";
+import type { ConnectToRouter } from "../../linux/sockets/router-connection.ts";
+import type { Instant } from "../../machine.ts";
+import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import {
+  objectName,
+  serviceStatus,
+  StatusObjects,
+  type StatusObject,
+  type StatusObjectsOptions,
+} from "../../status/status-objects.ts";
+import { STOP_STEPS_MS } from "../../stop-times.ts";
+import type { FromPacketThread } from "../packet/thread-protocol.ts";
+import { BfdPeers } from "./bfd-peers.ts";
 import { BgpSessions, type SessionPlan } from "./bgp-sessions.ts";
 import { PeerPasswords } from "./peer-passwords.ts";
 import { RouteTiming, type ServedService } from "./route-timing.ts";
 import { type LoggedSession, SessionLog } from "./session-log.ts";
-import type { SessionSettings } from "../../bgp/session.ts";
-import { parseIngress } from "../../../lib/placement/eligibility.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
-import type { Instant } from "../../machine.ts";
-import type { FromPacketThread } from "../packet/thread-protocol.ts";
-import { STOP_STEPS_MS } from "../../stop-times.ts";
-import { objectName, serviceStatus, StatusObjects, type StatusObject, type StatusObjectsOptions } from "../../status/status-objects.ts";
+import { type PeerReport, registerBgpMetrics } from "./session-metrics.ts";
 
 /** What the speaker knows of the cluster. */
 export interface ClusterView extends Omit<BgpContext, "bgp"> {
@@ -49,19 +69,32 @@ export interface BgpAnnouncerOptions extends StatusObjectsOptions {
   readonly onAnnounced: (service: string) => void;
 }
 
-/** At most this part of the time goes into plans, also with thousands of Services that change all the time. */
+/**
+ * At most this part of the time goes into plans, also with thousands of Services that change all
+ * the time.
+ */
 const MAX_LOAD = 0.1;
-/** Time for one node to replace a working session, until the router has its routes again (milliseconds). GoBGP needs 7 s. */
+/**
+ * Time for one node to replace a working session, until the router has its routes again
+ * (milliseconds). GoBGP needs 7 s.
+ */
 const TURN_MS = 8_000;
-/** Replacing all sessions takes at most this many turns. In a large cluster, some nodes have the same one. */
+/**
+ * Replacing all sessions takes at most this many turns. In a large cluster, some nodes have the
+ * same one.
+ */
 const TURNS = 10;
 /** BFD starts after BGP. If it isn't up after this time, the user should know (milliseconds). */
 const BFD_START_MS = 10_000;
 /** Longest wait for the first sessions. It includes three attempts to connect (milliseconds). */
 export const READY_WITHIN_MS = 15_000;
-/** Number of nodes that report that another one is dead. It is large enough for the case that many die together. */
+/**
+ * Number of nodes that report that another one is dead. It is large enough for the case that many
+ * die together.
+ */
 const MOST_REPORTERS = 10;
-const BFD_SILENT = "The router doesn't answer BFD packets, so a failure is only noticed when the hold time ends. Turn on BFD for this neighbor in the router.";
+const BFD_SILENT =
+  "The router doesn't answer BFD packets, so a failure is only noticed when the hold time ends. Turn on BFD for this neighbor in the router.";
 
 export class BgpAnnouncer {
   readonly #options: BgpAnnouncerOptions;
@@ -106,16 +139,28 @@ export class BgpAnnouncer {
     this.#bfdProfiles = follow(bfdProfiles);
     this.#passwords = new PeerPasswords({ ...common, onChange: () => this.changed() });
     this.#sessionLog = new SessionLog(log);
-    this.#sessions = new BgpSessions({ clock, random, log, connect, turnMs: (peer) => this.#turnOf(peer), onChanged: () => this.#report() });
+    this.#sessions = new BgpSessions({
+      clock,
+      random,
+      log,
+      connect,
+      turnMs: (peer) => this.#turnOf(peer),
+      onChanged: () => this.#report(),
+    });
     this.#timing = new RouteTiming({ clock, log, forwarding, onChange: () => this.changed() });
-    this.#bfd = new BfdPeers({ watch: options.watch, targetOf: (peer) => this.#sessions.targetOf(peer) });
+    this.#bfd = new BfdPeers({
+      watch: options.watch,
+      targetOf: (peer) => this.#sessions.targetOf(peer),
+    });
     this.#sessionStates = new StatusObjects(bgpSessionStates, options);
     this.#serviceStatuses = new StatusObjects(serviceBgpStatuses, options);
     registerBgpMetrics(options.registry, () => this.peers());
   }
 
   /**
-   * Starts to announce. Call it once, when everything that `view` needs is known: routers delete routes that are missing at first.
+   * Starts to announce. Call it once, when everything that `view` needs is known: routers delete
+   * routes that are missing at first.
+   *
    * @param view undefined until there is a valid configuration, and while the Node is unknown
    */
   async start(view: () => ClusterView | undefined): Promise<void> {
@@ -139,7 +184,10 @@ export class BgpAnnouncer {
     });
   }
 
-  /** Takes a fact of the packet thread. After a failure of a BFD session, the BGP sessions with this router end at once. */
+  /**
+   * Takes a fact of the packet thread. After a failure of a BFD session, the BGP sessions with this
+   * router end at once.
+   */
   take(fact: FromPacketThread): void {
     if (fact.kind === "member") {
       if (fact.state === "alive") this.#others.add(fact.node);
@@ -152,41 +200,74 @@ export class BgpAnnouncer {
     if (this.#view !== undefined) this.#report();
   }
 
-  /** A dead node can't say that it has no sessions. Some of the others do, because a thousand would keep the API server busy. */
+  /**
+   * A dead node can't say that it has no sessions. Some of the others do, because a thousand would
+   * keep the API server busy.
+   */
   #forget(dead: string): void {
     const { node, nodes } = this.#options;
-    const reporters = rank(dead, [node, ...this.#others].map((each) => ({ node: each, score: 0 }))).slice(0, MOST_REPORTERS);
+    const reporters = rank(
+      dead,
+      [node, ...this.#others].map((each) => ({ node: each, score: 0 })),
+    ).slice(0, MOST_REPORTERS);
     if (!reporters.includes(node)) return;
-    const { peers = [] } = ofNode({ peers: this.#peers.list() }, nodes.get(dead)?.metadata.labels ?? {});
-    for (const { metadata: { name } } of peers) this.#sessionStates.correct(objectName("bgp", dead, name), 0);
+    const { peers = [] } = ofNode(
+      { peers: this.#peers.list() },
+      nodes.get(dead)?.metadata.labels ?? {},
+    );
+    for (const {
+      metadata: { name },
+    } of peers) {
+      this.#sessionStates.correct(objectName("bgp", dead, name), 0);
+    }
   }
 
-  /** Whether a session is established, or had enough time for that. An update mustn't wait on each node for a router that is down. */
+  /**
+   * Whether a session is established, or had enough time for that. An update mustn't wait on each
+   * node for a router that is down.
+   */
   get isReady(): boolean {
     const peers = this.peers();
-    const isReached = this.#view !== undefined && (peers.length === 0 || peers.some(({ status }) => status?.state === "Established"));
+    const isReached =
+      this.#view !== undefined &&
+      (peers.length === 0 || peers.some(({ status }) => status?.state === "Established"));
     return isReached || this.#options.clock.now() >= this.#readyAt;
   }
 
   /** The peers of this node. */
   peers(): readonly PeerReport[] {
-    return [...this.#ownPeers.values()].map(({ peer }) => ({ peer, status: this.#sessions.status(peer.name) }));
+    return [...this.#ownPeers.values()].map(({ peer }) => ({
+      peer,
+      status: this.#sessions.status(peer.name),
+    }));
   }
 
   /** For the metric: the addresses that this node announces. */
-  announcedAddresses(): readonly { readonly service: string; readonly ip: string; readonly protocol: "bgp" }[] {
+  announcedAddresses(): readonly {
+    readonly service: string;
+    readonly ip: string;
+    readonly protocol: "bgp";
+  }[] {
     return this.#announcements.map(({ service, ip }) => ({ service, ip, protocol: "bgp" }));
   }
 
-  /** Resolves when the routers know it. With `keepsRoutes`, those with graceful restart continue to use this node. */
+  /**
+   * Resolves when the routers know it. With `keepsRoutes`, those with graceful restart continue to
+   * use this node.
+   */
   async stop(options: { readonly keepsRoutes: boolean }): Promise<void> {
     this.#view = undefined;
     this.#timer?.cancel();
-    for (const each of [...this.#informers(), this.#sessionStates, this.#serviceStatuses]) void each.stop();
+    for (const each of [...this.#informers(), this.#sessionStates, this.#serviceStatuses]) {
+      void each.stop();
+    }
     this.#passwords.stop();
     this.#sessions.stop(options);
-    // FRR and BIRD delete the routes if BFD ends while the session is established, even if it ends on purpose.
-    if (options.keepsRoutes && this.#bfd.isInUse) await sleep(this.#options.clock, STOP_STEPS_MS.bfd);
+    // FRR and BIRD delete the routes if BFD ends while the session is established, even if it ends
+    // on purpose.
+    if (options.keepsRoutes && this.#bfd.isInUse) {
+      await sleep(this.#options.clock, STOP_STEPS_MS.bfd);
+    }
     this.#bfd.replace([], new Map());
   }
 
@@ -215,27 +296,40 @@ export class BgpAnnouncer {
     const { config: bgp, errors } = parseBgp(ofNode(resources, labels), [labels], this.#config);
     this.#options.onProblems(errors.map(describeFieldError));
     this.#config = bgp;
-    const peers = [...bgp.peers.values()].filter(({ nodeSelectors }) => matchesAny(nodeSelectors, labels));
+    const peers = [...bgp.peers.values()].filter(({ nodeSelectors }) =>
+      matchesAny(nodeSelectors, labels),
+    );
     const before = new Set(this.#announcements.map(({ service }) => service));
-    this.#announcements = this.#timing.choose(peers.length === 0 ? [] : view.services, { ...view, bgp });
+    this.#announcements = this.#timing.choose(peers.length === 0 ? [] : view.services, {
+      ...view,
+      bgp,
+    });
     this.#passwords.replace(peers);
     const plans = new Map<string, SessionPlan>();
     this.#ownPeers = new Map();
     for (const peer of peers) {
       const password = this.#passwords.of(peer);
-      this.#ownPeers.set(peer.name, { peer, ...(password.problem === undefined ? {} : { problem: password.problem }) });
+      this.#ownPeers.set(peer.name, {
+        peer,
+        ...(password.problem === undefined ? {} : { problem: password.problem }),
+      });
       const former = this.#plans.get(peer.name);
       if (password.problem !== undefined && former === undefined) continue;
       plans.set(peer.name, {
         // While a Secret is replaced, the session continues with the password that it has.
-        target: targetOf(peer, password.problem === undefined ? password.text : former?.target.password),
+        target: targetOf(
+          peer,
+          password.problem === undefined ? password.text : former?.target.password,
+        ),
         settings: settingsOf(peer, this.#identifierOf(peer)),
         routes: routesTo(peer.name, this.#announcements),
       });
     }
     this.#plans = plans;
     this.#sessions.replace(plans);
-    for (const service of new Set(this.#announcements.map((each) => each.service))) if (!before.has(service)) this.#options.onAnnounced(service);
+    for (const service of new Set(this.#announcements.map((each) => each.service))) {
+      if (!before.has(service)) this.#options.onAnnounced(service);
+    }
     this.#report();
   }
 
@@ -243,26 +337,43 @@ export class BgpAnnouncer {
   #identifierOf({ routerId }: BgpPeer): number {
     if (routerId !== undefined) return Number(routerId.value);
     const { node, nodes } = this.#options;
-    const internal = (nodes.get(node)?.status?.addresses ?? []).filter(({ type }) => type === "InternalIP");
-    const address = internal.flatMap((each) => parseIngress([each.address]) ?? []).find(({ family }) => family === "IPv4");
-    return (this.#identifier ??= address === undefined ? createHash("sha256").update(node).digest().readUInt32BE() : Number(address.value));
+    const internal = (nodes.get(node)?.status?.addresses ?? []).filter(
+      ({ type }) => type === "InternalIP",
+    );
+    const address = internal
+      .flatMap((each) => parseIngress([each.address]) ?? [])
+      .find(({ family }) => family === "IPv4");
+    return (this.#identifier ??=
+      address === undefined
+        ? createHash("sha256").update(node).digest().readUInt32BE()
+        : Number(address.value));
   }
 
-  /** The nodes with this peer replace their sessions one after the other, in the order of their names. */
+  /**
+   * The nodes with this peer replace their sessions one after the other, in the order of their
+   * names.
+   */
   #turnOf(name: string): number {
     const { node, nodes } = this.#options;
     const selectors = this.#ownPeers.get(name)?.peer.nodeSelectors ?? [];
-    const earlier = nodes.list().filter(({ metadata }) => metadata.name < node && matchesAny(selectors, metadata.labels ?? {}));
+    const earlier = nodes
+      .list()
+      .filter(
+        ({ metadata }) => metadata.name < node && matchesAny(selectors, metadata.labels ?? {}),
+      );
     return (earlier.length % TURNS) * TURN_MS;
   }
 
   /** The Services that this node announces, with the peers that should have the route. */
   #announced(): ReadonlyMap<string, readonly string[]> {
     const services = Map.groupBy(this.#announcements, ({ service }) => service);
-    return new Map([...services].map(([service, announcements]) => {
-      const isSentTo = (name: string): boolean => announcements.some(({ peers }) => peers.length === 0 || peers.includes(name));
-      return [service, [...this.#ownPeers.keys()].filter(isSentTo)];
-    }));
+    return new Map(
+      [...services].map(([service, announcements]) => {
+        const isSentTo = (name: string): boolean =>
+          announcements.some(({ peers }) => peers.length === 0 || peers.includes(name));
+        return [service, [...this.#ownPeers.keys()].filter(isSentTo)];
+      }),
+    );
   }
 
   /** When something got into its present state, in Unix ms. */
@@ -277,18 +388,29 @@ export class BgpAnnouncer {
   /** Updates what depends on the state of the sessions: BFD, the log, and the status objects. */
   #report(): void {
     const { node, clock } = this.#options;
-    this.#bfd.replace([...this.#ownPeers.values()].map(({ peer }) => peer), this.#config?.bfdProfiles ?? new Map());
+    this.#bfd.replace(
+      [...this.#ownPeers.values()].map(({ peer }) => peer),
+      this.#config?.bfdProfiles ?? new Map(),
+    );
     const states = new Map<string, StatusObject>();
     const logged: LoggedSession[] = [];
     for (const [name, { peer, problem }] of this.#ownPeers) {
       const status = this.#sessions.status(name);
       const state = status?.state ?? "Idle";
       const sessionProblem = problem ?? status?.problem;
-      logged.push({ name, peer: describePeer(peer), isUp: state === "Established", problem: sessionProblem });
+      logged.push({
+        name,
+        peer: describePeer(peer),
+        isUp: state === "Established",
+        problem: sessionProblem,
+      });
       const bfd = this.#bfd.status(peer);
       const needsBfd = state === "Established" && bfd.state !== "Up" && bfd.state !== "N/A";
-      if (needsBfd && !this.#since.has(`${name} BFD`)) clock.after(BFD_START_MS, () => this.#view !== undefined && this.#report());
-      const isSilent = needsBfd && clock.wallMs() - this.#sinceOf(`${name} BFD`, "silent") >= BFD_START_MS;
+      if (needsBfd && !this.#since.has(`${name} BFD`)) {
+        clock.after(BFD_START_MS, () => this.#view !== undefined && this.#report());
+      }
+      const isSilent =
+        needsBfd && clock.wallMs() - this.#sinceOf(`${name} BFD`, "silent") >= BFD_START_MS;
       if (!needsBfd) this.#since.delete(`${name} BFD`);
       states.set(objectName("bgp", node, name), {
         labels: {},
@@ -307,11 +429,21 @@ export class BgpAnnouncer {
     this.#sessionLog.take(logged);
     this.#sessionStates.replace(states);
     const announced = [...this.#announced()].filter(([, peers]) => peers.length > 0);
-    this.#serviceStatuses.replace(new Map(announced.map(([service, peers]) => [objectName("bgp", node, service), serviceStatus(node, service, { peers })])));
+    this.#serviceStatuses.replace(
+      new Map(
+        announced.map(([service, peers]) => [
+          objectName("bgp", node, service),
+          serviceStatus(node, service, { peers }),
+        ]),
+      ),
+    );
   }
 }
 
-function targetOf({ endpoint, port, sourceAddress, vrf, holdTimeSeconds }: BgpPeer, password: string | undefined): SessionPlan["target"] {
+function targetOf(
+  { endpoint, port, sourceAddress, vrf, holdTimeSeconds }: BgpPeer,
+  password: string | undefined,
+): SessionPlan["target"] {
   return {
     address: endpoint.kind === "address" ? formatIpAddress(endpoint.address) : undefined,
     port,
@@ -324,7 +456,16 @@ function targetOf({ endpoint, port, sourceAddress, vrf, holdTimeSeconds }: BgpPe
 }
 
 function settingsOf(peer: BgpPeer, identifier: number): SessionSettings {
-  const { myAsn, localAsn, peerAsn, endpoint, holdTimeSeconds, keepaliveTimeSeconds, connectTimeSeconds, gracefulRestart } = peer;
+  const {
+    myAsn,
+    localAsn,
+    peerAsn,
+    endpoint,
+    holdTimeSeconds,
+    keepaliveTimeSeconds,
+    connectTimeSeconds,
+    gracefulRestart,
+  } = peer;
   return {
     asn: localAsn ?? myAsn,
     peerAsn,
@@ -332,7 +473,10 @@ function settingsOf(peer: BgpPeer, identifier: number): SessionSettings {
     holdTimeSeconds,
     keepaliveTimeSeconds,
     connectTimeSeconds,
-    families: endpoint.kind === "interface" || peer.dualStackAddressFamily ? ["IPv4", "IPv6"] : [endpoint.address.family],
+    families:
+      endpoint.kind === "interface" || peer.dualStackAddressFamily
+        ? ["IPv4", "IPv6"]
+        : [endpoint.address.family],
     gracefulRestart,
   };
 }

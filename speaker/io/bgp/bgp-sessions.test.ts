@@ -5,21 +5,62 @@ import { seededRandom } from "../../../lib/runtime/random.ts";
 import { BgpSessions, type SessionPlan } from "./bgp-sessions.ts";
 import { FakeRouter } from "./router-fake.ts";
 
-const settings = { asn: 64_512, peerAsn: 64_513, identifier: 7, holdTimeSeconds: 90, keepaliveTimeSeconds: 30, connectTimeSeconds: 5, families: ["IPv4"], gracefulRestart: false } as const;
+const settings = {
+  asn: 64_512,
+  peerAsn: 64_513,
+  identifier: 7,
+  holdTimeSeconds: 90,
+  keepaliveTimeSeconds: 30,
+  connectTimeSeconds: 5,
+  families: ["IPv4"],
+  gracefulRestart: false,
+} as const;
 
 function to(address: string): SessionPlan {
-  return { target: { address, port: 179, sourceAddress: undefined, device: undefined, password: undefined, maxSilenceMs: 180_000 }, settings, routes: new Map() };
+  return {
+    target: {
+      address,
+      port: 179,
+      sourceAddress: undefined,
+      device: undefined,
+      password: undefined,
+      maxSilenceMs: 180_000,
+    },
+    settings,
+    routes: new Map(),
+  };
 }
 
-function sessionsWith(router: FakeRouter, onChanged = (): void => {}): { readonly clock: FakeClock; readonly sessions: BgpSessions } {
+function sessionsWith(
+  router: FakeRouter,
+  onChanged = (): void => {},
+): { readonly clock: FakeClock; readonly sessions: BgpSessions } {
   const clock = new FakeClock();
-  return { clock, sessions: new BgpSessions({ clock, random: seededRandom(1), log: silentLogger, connect: router.connect, turnMs: () => 0, onChanged }) };
+  return {
+    clock,
+    sessions: new BgpSessions({
+      clock,
+      random: seededRandom(1),
+      log: silentLogger,
+      connect: router.connect,
+      turnMs: () => 0,
+      onChanged,
+    }),
+  };
 }
 
 it("the session of a renamed BGPPeer has its new name when another session ends, because BFD would end without it", async () => {
   const seen: unknown[] = [];
-  const { clock, sessions } = sessionsWith(new FakeRouter(64_513), () => void seen.push(sessions.status("renamed")?.state));
-  sessions.replace(new Map([["removed", to("172.20.0.1")], ["former", to("172.20.0.2")]]));
+  const { clock, sessions } = sessionsWith(
+    new FakeRouter(64_513),
+    () => void seen.push(sessions.status("renamed")?.state),
+  );
+  sessions.replace(
+    new Map([
+      ["removed", to("172.20.0.1")],
+      ["former", to("172.20.0.2")],
+    ]),
+  );
   await clock.advance(3_000);
   seen.splice(0);
   sessions.replace(new Map([["renamed", to("172.20.0.2")]]));

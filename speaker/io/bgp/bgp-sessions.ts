@@ -1,10 +1,22 @@
-/** Runs the BGP sessions of this node: connects them to sockets and to the clock. A change or an error of one leaves the others alone. */
+import type { Routes } from "../../../lib/placement/route.ts";
+/**
+ * Runs the BGP sessions of this node: connects them to sockets and to the clock. A change or an
+ * error of one leaves the others alone.
+ */
 import { type Clock, sleep, type Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
-import type { ConnectToRouter, RouterConnection, RouterTarget } from "../../linux/sockets/router-connection.ts";
-import type { Routes } from "../../../lib/placement/route.ts";
-import { BgpSession, type SessionInput, type SessionSettings, type SessionStatus } from "../../bgp/session.ts";
+import {
+  BgpSession,
+  type SessionInput,
+  type SessionSettings,
+  type SessionStatus,
+} from "../../bgp/session.ts";
+import type {
+  ConnectToRouter,
+  RouterConnection,
+  RouterTarget,
+} from "../../linux/sockets/router-connection.ts";
 
 /** How to reach a peer and what to announce to it. */
 export interface SessionPlan {
@@ -18,7 +30,10 @@ export interface BgpSessionsOptions {
   readonly random: Random;
   readonly log: Logger;
   readonly connect: ConnectToRouter;
-  /** How long to wait before this node replaces a working session, so that the nodes do it one after the other (milliseconds). */
+  /**
+   * How long to wait before this node replaces a working session, so that the nodes do it one after
+   * the other (milliseconds).
+   */
   readonly turnMs: (peer: string) => number;
   /** The status of this peer may have changed. */
   readonly onChanged: (peer: string) => void;
@@ -37,18 +52,25 @@ export class BgpSessions {
   replace(plans: ReadonlyMap<string, SessionPlan>): void {
     for (const [peer, session] of this.#sessions) {
       if (plans.has(peer) || session.isStopped) continue;
-      const [heir] = [...plans].find(([name, plan]) => !this.#sessions.has(name) && session.canFollow(plan)) ?? [];
+      const [heir] =
+        [...plans].find(([name, plan]) => !this.#sessions.has(name) && session.canFollow(plan)) ??
+        [];
       if (heir === undefined) continue;
       // The BGPPeer was renamed.
       this.#sessions.delete(peer);
       this.#sessions.set(heir, session);
       session.peer = heir;
     }
-    for (const [peer, session] of this.#sessions) if (!plans.has(peer) && !session.isStopped) session.stop({ keepsRoutes: false });
+    for (const [peer, session] of this.#sessions) {
+      if (!plans.has(peer) && !session.isStopped) session.stop({ keepsRoutes: false });
+    }
     for (const [peer, plan] of plans) {
       const session = this.#sessions.get(peer);
-      if (session === undefined) this.#sessions.set(peer, new PeerSession(peer, plan, this.#options));
-      else session.follow(plan);
+      if (session === undefined) {
+        this.#sessions.set(peer, new PeerSession(peer, plan, this.#options));
+      } else {
+        session.follow(plan);
+      }
     }
   }
 
@@ -57,7 +79,10 @@ export class BgpSessions {
     return this.#sessions.get(peer)?.status;
   }
 
-  /** What the present session with this peer connects to. Behind an interface, the address is that of the router that has answered. */
+  /**
+   * What the present session with this peer connects to. Behind an interface, the address is that
+   * of the router that has answered.
+   */
   targetOf(peer: string): RouterTarget | undefined {
     return this.#sessions.get(peer)?.target;
   }
@@ -75,8 +100,9 @@ export class BgpSessions {
 }
 
 /**
- * Time from the end of a session until the one that replaces it (milliseconds). FRR deletes a dynamic neighbor some time after it has
- * closed the connection. A new connection that comes earlier can get lost, and then this node has no session for minutes.
+ * Time from the end of a session until the one that replaces it (milliseconds). FRR deletes a
+ * dynamic neighbor some time after it has closed the connection. A new connection that comes
+ * earlier can get lost, and then this node has no session for minutes.
  */
 export const REPLACE_AFTER_MS = 1_000;
 
@@ -131,8 +157,12 @@ class PeerSession {
   follow(plan: SessionPlan): void {
     this.#plan = plan;
     if (this.#isStopped) return void this.#replace();
-    if (!this.canFollow(plan)) this.#turn ??= this.#options.clock.after(this.#options.turnMs(this.peer), () => void this.#replace());
-    else {
+    if (!this.canFollow(plan)) {
+      this.#turn ??= this.#options.clock.after(
+        this.#options.turnMs(this.peer),
+        () => void this.#replace(),
+      );
+    } else {
       this.#turn?.cancel();
       this.#turn = undefined;
       this.#current = plan;
@@ -153,7 +183,11 @@ class PeerSession {
       this.#perform(input);
     } catch (error) {
       const { log } = this.#options;
-      log.error("bgpSessionFailed", { msg: "An unexpected error ended a BGP session. The others continue, and this node tries again", name: this.peer, reason: error });
+      log.error("bgpSessionFailed", {
+        msg: "An unexpected error ended a BGP session. The others continue, and this node tries again",
+        name: this.peer,
+        reason: error,
+      });
       this.#perform({ kind: "failed", error });
       // The error can have come before the session closed its connection.
       this.#closed = this.#connection?.close() ?? this.#closed;
@@ -165,9 +199,11 @@ class PeerSession {
   }
 
   #perform(input: SessionInput): void {
-    // The addresses of a node rarely change, and there can be thousands, so it's enough to look now and then. Without a hold time, no
-    // timeout comes.
-    const isTime = input.kind === "timeout" || (input.kind === "routes" && this.#machine.nextTimeout() === undefined);
+    // The addresses of a node rarely change, and there can be thousands, so it's enough to look now
+    // and then. Without a hold time, no timeout comes.
+    const isTime =
+      input.kind === "timeout" ||
+      (input.kind === "routes" && this.#machine.nextTimeout() === undefined);
     const local = isTime ? this.#connection?.localEnd() : undefined;
     if (local !== undefined) this.#perform({ kind: "moved", local });
     for (const output of this.#machine.handle(input, this.#options.clock.now())) {
@@ -199,7 +235,10 @@ class PeerSession {
   /** Ends the session, and starts one with the newest plan when the router is ready for it. */
   async #replace(): Promise<void> {
     const { clock, random } = this.#options;
-    this.stop({ keepsRoutes: this.#current.settings.gracefulRestart && pathOf(this.#current) === pathOf(this.#plan) });
+    this.stop({
+      keepsRoutes:
+        this.#current.settings.gracefulRestart && pathOf(this.#current) === pathOf(this.#plan),
+    });
     this.#current = this.#plan;
     const machine = new BgpSession(this.#plan.settings, random, this.#plan.routes);
     this.#machine = machine;
@@ -220,18 +259,34 @@ class PeerSession {
     if (this.#isPaused) return;
     const { clock } = this.#options;
     const at = this.#machine.nextTimeout();
-    this.#timer = at === undefined ? undefined : clock.after(at - clock.now(), () => this.handle({ kind: "timeout" }));
+    this.#timer =
+      at === undefined
+        ? undefined
+        : clock.after(at - clock.now(), () => this.handle({ kind: "timeout" }));
   }
 }
 
-/** Equal for plans that one session can follow. A new hold time only needs another session if that costs no traffic. */
+/**
+ * Equal for plans that one session can follow. A new hold time only needs another session if that
+ * costs no traffic.
+ */
 function identityOf(plan: SessionPlan): string {
-  const { target: { password }, settings } = plan;
+  const {
+    target: { password },
+    settings,
+  } = plan;
   const holdTimeSeconds = settings.gracefulRestart ? settings.holdTimeSeconds : 0;
-  return JSON.stringify([pathOf(plan), password, { ...settings, holdTimeSeconds, connectTimeSeconds: 0, keepaliveTimeSeconds: 0 }]);
+  return JSON.stringify([
+    pathOf(plan),
+    password,
+    { ...settings, holdTimeSeconds, connectTimeSeconds: 0, keepaliveTimeSeconds: 0 },
+  ]);
 }
 
-/** Equal for plans with the same two ends. Only then does the router replace the routes of the former session. */
+/**
+ * Equal for plans with the same two ends. Only then does the router replace the routes of the
+ * former session.
+ */
 function pathOf({ target: { address, port, sourceAddress, device } }: SessionPlan): string {
   return JSON.stringify([address, port, sourceAddress, device]);
 }

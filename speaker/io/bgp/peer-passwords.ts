@@ -1,19 +1,24 @@
 /**
- * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one, so that the chart can limit
- * the speakers to these Secrets.
+ * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
+ * so that the chart can limit the speakers to these Secrets.
  */
 import { type BgpPeer, MAX_PASSWORD_BYTES } from "../../../lib/config/bgp-peer.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
 
-export interface PeerPasswordsOptions extends Pick<InformerOptions<Secret>, "client" | "clock" | "random" | "log"> {
+export interface PeerPasswordsOptions extends Pick<
+  InformerOptions<Secret>,
+  "client" | "clock" | "random" | "log"
+> {
   /** Herald's own namespace. */
   readonly namespace: string;
   readonly onChange: () => void;
 }
 
 /** `problem`: why the password isn't known. A sentence for the user. */
-export type PeerPassword = { readonly text?: string; readonly problem?: undefined } | { readonly problem: string };
+export type PeerPassword =
+  | { readonly text?: string; readonly problem?: undefined }
+  | { readonly problem: string };
 
 /** What MetalLB expects of a Secret with a password. */
 const PASSWORD_SECRET_TYPE = "kubernetes.io/basic-auth";
@@ -29,7 +34,11 @@ export class PeerPasswords {
 
   /** Watches the Secrets of these peers from now on. */
   replace(peers: readonly BgpPeer[]): void {
-    const names = new Set(peers.flatMap(({ password }) => (password?.kind === "secret" && this.#isOwn(password) ? [password.name] : [])));
+    const names = new Set(
+      peers.flatMap(({ password }) =>
+        password?.kind === "secret" && this.#isOwn(password) ? [password.name] : [],
+      ),
+    );
     for (const [name, informer] of this.#watched) {
       if (names.has(name)) continue;
       void informer.stop();
@@ -37,7 +46,11 @@ export class PeerPasswords {
     }
     for (const name of names) {
       if (this.#watched.has(name)) continue;
-      const informer = new Informer({ ...this.#options, type: secrets, fieldSelector: `metadata.name=${name},type=${PASSWORD_SECRET_TYPE}` });
+      const informer = new Informer({
+        ...this.#options,
+        type: secrets,
+        fieldSelector: `metadata.name=${name},type=${PASSWORD_SECRET_TYPE}`,
+      });
       this.#watched.set(name, informer);
       informer.start();
       void informer.whenSynced().then(this.#options.onChange);
@@ -49,16 +62,33 @@ export class PeerPasswords {
     if (password.kind === "text") return { text: password.text };
     const { name } = password;
     const { namespace } = this.#options;
-    if (!this.#isOwn(password)) return { problem: `Secret ${name} must be in namespace ${namespace}.` };
+    if (!this.#isOwn(password)) {
+      return { problem: `Secret ${name} must be in namespace ${namespace}.` };
+    }
     const informer = this.#watched.get(name);
-    if (informer?.isSynced !== true) return { problem: `This node can't read Secret ${name} yet. Check that speaker.passwordSecrets allows it.` };
+    if (informer?.isSynced !== true) {
+      return {
+        problem: `This node can't read Secret ${name} yet. Check that speaker.passwordSecrets allows it.`,
+      };
+    }
     const encoded = informer.get(`${namespace}/${name}`)?.data?.["password"];
-    if (encoded === undefined) return { problem: `There is no Secret ${name} of type ${PASSWORD_SECRET_TYPE} with a password.` };
-    // A Secret that was created from a file often ends with a line break. No router can have that in its password.
-    const text = Buffer.from(encoded, "base64").toString().replace(/\r?\n$/, "");
+    if (encoded === undefined) {
+      return {
+        problem: `There is no Secret ${name} of type ${PASSWORD_SECRET_TYPE} with a password.`,
+      };
+    }
+    // A Secret that was created from a file often ends with a line break. No router can have that
+    // in its password.
+    const text = Buffer.from(encoded, "base64")
+      .toString()
+      .replace(/\r?\n$/, "");
     // As in MetalLB, an empty password is none.
     if (text === "") return {};
-    if (Buffer.byteLength(text) > MAX_PASSWORD_BYTES) return { problem: `The password in Secret ${name} is longer than ${MAX_PASSWORD_BYTES} bytes.` };
+    if (Buffer.byteLength(text) > MAX_PASSWORD_BYTES) {
+      return {
+        problem: `The password in Secret ${name} is longer than ${MAX_PASSWORD_BYTES} bytes.`,
+      };
+    }
     return { text };
   }
 
@@ -66,7 +96,11 @@ export class PeerPasswords {
     this.replace([]);
   }
 
-  #isOwn({ namespace = this.#options.namespace }: { readonly namespace?: string | undefined }): boolean {
+  #isOwn({
+    namespace = this.#options.namespace,
+  }: {
+    readonly namespace?: string | undefined;
+  }): boolean {
     return namespace === this.#options.namespace;
   }
 }

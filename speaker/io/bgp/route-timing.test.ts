@@ -9,16 +9,36 @@ import { RouteTiming, type ServedService } from "./route-timing.ts";
 it("doesn't count pods that end while others on this node are ready", async () => {
   const clock = new FakeClock();
   let changes = 0;
-  const timing = new RouteTiming({ clock, log: silentLogger, forwarding: new ForwardingWait({ isForwarded: () => true, apiServer: undefined }), onChange: () => (changes += 1) });
+  const timing = new RouteTiming({
+    clock,
+    log: silentLogger,
+    forwarding: new ForwardingWait({ isForwarded: () => true, apiServer: undefined }),
+    onChange: () => (changes += 1),
+  });
   const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["10.0.0.0/24"] } }];
   const context = {
     config: parseConfig({ pools, l2Advertisements: [] }).config,
-    bgp: parseBgp({ pools, advertisements: [{ metadata: { name: "all" }, spec: { weightByPods: true } }] }, "any").config,
+    bgp: parseBgp(
+      { pools, advertisements: [{ metadata: { name: "all" }, spec: { weightByPods: true } }] },
+      "any",
+    ).config,
     node: { name: "node1", labels: {}, networkUnavailable: false },
     options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
   };
-  const facts = { key: "default/web", type: "LoadBalancer", loadBalancerClass: undefined, labels: {}, localTraffic: true, sharesAddress: false, preferredNode: undefined, ingress: ["10.0.0.1"] };
-  const service: ServedService = { facts, serving: { any: true, nodes: new Map([["node1", 3]]), ending: new Map([["node1", 1]]) } };
+  const facts = {
+    key: "default/web",
+    type: "LoadBalancer",
+    loadBalancerClass: undefined,
+    labels: {},
+    localTraffic: true,
+    sharesAddress: false,
+    preferredNode: undefined,
+    ingress: ["10.0.0.1"],
+  };
+  const service: ServedService = {
+    facts,
+    serving: { any: true, nodes: new Map([["node1", 3]]), ending: new Map([["node1", 1]]) },
+  };
   expect(timing.choose([service], context).map(({ route }) => route.pods)).toEqual([3]);
   await clock.advance(60_000);
   expect(changes).toBe(0);

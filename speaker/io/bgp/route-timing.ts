@@ -1,15 +1,23 @@
 /**
- * Decides when this node's routes begin and end, so that routers always have a node that forwards. A new route waits until this node
- * forwards the Service's traffic. A route to a pod that ends stays until another node has had time to take over.
+ * Decides when this node's routes begin and end, so that routers always have a node that forwards.
+ * A new route waits until this node forwards the Service's traffic. A route to a pod that ends
+ * stays until another node has had time to take over.
  */
-import { announcementsOf, type BgpAnnouncement, type BgpContext } from "../../../lib/placement/bgp-routes.ts";
+import {
+  announcementsOf,
+  type BgpAnnouncement,
+  type BgpContext,
+} from "../../../lib/placement/bgp-routes.ts";
 import type { ServiceInfo, Serving } from "../../../lib/placement/eligibility.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import type { Instant } from "../../machine.ts";
+import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 
-/** kube-proxy on the other node usually needs less than 0.6 s, and routers need 0.1 s. Many pods end soon after this time. */
+/**
+ * kube-proxy on the other node usually needs less than 0.6 s, and routers need 0.1 s. Many pods end
+ * soon after this time.
+ */
 const TAKEOVER_MS = 1_000;
 
 /** A Service, and where its pods are. */
@@ -44,10 +52,14 @@ export class RouteTiming {
   choose(services: readonly ServedService[], context: BgpContext): BgpAnnouncement[] {
     const { clock, forwarding } = this.#options;
     const now = clock.now();
-    const announcements = this.#keepEnding(services, context.node.name, now).flatMap(({ facts, serving }) => announcementsOf(facts, serving, context));
+    const announcements = this.#keepEnding(services, context.node.name, now).flatMap(
+      ({ facts, serving }) => announcementsOf(facts, serving, context),
+    );
     const taken = new Set<string>();
     for (const { ip, sample } of announcements) {
-      if (!this.#taken.has(ip) && !taken.has(ip) && sample !== undefined) forwarding.begin(ip, sample, now);
+      if (!this.#taken.has(ip) && !taken.has(ip) && sample !== undefined) {
+        forwarding.begin(ip, sample, now);
+      }
       taken.add(ip);
     }
     for (const ip of this.#taken) if (!taken.has(ip)) forwarding.end(ip);
@@ -57,7 +69,11 @@ export class RouteTiming {
   }
 
   /** Pods on this node that end count as usable as long as those on other nodes are new. */
-  #keepEnding(services: readonly ServedService[], node: string, now: Instant): readonly ServedService[] {
+  #keepEnding(
+    services: readonly ServedService[],
+    node: string,
+    now: Instant,
+  ): readonly ServedService[] {
     const othersSince = new Map<string, Instant>();
     this.#endsAt = Infinity;
     const result = services.map(({ facts, serving }) => {
@@ -65,7 +81,9 @@ export class RouteTiming {
       if (!facts.localTraffic || !(nodes.has(node) || ending.has(node))) return { facts, serving };
       const since = this.#othersSince.get(facts.key) ?? now;
       if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(facts.key, since);
-      if (nodes.has(node) || !ending.has(node) || now >= since + TAKEOVER_MS) return { facts, serving };
+      if (nodes.has(node) || !ending.has(node) || now >= since + TAKEOVER_MS) {
+        return { facts, serving };
+      }
       this.#endsAt = Math.min(this.#endsAt, since + TAKEOVER_MS);
       return { facts, serving: { ...serving, nodes: new Map([...nodes, ...ending]) } };
     });
@@ -77,7 +95,8 @@ export class RouteTiming {
     const { clock, forwarding } = this.#options;
     this.#timer?.cancel();
     const at = Math.min(this.#endsAt, forwarding.nextTimeout() ?? Infinity);
-    this.#timer = at === Infinity ? undefined : clock.after(at - clock.now(), () => this.#timeout());
+    this.#timer =
+      at === Infinity ? undefined : clock.after(at - clock.now(), () => this.#timeout());
   }
 
   #timeout(): void {
@@ -85,7 +104,12 @@ export class RouteTiming {
     const now = clock.now();
     const over = forwarding.timeout(now);
     for (const { address, isForwarded } of over) {
-      if (!isForwarded) log.warn("notForwarded", { msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`, address });
+      if (!isForwarded) {
+        log.warn("notForwarded", {
+          msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`,
+          address,
+        });
+      }
     }
     const hasEnded = now >= this.#endsAt;
     if (hasEnded) this.#endsAt = Infinity;

@@ -1,17 +1,38 @@
-/** A router in memory, for tests: it accepts every BGP session, and remembers the IPv4 routes of each node. */
-import type { LocalEnd } from "../../linux/network/local-end.ts";
-import type { ConnectionEvents, ConnectToRouter, RouterTarget } from "../../linux/sockets/router-connection.ts";
-import { ByteReader } from "../../wire/byte-reader.ts";
-import { formatIpAddress, ipAddressFromBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { encodeMessage, type Message, MessageStream, MessageType } from "../../bgp/message-stream.ts";
+import {
+  formatIpAddress,
+  ipAddressFromBytes,
+  parseIpAddress,
+} from "../../../lib/net/ip-address.ts";
+import {
+  encodeMessage,
+  type Message,
+  MessageStream,
+  MessageType,
+} from "../../bgp/message-stream.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "../../bgp/open-message.ts";
+/**
+ * A router in memory, for tests: it accepts every BGP session, and remembers the IPv4 routes of
+ * each node.
+ */
+import type { LocalEnd } from "../../linux/network/local-end.ts";
+import type {
+  ConnectionEvents,
+  ConnectToRouter,
+  RouterTarget,
+} from "../../linux/sockets/router-connection.ts";
+import { ByteReader } from "../../wire/byte-reader.ts";
 
 const LOCAL_END: LocalEnd = { family: "IPv4", addresses: { IPv4: parseIpAddress("172.20.0.11") } };
 
 export class FakeRouter {
   readonly asn: number;
   /** Open connections, the newest last. */
-  readonly connections: { readonly target: RouterTarget; readonly events: ConnectionEvents; readonly routes: Set<string>; open?: OpenMessage }[] = [];
+  readonly connections: {
+    readonly target: RouterTarget;
+    readonly events: ConnectionEvents;
+    readonly routes: Set<string>;
+    open?: OpenMessage;
+  }[] = [];
 
   /** Resolves when the router has noticed that a node closed its connection. */
   closing: Promise<void> = Promise.resolve();
@@ -27,7 +48,9 @@ export class FakeRouter {
     const connection: FakeRouter["connections"][number] = { target, events, routes: new Set() };
     this.connections.push(connection);
     const stream = new MessageStream();
-    queueMicrotask(() => events.onConnected(LOCAL_END, target.address ?? `fe80::1%${target.device}`));
+    queueMicrotask(() =>
+      events.onConnected(LOCAL_END, target.address ?? `fe80::1%${target.device}`),
+    );
     return {
       localEnd: () => this.localEnd(),
       send: (bytes) => {
@@ -50,7 +73,12 @@ export class FakeRouter {
     const answer = (bytes: Uint8Array): void => queueMicrotask(() => events.onReceived(bytes));
     if (type === MessageType.open) {
       connection.open = decodeOpen(body);
-      answer(encodeMessage(MessageType.open, encodeOpen({ ...connection.open, asn: this.asn, identifier: 1 })));
+      answer(
+        encodeMessage(
+          MessageType.open,
+          encodeOpen({ ...connection.open, asn: this.asn, identifier: 1 }),
+        ),
+      );
       answer(encodeMessage(MessageType.keepalive));
     } else if (type === MessageType.update) {
       const reader = new ByteReader(body, { clause: "RFC 4271 section 4.3" });

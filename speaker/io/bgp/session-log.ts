@@ -1,4 +1,7 @@
-/** Logs when BGP sessions come up and go down: one line for each change, and none for the attempts in between. */
+/**
+ * Logs when BGP sessions come up and go down: one line for each change, and none for the attempts
+ * in between.
+ */
 import type { Logger } from "../../../lib/runtime/log.ts";
 
 export interface LoggedSession {
@@ -7,7 +10,10 @@ export interface LoggedSession {
   /** Its address or interface. */
   readonly peer: string;
   readonly isUp: boolean;
-  /** Why it isn't up: a sentence for the user. Undefined before the first failure, and after an end on purpose. */
+  /**
+   * Why it isn't up: a sentence for the user. Undefined before the first failure, and after an end
+   * on purpose.
+   */
   readonly problem: string | undefined;
 }
 
@@ -27,7 +33,9 @@ export class SessionLog {
       const { name, isUp, problem } = session;
       const last = this.#logged.get(name);
       missing.delete(name);
-      const isNews = isUp ? last?.isUp !== true : last?.isUp === true || (problem !== undefined && last?.problem === undefined);
+      const isNews = isUp
+        ? last?.isUp !== true
+        : last?.isUp === true || (problem !== undefined && last?.problem === undefined);
       if (!isNews) continue;
       this.#write(session);
       this.#logged.set(name, session);
@@ -39,8 +47,25 @@ export class SessionLog {
   }
 
   #write({ name, peer, isUp, problem }: LoggedSession): void {
-    if (isUp) this.#log.info("bgpSessionUp", { msg: `The BGP session with ${peer} is established`, name, peer });
-    else if (problem === undefined) this.#log.info("bgpSessionDown", { msg: `This node ended the BGP session with ${peer}`, name, peer });
-    else this.#log.warn("bgpSessionDown", { msg: `There is no BGP session with ${peer}. This node keeps trying`, name, peer, reason: problem });
+    if (isUp) {
+      this.#log.info("bgpSessionUp", {
+        msg: `The BGP session with ${peer} is established`,
+        name,
+        peer,
+      });
+    } else if (problem === undefined) {
+      this.#log.info("bgpSessionDown", {
+        msg: `This node ended the BGP session with ${peer}`,
+        name,
+        peer,
+      });
+    } else {
+      this.#log.warn("bgpSessionDown", {
+        msg: `There is no BGP session with ${peer}. This node keeps trying`,
+        name,
+        peer,
+        reason: problem,
+      });
+    }
   }
 }

@@ -1,13 +1,21 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import type { BfdReceiver, ReceivedBfdPacket } from "../../linux/sockets/bfd-socket.ts";
-import { FakePoller } from "../../linux/poll-fake.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
-import { SysError } from "../../linux/sys-error.ts";
 import type { BfdPeer } from "../../bfd/bfd-peer.ts";
+import { FakePoller } from "../../linux/poll-fake.ts";
+import type { BfdReceiver, ReceivedBfdPacket } from "../../linux/sockets/bfd-socket.ts";
+import { SysError } from "../../linux/sys-error.ts";
 import { BfdSockets } from "./bfd-sockets.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
-const PROFILE = { name: "fast", receiveIntervalMs: 50, transmitIntervalMs: 50, detectMultiplier: 3, echoMode: false, passiveMode: false, minimumTtl: 250 };
+const PROFILE = {
+  name: "fast",
+  receiveIntervalMs: 50,
+  transmitIntervalMs: 50,
+  detectMultiplier: 3,
+  echoMode: false,
+  passiveMode: false,
+  minimumTtl: 250,
+};
 
 /** One end of the network between a node and its router. */
 class End {
@@ -21,7 +29,9 @@ class End {
   /** The TTL of the packets from here. */
   ttl = 255;
   readonly io: BfdSockets;
-  readonly poller = new FakePoller({ isReadable: (fd) => (this.queues.get(String(fd))?.length ?? 0) > 0 });
+  readonly poller = new FakePoller({
+    isReadable: (fd) => (this.queues.get(String(fd))?.length ?? 0) > 0,
+  });
 
   constructor(address: string, peer: () => End) {
     this.address = address;
@@ -29,16 +39,26 @@ class End {
       poller: this.poller,
       random: seededRandom(address.length),
       openReceiver: ({ port }): BfdReceiver => {
-        if (this.openError !== undefined) throw new SysError({ code: this.openError, syscall: "bind" });
+        if (this.openError !== undefined) {
+          throw new SysError({ code: this.openError, syscall: "bind" });
+        }
         this.queues.set(String(port), []);
-        return { fd: port, receive: () => this.queues.get(String(port))?.shift(), close: () => void this.queues.delete(String(port)) };
+        return {
+          fd: port,
+          receive: () => this.queues.get(String(port))?.shift(),
+          close: () => void this.queues.delete(String(port)),
+        };
       },
       openSender: ({ address: to, port }) => {
         const { interfaceIndex } = this;
         return {
           send: (bytes) => {
-            if (interfaceIndex !== this.interfaceIndex) throw new SysError({ code: "ENODEV", syscall: "sendto" });
-            if (to === peer().address) peer().queues.get(String(port))?.push({ from: this.address, ttl: this.ttl, bytes });
+            if (interfaceIndex !== this.interfaceIndex) {
+              throw new SysError({ code: "ENODEV", syscall: "sendto" });
+            }
+            if (to === peer().address) {
+              peer().queues.get(String(port))?.push({ from: this.address, ttl: this.ttl, bytes });
+            }
           },
           close: () => {},
         };
@@ -51,7 +71,9 @@ class End {
   }
 
   get states(): string[] {
-    return this.facts.flatMap((fact) => (fact.kind === "bfd" ? [`${fact.session.state}${fact.isFailure ? " (failure)" : ""}`] : []));
+    return this.facts.flatMap((fact) =>
+      fact.kind === "bfd" ? [`${fact.session.state}${fact.isFailure ? " (failure)" : ""}`] : [],
+    );
   }
 
   turn(now: number): void {
@@ -64,7 +86,14 @@ let now: number;
 let node: End;
 let router: End;
 
-const watch = (address: string, change: Partial<BfdPeer> = {}): BfdPeer => ({ address, sourceAddress: undefined, vrf: undefined, hops: "one", profile: PROFILE, ...change });
+const watch = (address: string, change: Partial<BfdPeer> = {}): BfdPeer => ({
+  address,
+  sourceAddress: undefined,
+  vrf: undefined,
+  hops: "one",
+  profile: PROFILE,
+  ...change,
+});
 
 function run(ms: number, ends: readonly End[] = [node, router]): void {
   for (const until = now + ms; now < until; now += 5) for (const end of ends) end.turn(now);
@@ -81,8 +110,14 @@ describe("the BFD sessions of a node", () => {
   it("come up, are counted, and report a failure once", () => {
     node.io.replace([watch(router.address)], now);
     run(3_000);
-    expect(node.states).toEqual(["Down", expect.stringMatching(/Init|Up/), ...(node.states.length > 2 ? ["Up"] : [])]);
-    expect(node.io.counters()).toMatchObject([{ address: router.address, state: "Up", upEvents: 1, downEvents: 0 }]);
+    expect(node.states).toEqual([
+      "Down",
+      expect.stringMatching(/Init|Up/),
+      ...(node.states.length > 2 ? ["Up"] : []),
+    ]);
+    expect(node.io.counters()).toMatchObject([
+      { address: router.address, state: "Up", upEvents: 1, downEvents: 0 },
+    ]);
     run(200, [node]);
     expect(node.states.at(-1)).toBe("Down (failure)");
     expect(node.states.filter((state) => state.endsWith("(failure)"))).toHaveLength(1);
@@ -115,13 +150,19 @@ describe("the BFD sessions of a node", () => {
     node.io.replace([watch("10.9.0.2"), watch(router.address)], now);
     run(1_000);
     expect(node.states.filter((state) => state !== "Down").at(-1)).toBe("Up");
-    expect(node.io.counters().map(({ state, downEvents }) => [state, downEvents])).toEqual([["Down", 0], ["Up", 0]]);
+    expect(node.io.counters().map(({ state, downEvents }) => [state, downEvents])).toEqual([
+      ["Down", 0],
+      ["Up", 0],
+    ]);
   });
 
   it("continue when their profile changes", () => {
     node.io.replace([watch(router.address)], now);
     run(3_000);
-    node.io.replace([watch(router.address, { profile: { ...PROFILE, receiveIntervalMs: 500 } })], now);
+    node.io.replace(
+      [watch(router.address, { profile: { ...PROFILE, receiveIntervalMs: 500 } })],
+      now,
+    );
     run(1_000);
     const { packetsReceived: before = 0 } = node.io.counters()[0] ?? {};
     run(5_000);
@@ -130,7 +171,10 @@ describe("the BFD sessions of a node", () => {
   });
 
   it("use the port for several hops, and the lowest TTL of the profile, for a router on another network", () => {
-    node.io.replace([watch(router.address, { hops: "byNetwork" }), watch("192.0.2.1", { hops: "byNetwork" })], now);
+    node.io.replace(
+      [watch(router.address, { hops: "byNetwork" }), watch("192.0.2.1", { hops: "byNetwork" })],
+      now,
+    );
     expect([...node.poller.descriptors].sort()).toEqual([3784, 4784]);
     router.io.replace([watch(node.address, { hops: "several" })], now);
     node.io.replace([watch(router.address, { hops: "several" })], now);
@@ -138,10 +182,16 @@ describe("the BFD sessions of a node", () => {
     router.ttl = 249;
     run(3_000);
     expect(node.dropped).toContain("bfdTtl");
-    expect(node.facts.at(-1)).toMatchObject({ session: { state: "Down", problem: expect.stringContaining("too far away") } });
+    expect(node.facts.at(-1)).toMatchObject({
+      session: { state: "Down", problem: expect.stringContaining("too far away") },
+    });
     router.ttl = 250;
     run(3_000);
-    expect(node.facts.at(-1)).toEqual({ kind: "bfd", session: { address: router.address, vrf: undefined, state: "Up" }, isFailure: false });
+    expect(node.facts.at(-1)).toEqual({
+      kind: "bfd",
+      session: { address: router.address, vrf: undefined, state: "Up" },
+      isFailure: false,
+    });
   });
 
   it("come up again after their interface was replaced", () => {
@@ -158,16 +208,29 @@ describe("the BFD sessions of a node", () => {
     node.queues.get("3784")?.push({ from: "10.9.0.2", ttl: 255, bytes: Uint8Array.of(1, 2, 3) });
     run(10);
     expect(new Set(node.dropped)).toEqual(new Set(["bfdUnknownSession", "bfdMalformed"]));
-    expect(node.facts.at(-1)).toMatchObject({ session: { problem: expect.stringContaining("authentication") } });
+    expect(node.facts.at(-1)).toMatchObject({
+      session: { problem: expect.stringContaining("authentication") },
+    });
   });
 
   it("say why they can't start, and start when they can", () => {
     node.openError = "EADDRINUSE";
     node.io.replace([watch(router.address)], now);
-    expect(node.facts).toMatchObject([{ session: { state: "Down", problem: "BFD can't start, because another program on this node uses UDP port 3784." } }]);
+    expect(node.facts).toMatchObject([
+      {
+        session: {
+          state: "Down",
+          problem: "BFD can't start, because another program on this node uses UDP port 3784.",
+        },
+      },
+    ]);
     run(2_000);
     node.openError = undefined;
     run(8_000);
-    expect(node.facts.at(-1)).toEqual({ kind: "bfd", session: { address: router.address, vrf: undefined, state: "Up" }, isFailure: false });
+    expect(node.facts.at(-1)).toEqual({
+      kind: "bfd",
+      session: { address: router.address, vrf: undefined, state: "Up" },
+      isFailure: false,
+    });
   });
 });

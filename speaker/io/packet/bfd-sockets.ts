@@ -1,15 +1,23 @@
-/** Runs the BFD sessions of this node on the packet thread: gives them sockets, and passes each packet to its session. */
+/**
+ * Runs the BFD sessions of this node on the packet thread: gives them sockets, and passes each
+ * packet to its session.
+ */
 
-import type { BfdReceiver, BfdSender, BfdTarget, ReceivedBfdPacket } from "../../linux/sockets/bfd-socket.ts";
-import type { Poller } from "../../linux/poll.ts";
-import type { Random } from "../../../lib/runtime/random.ts";
-import type { SysError } from "../../linux/sys-error.ts";
-import { DecodeError } from "../../wire/decode-error.ts";
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import type { Random } from "../../../lib/runtime/random.ts";
 import { decodeBfdPacket } from "../../bfd/bfd-packet.ts";
 import type { BfdCounters, BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
 import { type BfdInput, BfdSession, type BfdSettings } from "../../bfd/session.ts";
+import type { Poller } from "../../linux/poll.ts";
+import type {
+  BfdReceiver,
+  BfdSender,
+  BfdTarget,
+  ReceivedBfdPacket,
+} from "../../linux/sockets/bfd-socket.ts";
+import type { SysError } from "../../linux/sys-error.ts";
 import { type Instant, isDue } from "../../machine.ts";
+import { DecodeError } from "../../wire/decode-error.ts";
 import { NetworkFailures, type NetworkFailuresSystem } from "./network-failures.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
@@ -45,8 +53,10 @@ const LOST_INTERFACE: ReadonlySet<string> = new Set(["ENODEV", "ENETUNREACH"]);
 const DISCRIMINATORS = 2 ** 32 - 1;
 /** What the user should know about packets that are dropped. */
 const DROPPED = {
-  bfdMalformed: "The router's BFD packets are invalid, or have authentication. Turn off BFD authentication in the router, because Herald doesn't support it.",
-  bfdTtl: "The router's BFD packets come from too far away. If there are other routers in between, set ebgpMultiHop in the BGPPeer, and lower minimumTtl in the BFDProfile.",
+  bfdMalformed:
+    "The router's BFD packets are invalid, or have authentication. Turn off BFD authentication in the router, because Herald doesn't support it.",
+  bfdTtl:
+    "The router's BFD packets come from too far away. If there are other routers in between, set ebgpMultiHop in the BGPPeer, and lower minimumTtl in the BFDProfile.",
 } as const;
 
 export class BfdSockets {
@@ -70,7 +80,12 @@ export class BfdSockets {
       const key = JSON.stringify({ ...peer, profile: undefined });
       const session = before.get(key);
       this.#sessions.set(key, session ?? this.#create(peer));
-      if (session === undefined || JSON.stringify(session.peer.profile) === JSON.stringify(peer.profile)) continue;
+      if (
+        session === undefined ||
+        JSON.stringify(session.peer.profile) === JSON.stringify(peer.profile)
+      ) {
+        continue;
+      }
       session.peer = peer;
       this.#handle(session, { kind: "settings", settings: settingsOf(session) }, now);
     }
@@ -85,7 +100,10 @@ export class BfdSockets {
   }
 
   counters(): BfdCounters[] {
-    return [...this.#sessions.values()].map((session) => ({ ...reportOf(session), ...session.counts }));
+    return [...this.#sessions.values()].map((session) => ({
+      ...reportOf(session),
+      ...session.counts,
+    }));
   }
 
   uses(fd: number): boolean {
@@ -93,22 +111,32 @@ export class BfdSockets {
   }
 
   ready(fd: number, now: Instant): [] {
-    for (const [key, receiver] of this.#receivers) if (receiver.fd === fd) this.#receive(key, receiver, now);
+    for (const [key, receiver] of this.#receivers) {
+      if (receiver.fd === fd) this.#receive(key, receiver, now);
+    }
     return [];
   }
 
   timeout(now: Instant): [] {
-    // If this thread was late, packets have arrived in the meantime. They count before the silence does.
+    // If this thread was late, packets have arrived in the meantime. They count before the silence
+    // does.
     for (const [key, receiver] of this.#receivers) this.#receive(key, receiver, now);
     if (isDue(this.#retryAt, now)) this.#open(now);
     for (const session of this.#sessions.values()) {
-      if (session.sender !== undefined && isDue(session.machine.nextTimeout(), now)) this.#handle(session, { kind: "timeout" }, now);
+      if (session.sender !== undefined && isDue(session.machine.nextTimeout(), now)) {
+        this.#handle(session, { kind: "timeout" }, now);
+      }
     }
     return [];
   }
 
   nextTimeout(): Instant | undefined {
-    const deadlines = [this.#retryAt, ...[...this.#sessions.values()].map(({ sender, machine }) => (sender === undefined ? undefined : machine.nextTimeout()))];
+    const deadlines = [
+      this.#retryAt,
+      ...[...this.#sessions.values()].map(({ sender, machine }) =>
+        sender === undefined ? undefined : machine.nextTimeout(),
+      ),
+    ];
     const next = Math.min(...deadlines.map((deadline) => deadline ?? Infinity));
     return next === Infinity ? undefined : next;
   }
@@ -120,9 +148,14 @@ export class BfdSockets {
 
   #create(peer: BfdPeer): RunningSession {
     const { address, vrf, hops } = peer;
-    const isSingleHop = hops === "one" || (hops === "byNetwork" && this.#system.isNeighbor(address));
+    const isSingleHop =
+      hops === "one" || (hops === "byNetwork" && this.#system.isNeighbor(address));
     const discriminator = 1 + Math.floor(this.#system.random.next() * DISCRIMINATORS);
-    const listener: Listener = { family: address.includes(":") ? "IPv6" : "IPv4", port: isSingleHop ? SINGLE_HOP_PORT : MULTIHOP_PORT, device: vrf };
+    const listener: Listener = {
+      family: address.includes(":") ? "IPv6" : "IPv4",
+      port: isSingleHop ? SINGLE_HOP_PORT : MULTIHOP_PORT,
+      device: vrf,
+    };
     return {
       peer,
       discriminator,
@@ -149,11 +182,16 @@ export class BfdSockets {
         session.problem = describe(this.#failures.record(error, "bfdOpen"), session.listener);
         this.#retryAt = now + RETRY_MS;
       }
-      if (session.sender !== undefined || session.problem !== before) this.#system.post({ kind: "bfd", session: reportOf(session), isFailure: false });
+      if (session.sender !== undefined || session.problem !== before) {
+        this.#system.post({ kind: "bfd", session: reportOf(session), isFailure: false });
+      }
     }
   }
 
-  #openSender({ peer: { address, sourceAddress, vrf }, listener: { port } }: RunningSession): BfdSender {
+  #openSender({
+    peer: { address, sourceAddress, vrf },
+    listener: { port },
+  }: RunningSession): BfdSender {
     return this.#system.openSender({ address, port, sourceAddress, device: vrf });
   }
 
@@ -182,8 +220,15 @@ export class BfdSockets {
         if (received === undefined) return;
         this.#take(listenerKey, received, now);
       } catch (error) {
-        if (error instanceof DecodeError) this.#drop("bfdMalformed", [...this.#sessions.values()].find(({ peer, listenerKey: key }) => peer.address === received?.from && key === listenerKey));
-        else {
+        if (error instanceof DecodeError) {
+          this.#drop(
+            "bfdMalformed",
+            [...this.#sessions.values()].find(
+              ({ peer, listenerKey: key }) =>
+                peer.address === received?.from && key === listenerKey,
+            ),
+          );
+        } else {
           this.#failures.record(error, "bfdReceive");
           return;
         }
@@ -191,12 +236,19 @@ export class BfdSockets {
     }
   }
 
-  /** Finds the session by the sender's address, and by the discriminator if the sender knows it already. RFC 5880 section 6.3. */
+  /**
+   * Finds the session by the sender's address, and by the discriminator if the sender knows it
+   * already. RFC 5880 section 6.3.
+   */
   #take(listenerKey: string, { from, ttl, bytes }: ReceivedBfdPacket, now: Instant): void {
     const packet = decodeBfdPacket(bytes);
     const { yourDiscriminator } = packet;
-    const session = [...this.#sessions.values()].find((each) =>
-      each.peer.address === from && each.listenerKey === listenerKey && (yourDiscriminator === 0 || yourDiscriminator === each.discriminator));
+    const session = [...this.#sessions.values()].find(
+      (each) =>
+        each.peer.address === from &&
+        each.listenerKey === listenerKey &&
+        (yourDiscriminator === 0 || yourDiscriminator === each.discriminator),
+    );
     if (session?.sender === undefined) return this.#system.dropped("bfdUnknownSession");
     session.counts.packetsReceived += 1;
     this.#handle(session, { kind: "packet", packet, ttl }, now);
@@ -214,7 +266,11 @@ export class BfdSockets {
             session.problem = undefined;
           }
           if (output.state === "Down") session.counts.downEvents += 1;
-          this.#system.post({ kind: "bfd", session: reportOf(session), isFailure: output.isFailure });
+          this.#system.post({
+            kind: "bfd",
+            session: reportOf(session),
+            isFailure: output.isFailure,
+          });
           break;
         case "dropped":
           this.#drop(output.reason, session);
@@ -225,7 +281,13 @@ export class BfdSockets {
 
   #drop(reason: keyof typeof DROPPED, session: RunningSession | undefined): void {
     this.#system.dropped(reason);
-    if (session === undefined || session.machine.state === "Up" || session.problem === DROPPED[reason]) return;
+    if (
+      session === undefined ||
+      session.machine.state === "Up" ||
+      session.problem === DROPPED[reason]
+    ) {
+      return;
+    }
     session.problem = DROPPED[reason];
     this.#system.post({ kind: "bfd", session: reportOf(session), isFailure: false });
   }
@@ -235,7 +297,9 @@ export class BfdSockets {
       session.sender?.send(bytes);
       session.counts.packetsSent += 1;
     } catch (error) {
-      if (LOST_INTERFACE.has(this.#failures.record(error, "bfdSend").code)) this.#replaceSender(session);
+      if (LOST_INTERFACE.has(this.#failures.record(error, "bfdSend").code)) {
+        this.#replaceSender(session);
+      }
     }
   }
 
@@ -261,11 +325,24 @@ interface RunningSession {
   sender: BfdSender | undefined;
   /** Why it isn't up, if this node knows. */
   problem: string | undefined;
-  readonly counts: { packetsReceived: number; packetsSent: number; upEvents: number; downEvents: number };
+  readonly counts: {
+    packetsReceived: number;
+    packetsSent: number;
+    upEvents: number;
+    downEvents: number;
+  };
 }
 
-function settingsOf({ peer: { profile }, discriminator, listener }: Pick<RunningSession, "peer" | "discriminator" | "listener">): BfdSettings {
-  return { ...profile, minimumTtl: listener.port === SINGLE_HOP_PORT ? MAX_TTL : profile.minimumTtl, discriminator };
+function settingsOf({
+  peer: { profile },
+  discriminator,
+  listener,
+}: Pick<RunningSession, "peer" | "discriminator" | "listener">): BfdSettings {
+  return {
+    ...profile,
+    minimumTtl: listener.port === SINGLE_HOP_PORT ? MAX_TTL : profile.minimumTtl,
+    discriminator,
+  };
 }
 
 function reportOf({ peer: { address, vrf }, machine, problem }: RunningSession): BfdReport {
@@ -273,7 +350,11 @@ function reportOf({ peer: { address, vrf }, machine, problem }: RunningSession):
 }
 
 function describe({ code }: SysError, { port }: Listener): string {
-  if (code === "EADDRINUSE") return `BFD can't start, because another program on this node uses UDP port ${port}.`;
-  if (code === "EADDRNOTAVAIL") return "BFD can't start, because sourceAddress isn't an address of this node.";
+  if (code === "EADDRINUSE") {
+    return `BFD can't start, because another program on this node uses UDP port ${port}.`;
+  }
+  if (code === "EADDRNOTAVAIL") {
+    return "BFD can't start, because sourceAddress isn't an address of this node.";
+  }
   return `BFD can't start: ${code}.`;
 }

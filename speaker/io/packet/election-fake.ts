@@ -1,4 +1,7 @@
-/** Fakes for tests of the driver: an elector that follows a script, and membership sockets that the test fills. */
+/**
+ * Fakes for tests of the driver: an elector that follows a script, and membership sockets that the
+ * test fills.
+ */
 
 import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";

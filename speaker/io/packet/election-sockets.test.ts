@@ -1,12 +1,12 @@
-import { createServer, type AddressInfo } from "node:net";
 import { once } from "node:events";
+import { createServer, type AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { openIcmpSocket } from "../../linux/sockets/icmp-socket.ts";
-import { createPoller, type Poller } from "../../linux/poll.ts";
-import { connectTcp } from "../../linux/probes/tcp-probe.ts";
-import { openUdpSocket } from "../../linux/sockets/udp-socket.ts";
 import { whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import type { ElectionInput } from "../../election/election-protocol.ts";
+import { createPoller, type Poller } from "../../linux/poll.ts";
+import { connectTcp } from "../../linux/probes/tcp-probe.ts";
+import { openIcmpSocket } from "../../linux/sockets/icmp-socket.ts";
+import { openUdpSocket } from "../../linux/sockets/udp-socket.ts";
 import { ElectionSockets } from "./election-sockets.ts";
 
 const ONE = "127.0.0.1";
@@ -30,7 +30,10 @@ afterEach(() => {
 });
 
 function socketsOn(address: string): ElectionSockets {
-  const sockets = new ElectionSockets({ endpoint: { address, port }, icmpIdentifier: 7 }, { poller, openUdpSocket, connectTcp, openIcmpSocket, dropped: () => {}, warn: () => {} });
+  const sockets = new ElectionSockets(
+    { endpoint: { address, port }, icmpIdentifier: 7 },
+    { poller, openUdpSocket, connectTcp, openIcmpSocket, dropped: () => {}, warn: () => {} },
+  );
   open.push(sockets);
   return sockets;
 }
@@ -55,10 +58,15 @@ needsRoot("a datagram arrives with the address of its sender", () => {
 
 needsRoot("a kernel answers although no program has the port", () => {
   const sockets = socketsOn(ONE);
-  expect([...sockets.perform({ kind: "ask", address: TWO }, 0), ...arrives(sockets)]).toContainEqual({ kind: "answer", address: TWO });
+  expect([
+    ...sockets.perform({ kind: "ask", address: TWO }, 0),
+    ...arrives(sockets),
+  ]).toContainEqual({ kind: "answer", address: TWO });
 });
 
 needsRoot("a port that is taken is an error that says by whom", () => {
   socketsOn(ONE);
-  expect(() => socketsOn(ONE)).toThrow(/UDP port \d+ of 127.0.0.1 is taken: another speaker runs on this node/);
+  expect(() => socketsOn(ONE)).toThrow(
+    /UDP port \d+ of 127.0.0.1 is taken: another speaker runs on this node/,
+  );
 });

@@ -1,22 +1,24 @@
 /**
- * The sockets of the agreement: its UDP socket, and the questions to the kernels of other nodes. It takes outputs of the agreement
- * and returns what the network does as inputs.
+ * The sockets of the agreement: its UDP socket, and the questions to the kernels of other nodes. It
+ * takes outputs of the agreement and returns what the network does as inputs.
  */
 
-import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
-import type { Poller } from "../../linux/poll.ts";
-import { SysError } from "../../linux/sys-error.ts";
-import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
-import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
-import { MAX_DATAGRAM_BYTES } from "../../linux/sockets/udp-socket.ts";
-import type { UdpSocket } from "../../linux/sockets/udp-socket.ts";
 import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
-import { LivenessProber } from "./liveness-prober.ts";
+import type { Poller } from "../../linux/poll.ts";
+import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
+import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
+import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
+import { MAX_DATAGRAM_BYTES, type UdpSocket } from "../../linux/sockets/udp-socket.ts";
+import { SysError } from "../../linux/sys-error.ts";
 import type { Instant } from "../../machine.ts";
+import { LivenessProber } from "./liveness-prober.ts";
 import { NetworkFailures } from "./network-failures.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";
 
-/** The system calls that the sockets need. Tests pass fakes. Every function that opens something throws SysError. */
+/**
+ * The system calls that the sockets need. Tests pass fakes. Every function that opens something
+ * throws SysError.
+ */
 export interface ElectionSocketsSystem {
   readonly poller: Pick<Poller, "add" | "remove">;
   openUdpSocket(at: IpEndpoint): UdpSocket;
@@ -37,7 +39,10 @@ export interface ElectionSocketsOptions {
 /** The outputs that this class performs. The driver performs the others. */
 export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;
 
-/** Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping takes up to 0.2 ms. */
+/**
+ * Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping
+ * takes up to 0.2 ms.
+ */
 const MAX_DATAGRAMS_PER_TURN = 16;
 
 export class ElectionSockets implements ElectionIo {
@@ -48,7 +53,12 @@ export class ElectionSockets implements ElectionIo {
   readonly #questions: LivenessProber;
   readonly #buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
 
-  /** Opens the sockets. @throws SysError with a full sentence if the port is in use or this host doesn't have the address */
+  /**
+   * Opens the sockets.
+   *
+   * @throws SysError with a full sentence if the port is in use or this host doesn't have the
+   *   address
+   */
   constructor(options: ElectionSocketsOptions, system: ElectionSocketsSystem) {
     const { endpoint } = options;
     this.#system = system;
@@ -56,7 +66,15 @@ export class ElectionSockets implements ElectionIo {
     this.#port = endpoint.port;
     this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
-      this.#questions = opening("ICMP", endpoint, () => new LivenessProber({ endpoint, identifier: options.icmpIdentifier }, { ...system, failures: this.#failures }));
+      this.#questions = opening(
+        "ICMP",
+        endpoint,
+        () =>
+          new LivenessProber(
+            { endpoint, identifier: options.icmpIdentifier },
+            { ...system, failures: this.#failures },
+          ),
+      );
     } catch (error) {
       this.#udp.close();
       throw error;
@@ -70,16 +88,16 @@ export class ElectionSockets implements ElectionIo {
   }
 
   /**
-   * Reads a limited amount from one of its descriptors. The descriptor stays ready if there is more. Does nothing if the
-   * descriptor is closed.
+   * Reads a limited amount from one of its descriptors. The descriptor stays ready if there is
+   * more. Does nothing if the descriptor is closed.
    */
   ready(fd: number): ElectionInput[] {
     return fd === this.#udp.fd ? this.drain() : this.#questions.ready(fd);
   }
 
   /**
-   * The next waiting datagrams, or none when all are read. After this process was paused, read them all before you conclude
-   * anything from silence.
+   * The next waiting datagrams, or none when all are read. After this process was paused, read them
+   * all before you conclude anything from silence.
    */
   drain(): ElectionInput[] {
     const inputs: ElectionInput[] = [];
@@ -136,7 +154,11 @@ export class ElectionSockets implements ElectionIo {
 }
 
 /** Adds a sentence for administrators to the system's error. */
-function opening<Socket>(protocol: string, { address, port }: IpEndpoint, open: () => Socket): Socket {
+function opening<Socket>(
+  protocol: string,
+  { address, port }: IpEndpoint,
+  open: () => Socket,
+): Socket {
   try {
     return open();
   } catch (error) {

@@ -1,6 +1,6 @@
 /**
- * Sends the default gateways of this node to the packet thread. The main thread reads them, because reading a long IPv6 table takes
- * up to a tenth of a second.
+ * Sends the default gateways of this node to the packet thread. The main thread reads them, because
+ * reading a long IPv6 table takes up to a tenth of a second.
  */
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { DefaultGateway } from "../../linux/network/routes.ts";
@@ -17,7 +17,11 @@ export class GatewayReader {
   #timer: Timer | undefined;
 
   /** @param read throws SysError. Then the last known gateways stay */
-  constructor(clock: Clock, read: () => readonly DefaultGateway[], send: (gateways: readonly DefaultGateway[]) => void) {
+  constructor(
+    clock: Clock,
+    read: () => readonly DefaultGateway[],
+    send: (gateways: readonly DefaultGateway[]) => void,
+  ) {
     this.#clock = clock;
     this.#read = read;
     this.#send = send;

@@ -1,23 +1,32 @@
 /**
- * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6 link-local address also
- * has a socket for NDP. Sockets are opened when an interface becomes usable and closed when it no longer is. The frames go to
- * `Layer2Driver`, which answers requests, and to `NetworkWatch`. Failures of the network are counted and never thrown.
+ * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6
+ * link-local address also has a socket for NDP. Sockets are opened when an interface becomes usable
+ * and closed when it no longer is. The frames go to `Layer2Driver`, which answers requests, and to
+ * `NetworkWatch`. Failures of the network are counted and never thrown.
  */
 
-import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
-import type { Poller } from "../../linux/poll.ts";
-import { SysError } from "../../linux/sys-error.ts";
-import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import { parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { parseMacAddress } from "../../wire/mac-address.ts";
-import { encodeQuestion, subnetOf } from "../../layer2/neighbor-frames.ts";
+import { type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { ElectionInput } from "../../election/election-protocol.ts";
-import { type NetworkInterface, networkInterfaces, sameNetworkInterfaces } from "../../layer2/network-interface.ts";
+import { encodeQuestion, subnetOf } from "../../layer2/neighbor-frames.ts";
+import {
+  type NetworkInterface,
+  networkInterfaces,
+  sameNetworkInterfaces,
+} from "../../layer2/network-interface.ts";
 import { NetworkWatch, type QuestionFrame } from "../../layer2/network-watch.ts";
 import { withSegments } from "../../layer2/own-segments.ts";
+import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
+import type { Poller } from "../../linux/poll.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import { SysError } from "../../linux/sys-error.ts";
 import { type Instant, isDue } from "../../machine.ts";
-import { type FamilyInterface, isIpv6Frame, Layer2Driver, type Layer2AnswersSystem } from "./layer2-driver.ts";
+import { parseMacAddress } from "../../wire/mac-address.ts";
+import {
+  type FamilyInterface,
+  isIpv6Frame,
+  Layer2Driver,
+  type Layer2AnswersSystem,
+} from "./layer2-driver.ts";
 import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
@@ -25,7 +34,11 @@ import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
 export interface InterfaceSocketsSystem extends Omit<Layer2AnswersSystem, "send"> {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
-  /** A socket for ARP, or for NDP. @throws SysError */
+  /**
+   * A socket for ARP, or for NDP.
+   *
+   * @throws SysError
+   */
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
   post(fact: FromPacketThread): void;
 }
@@ -49,7 +62,10 @@ export class InterfaceSockets implements LoopPart {
   /** Only with membership. */
   readonly #watch: NetworkWatch | undefined;
   /** By interface, one map for ARP and one for NDP. */
-  readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = { IPv4: new Map(), IPv6: new Map() };
+  readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = {
+    IPv4: new Map(),
+    IPv6: new Map(),
+  };
   readonly #byFd = new Map<number, FamilyInterface>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   readonly #failures: NetworkFailures;
@@ -60,8 +76,14 @@ export class InterfaceSockets implements LoopPart {
     this.#system = system;
     this.#options = options;
     this.#watch = options.nodeAddress === undefined ? undefined : new NetworkWatch();
-    this.#failures = new NetworkFailures({ dropped: (reason) => system.counters.dropped(reason), warn: (event, fields) => system.warn(event, fields) });
-    this.answers = new Layer2Driver({ ...system, send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }) });
+    this.#failures = new NetworkFailures({
+      dropped: (reason) => system.counters.dropped(reason),
+      warn: (event, fields) => system.warn(event, fields),
+    });
+    this.answers = new Layer2Driver({
+      ...system,
+      send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
+    });
     system.poller.add(system.interfaces.fd);
   }
 
@@ -70,7 +92,9 @@ export class InterfaceSockets implements LoopPart {
   }
 
   ready(fd: number, now: Instant): ElectionInput[] {
-    if (fd === this.#system.interfaces.fd) return this.#system.interfaces.update() ? this.apply("interfaces") : [];
+    if (fd === this.#system.interfaces.fd) {
+      return this.#system.interfaces.update() ? this.apply("interfaces") : [];
+    }
     const at = this.#byFd.get(fd);
     const socket = at === undefined ? undefined : this.#sockets[at.family].get(at.interfaceIndex);
     // The socket was closed earlier in this turn.
@@ -81,12 +105,16 @@ export class InterfaceSockets implements LoopPart {
       try {
         length = socket.receive(this.#buffer);
       } catch (error) {
-        return isInterfaceDown(this.#failures.record(error, "receive")) ? [...inputs, ...this.#openAgain(at)] : inputs;
+        return isInterfaceDown(this.#failures.record(error, "receive"))
+          ? [...inputs, ...this.#openAgain(at)]
+          : inputs;
       }
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
       inputs.push(...this.answers.frame(at.interfaceIndex, bytes));
-      if (this.#watch?.frame(at.interfaceIndex, bytes, now) === true) inputs.push({ kind: "frame" });
+      if (this.#watch?.frame(at.interfaceIndex, bytes, now) === true) {
+        inputs.push({ kind: "frame" });
+      }
     }
     return inputs;
   }
@@ -120,8 +148,15 @@ export class InterfaceSockets implements LoopPart {
   whoHas(address: string, interfaces: readonly NetworkInterface[]): void {
     this.answers.ask(address);
     for (const { index, mac, addresses = [] } of interfaces) {
-      const subnets = addresses.map((own) => subnetOf(parseIpAddress(own.address), own.prefixLength));
-      const bytes = encodeQuestion({ target: parseIpAddress(address), mac: parseMacAddress(mac), subnets, to: undefined });
+      const subnets = addresses.map((own) =>
+        subnetOf(parseIpAddress(own.address), own.prefixLength),
+      );
+      const bytes = encodeQuestion({
+        target: parseIpAddress(address),
+        mac: parseMacAddress(mac),
+        subnets,
+        to: undefined,
+      });
       if (bytes !== undefined) this.#send({ interfaceIndex: index, bytes });
     }
   }
@@ -135,11 +170,16 @@ export class InterfaceSockets implements LoopPart {
   /** Opens and closes sockets to match the current interfaces, and reports them if anything changed. */
   apply(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
-    const raised = networkInterfaces(this.#system.interfaces.links(), exclude).map((fact) => (fact.usable ? this.#raise(fact) : fact));
+    const raised = networkInterfaces(this.#system.interfaces.links(), exclude).map((fact) =>
+      fact.usable ? this.#raise(fact) : fact,
+    );
     const facts = nodeAddress === undefined ? raised : withSegments(raised, nodeAddress);
     const usable = facts.filter((fact) => fact.usable);
     this.#lowerAllBut("IPv4", new Set(usable.map(({ index }) => index)));
-    this.#lowerAllBut("IPv6", new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))));
+    this.#lowerAllBut(
+      "IPv6",
+      new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))),
+    );
     if (kind === "interfaces" && sameNetworkInterfaces(this.#facts, facts)) return [];
     this.#facts = facts;
     this.#watch?.setInterfaces(usable);
@@ -170,8 +210,9 @@ export class InterfaceSockets implements LoopPart {
   }
 
   /**
-   * The device of a socket is gone or was down. Netlink normally reports that, but events can be lost, and another device can
-   * have the same index now. So this reads the interfaces again, and opens a new socket if the interface is usable.
+   * The device of a socket is gone or was down. Netlink normally reports that, but events can be
+   * lost, and another device can have the same index now. So this reads the interfaces again, and
+   * opens a new socket if the interface is usable.
    */
   #openAgain(at: FamilyInterface): ElectionInput[] {
     this.#lower(at);
@@ -187,12 +228,21 @@ export class InterfaceSockets implements LoopPart {
       // The interface was removed after the kernel reported it. The event for that is on its way.
       return { ...fact, usable: false, reason: "down" };
     }
-    if (fact.linkLocal === undefined || this.#raiseFamily({ family: "IPv6", interfaceIndex: fact.index }, fact.mac, isSameMac)) return fact;
+    if (
+      fact.linkLocal === undefined ||
+      this.#raiseFamily({ family: "IPv6", interfaceIndex: fact.index }, fact.mac, isSameMac)
+    ) {
+      return fact;
+    }
     const { linkLocal: _, ...without } = fact;
     return without;
   }
 
-  /** False if the interface no longer exists. @throws SysError */
+  /**
+   * False if the interface no longer exists.
+   *
+   * @throws SysError
+   */
   #raiseFamily(at: FamilyInterface, mac: string, isSameMac: boolean): boolean {
     const sockets = this.#sockets[at.family];
     if (sockets.has(at.interfaceIndex)) {
@@ -213,7 +263,9 @@ export class InterfaceSockets implements LoopPart {
   }
 
   #lowerAllBut(family: IpFamily, kept: ReadonlySet<number>): void {
-    for (const interfaceIndex of this.#sockets[family].keys()) if (!kept.has(interfaceIndex)) this.#lower({ family, interfaceIndex });
+    for (const interfaceIndex of this.#sockets[family].keys()) {
+      if (!kept.has(interfaceIndex)) this.#lower({ family, interfaceIndex });
+    }
   }
 
   #lower(at: FamilyInterface): void {

@@ -1,25 +1,31 @@
 /**
- * What this node sends about the addresses that it leads: the responders and announcers of both families and their counters. Also
- * reports what other machines say about these addresses, and about those that this node has asked for.
+ * What this node sends about the addresses that it leads: the responders and announcers of both
+ * families and their counters. Also reports what other machines say about these addresses, and
+ * about those that this node has asked for.
  */
 
-import { Announcer, gratuitousArp, unsolicitedAdvertisement } from "../../layer2/announcer.ts";
-import type { AnnouncerInput } from "../../layer2/announcer.ts";
-import { answerNeighbor } from "../../layer2/ndp-responder.ts";
-import { type Answer, answerArp, type Receiver } from "../../layer2/responder.ts";
-import { decodeAnswer } from "../../layer2/neighbor-frames.ts";
-import { formatIpAddress } from "../../../lib/net/ip-address.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import { formatIpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
 import type { ElectionInput } from "../../election/election-protocol.ts";
-import type { Instant } from "../../machine.ts";
-import type { PacketCounters } from "./packet-counters.ts";
+import {
+  Announcer,
+  type AnnouncerInput,
+  gratuitousArp,
+  unsolicitedAdvertisement,
+} from "../../layer2/announcer.ts";
 import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
-import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import { parseMacAddress } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { answerNeighbor } from "../../layer2/ndp-responder.ts";
+import { decodeAnswer } from "../../layer2/neighbor-frames.ts";
+import { type Answer, answerArp, type Receiver } from "../../layer2/responder.ts";
+import type { Instant } from "../../machine.ts";
+import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
+import type { PacketCounters } from "./packet-counters.ts";
 
-/** Time after a question in which this node follows what others say about the address. Longer than the time between two questions. */
+/**
+ * Time after a question in which this node follows what others say about the address. Longer than
+ * the time between two questions.
+ */
 const ASKED_MS = 10_000;
 
 /** What a frame says about an address that this node leads or has asked for. */
@@ -32,14 +38,20 @@ export interface Layer2AnswersSystem {
   now(): Instant;
   /** Sends a frame. False if it wasn't sent. */
   send(interfaceIndex: number, bytes: Uint8Array): boolean;
-  /** The MAC address to answer with for an address of a node without a speaker. Undefined if this node doesn't answer for it. */
+  /**
+   * The MAC address to answer with for an address of a node without a speaker. Undefined if this
+   * node doesn't answer for it.
+   */
   proxyMac(address: string, interfaceIndex: number): string | undefined;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
 export class Layer2Driver {
   readonly #system: Layer2AnswersSystem;
-  readonly #announcers: Readonly<Record<IpFamily, Announcer>> = { IPv4: new Announcer(gratuitousArp), IPv6: new Announcer(unsolicitedAdvertisement) };
+  readonly #announcers: Readonly<Record<IpFamily, Announcer>> = {
+    IPv4: new Announcer(gratuitousArp),
+    IPv6: new Announcer(unsolicitedAdvertisement),
+  };
   /** Interfaces of the announced addresses, by address. */
   readonly #announcedOn = new Map<string, readonly number[]>();
   /** Led addresses that are being handed over: answered, but no longer announced. */
@@ -49,19 +61,27 @@ export class Layer2Driver {
   /** When this node last asked the network for an address. */
   readonly #askedAt = new Map<string, Instant>();
   /** The MAC address of each interface that carries the family. */
-  readonly #carrying: Readonly<Record<IpFamily, Map<number, MacAddress>>> = { IPv4: new Map(), IPv6: new Map() };
+  readonly #carrying: Readonly<Record<IpFamily, Map<number, MacAddress>>> = {
+    IPv4: new Map(),
+    IPv6: new Map(),
+  };
   #warnedOfNoIpv6 = false;
 
   constructor(system: Layer2AnswersSystem) {
     this.#system = system;
   }
 
-  /** An interface now carries the family's frames, or has another MAC address. Announces its addresses again. */
+  /**
+   * An interface now carries the family's frames, or has another MAC address. Announces its
+   * addresses again.
+   */
   up({ family, interfaceIndex }: FamilyInterface, mac: MacAddress): void {
     this.#carrying[family].set(interfaceIndex, mac);
     this.#announce(family, { kind: "interfaceUp", interfaceIndex, mac });
     for (const [address, interfaceIndexes] of this.#announcedOn) {
-      if (familyOf(address) === family && interfaceIndexes.includes(interfaceIndex)) this.#gain(address);
+      if (familyOf(address) === family && interfaceIndexes.includes(interfaceIndex)) {
+        this.#gain(address);
+      }
     }
   }
 
@@ -81,13 +101,20 @@ export class Layer2Driver {
     this.#system.counters.forget(address);
   }
 
-  /** This node leads the address on exactly these interfaces. Warns once about an address that none of them can carry. */
+  /**
+   * This node leads the address on exactly these interfaces. Warns once about an address that none
+   * of them can carry.
+   */
   own(address: string, interfaceIndexes: readonly number[]): void {
     const family = familyOf(address);
-    if (family === "IPv6" && !interfaceIndexes.some((index) => this.#carrying.IPv6.has(index))) this.#noIpv6(address);
+    if (family === "IPv6" && !interfaceIndexes.some((index) => this.#carrying.IPv6.has(index))) {
+      this.#noIpv6(address);
+    }
     this.#system.counters.watch(address);
     const sample = this.#samples.get(address);
-    if (!this.#announcedOn.has(address) && sample !== undefined) this.#system.forwarding?.begin(address, sample, this.#system.now());
+    if (!this.#announcedOn.has(address) && sample !== undefined) {
+      this.#system.forwarding?.begin(address, sample, this.#system.now());
+    }
     this.#announcedOn.set(address, interfaceIndexes);
     this.#leaving.delete(address);
     this.#gain(address);
@@ -114,17 +141,26 @@ export class Layer2Driver {
     this.#gain(address);
   }
 
-  /** Reads a frame that an interface received, and answers at once. Returns what the frame says about addresses of interest. */
+  /**
+   * Reads a frame that an interface received, and answers at once. Returns what the frame says
+   * about addresses of interest.
+   */
   frame(interfaceIndex: number, bytes: Uint8Array): Hint[] {
     const { counters } = this.#system;
     const family = isIpv6Frame(bytes) ? "IPv6" : "IPv4";
     const mac = this.#carrying[family].get(interfaceIndex);
     if (mac === undefined) return [];
-    const receiver: Receiver = { mac, macFor: (address) => this.#macFor(address, interfaceIndex, mac) };
+    const receiver: Receiver = {
+      mac,
+      macFor: (address) => this.#macFor(address, interfaceIndex, mac),
+    };
     const answer = family === "IPv6" ? answerNeighbor(bytes, receiver) : answerArp(bytes, receiver);
     if (answer.address !== undefined) counters.count(answer.address, "requestsReceived");
-    if (answer.kind === "dropped") counters.dropped(answer.reason);
-    else if (this.#system.send(interfaceIndex, answer.bytes)) counters.count(answer.address, "responsesSent");
+    if (answer.kind === "dropped") {
+      counters.dropped(answer.reason);
+    } else if (this.#system.send(interfaceIndex, answer.bytes)) {
+      counters.count(answer.address, "responsesSent");
+    }
     return this.#hintsIn(answer, family, bytes);
   }
 
@@ -140,28 +176,51 @@ export class Layer2Driver {
   }
 
   #hintsIn(answer: Answer, family: IpFamily, bytes: Uint8Array): Hint[] {
-    if (answer.kind === "dropped" && answer.target !== undefined && answer.sender !== undefined && this.#askedAt.has(answer.target)) {
+    if (
+      answer.kind === "dropped" &&
+      answer.target !== undefined &&
+      answer.sender !== undefined &&
+      this.#askedAt.has(answer.target)
+    ) {
       return [{ kind: "wanted", address: answer.target, mac: answer.sender.mac }];
     }
     const advertised = family === "IPv6" ? decodeAnswer(bytes, true) : undefined;
-    const holder = advertised === undefined ? answer.sender : { address: formatIpAddress(advertised.target), mac: advertised.mac };
-    if (holder === undefined || !(this.#announcedOn.has(holder.address) || this.#askedAt.has(holder.address))) return [];
+    const holder =
+      advertised === undefined
+        ? answer.sender
+        : { address: formatIpAddress(advertised.target), mac: advertised.mac };
+    if (
+      holder === undefined ||
+      !(this.#announcedOn.has(holder.address) || this.#askedAt.has(holder.address))
+    ) {
+      return [];
+    }
     return [{ kind: "holder", ...holder }];
   }
 
-  #macFor(address: string, interfaceIndex: number, mac: MacAddress): MacAddress | "elsewhere" | undefined {
+  #macFor(
+    address: string,
+    interfaceIndex: number,
+    mac: MacAddress,
+  ): MacAddress | "elsewhere" | undefined {
     const announcedOn = this.#announcedOn.get(address);
-    if (announcedOn !== undefined) return announcedOn.includes(interfaceIndex) && !this.#isWaiting(address) ? mac : "elsewhere";
+    if (announcedOn !== undefined) {
+      return announcedOn.includes(interfaceIndex) && !this.#isWaiting(address) ? mac : "elsewhere";
+    }
     const leader = this.#system.proxyMac(address, interfaceIndex);
     return leader === undefined ? undefined : parseMacAddress(leader);
   }
 
   /** Sends the announcements that are due. */
   timeout(): void {
-    for (const { address, isForwarded } of this.#system.forwarding?.timeout(this.#system.now()) ?? []) {
+    for (const { address, isForwarded } of this.#system.forwarding?.timeout(this.#system.now()) ??
+      []) {
       if (!isForwarded) {
         this.#system.counters.dropped("notForwarded");
-        this.#system.warn("notForwarded", { msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`, address });
+        this.#system.warn("notForwarded", {
+          msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`,
+          address,
+        });
       }
       this.#gain(address);
     }
@@ -170,7 +229,9 @@ export class Layer2Driver {
   }
 
   nextTimeout(): Instant | undefined {
-    const all = [this.#announcers.IPv4, this.#announcers.IPv6, this.#system.forwarding].flatMap((part) => part?.nextTimeout() ?? []);
+    const all = [this.#announcers.IPv4, this.#announcers.IPv6, this.#system.forwarding].flatMap(
+      (part) => part?.nextTimeout() ?? [],
+    );
     return all.length === 0 ? undefined : Math.min(...all);
   }
 
@@ -179,7 +240,10 @@ export class Layer2Driver {
     this.#system.counters.dropped("ipv6NotAnnounced");
     if (this.#warnedOfNoIpv6) return;
     this.#warnedOfNoIpv6 = true;
-    this.#system.warn("ipv6NotAnnounced", { msg: `${address} isn't reachable, because no interface has an IPv6 link-local address`, address });
+    this.#system.warn("ipv6NotAnnounced", {
+      msg: `${address} isn't reachable, because no interface has an IPv6 link-local address`,
+      address,
+    });
   }
 
   /** The address must not be used yet, because this node doesn't forward its traffic. */
@@ -187,17 +251,24 @@ export class Layer2Driver {
     return this.#system.forwarding?.isWaiting(address) === true;
   }
 
-  /** Starts to announce an address that this node leads, unless it must wait or is being handed over. */
+  /**
+   * Starts to announce an address that this node leads, unless it must wait or is being handed
+   * over.
+   */
   #gain(address: string): void {
     const interfaceIndexes = this.#announcedOn.get(address);
-    if (interfaceIndexes === undefined || this.#leaving.has(address) || this.#isWaiting(address)) return;
+    if (interfaceIndexes === undefined || this.#leaving.has(address) || this.#isWaiting(address)) {
+      return;
+    }
     this.#announce(familyOf(address), { kind: "gained", address, interfaceIndexes });
   }
 
   #announce(family: IpFamily, input: AnnouncerInput): void {
     const { counters } = this.#system;
     for (const output of this.#announcers[family].handle(input, this.#system.now())) {
-      if (this.#system.send(output.interfaceIndex, output.bytes)) counters.count(output.address, "gratuitousSent");
+      if (this.#system.send(output.interfaceIndex, output.bytes)) {
+        counters.count(output.address, "gratuitousSent");
+      }
     }
   }
 }
@@ -216,5 +287,7 @@ const ETHER_TYPE_OFFSET = 12;
 
 /** Whether a frame carries IPv6, according to its EtherType. */
 export function isIpv6Frame(frame: Uint8Array): boolean {
-  return (frame[ETHER_TYPE_OFFSET] ?? 0) * 256 + (frame[ETHER_TYPE_OFFSET + 1] ?? 0) === ETHER_TYPE_IPV6;
+  return (
+    (frame[ETHER_TYPE_OFFSET] ?? 0) * 256 + (frame[ETHER_TYPE_OFFSET + 1] ?? 0) === ETHER_TYPE_IPV6
+  );
 }

@@ -1,18 +1,20 @@
 /**
- * Asks the kernel of another node whether the machine is dead or only its speaker. There are two questions:
+ * Asks the kernel of another node whether the machine is dead or only its speaker. There are two
+ * questions:
  *
- * - **A TCP connection to the membership port,** which is reset at once. The port must be open anyway. If the connection is
- *   refused, the kernel is alive too, and no speaker has the port.
- * - **An ICMP echo request.** It shows that the machine is alive when the port is closed, so that the user gets the right
- *   warning. A kernel also answers it when a speaker that hangs has no room for more connections.
+ * - **A TCP connection to the membership port,** which is reset at once. The port must be open
+ *   anyway. If the connection is refused, the kernel is alive too, and no speaker has the port.
+ * - **An ICMP echo request.** It shows that the machine is alive when the port is closed, so that the
+ *   user gets the right warning. A kernel also answers it when a speaker that hangs has no room for
+ *   more connections.
  */
 
-import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
 import type { Poller } from "../../linux/poll.ts";
+import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
+import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
 import type { IpEndpoint } from "../../linux/sockets/socket-address.ts";
 import { SysError } from "../../linux/sys-error.ts";
-import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
-import type { ElectionInput } from "../../election/election-protocol.ts";
 import type { Instant } from "../../machine.ts";
 import type { NetworkFailures } from "./network-failures.ts";
 
@@ -32,8 +34,8 @@ export interface LivenessProberOptions {
 }
 
 /**
- * How long a connection can take. The kernel repeats a lost SYN only after a second (RFC 6298 §2), so the next question
- * needs a new connection before that.
+ * How long a connection can take. The kernel repeats a lost SYN only after a second (RFC 6298 §2),
+ * so the next question needs a new connection before that.
  */
 const CONNECT_WITHIN_MS = 300;
 /** Most addresses asked by TCP at the same time. */
@@ -53,14 +55,20 @@ export class LivenessProber {
   readonly #system: LivenessProberSystem;
   readonly #endpoint: IpEndpoint;
   readonly #icmp: IcmpSocket;
-  /** Connections by descriptor, in the order in which they started. There is at most one for each address. */
+  /**
+   * Connections by descriptor, in the order in which they started. There is at most one for each
+   * address.
+   */
   readonly #connections = new Map<number, Connection>();
 
   /** @throws SysError EPERM without CAP_NET_RAW, EADDRNOTAVAIL */
   constructor(options: LivenessProberOptions, system: LivenessProberSystem) {
     this.#system = system;
     this.#endpoint = options.endpoint;
-    this.#icmp = system.openIcmpSocket({ address: options.endpoint.address, identifier: options.identifier });
+    this.#icmp = system.openIcmpSocket({
+      address: options.endpoint.address,
+      identifier: options.identifier,
+    });
     system.poller.add(this.#icmp.fd);
   }
 
@@ -114,7 +122,9 @@ export class LivenessProber {
   }
 
   #connect(address: string, now: Instant): Answer[] {
-    if ([...this.#connections.values()].some((connection) => connection.address === address)) return [];
+    if ([...this.#connections.values()].some((connection) => connection.address === address)) {
+      return [];
+    }
     if (this.#connections.size >= MAX_CONNECTIONS) {
       this.#system.dropped("tcpQuestionTooMany");
       return [];
@@ -130,7 +140,9 @@ export class LivenessProber {
   }
 
   #failed(address: string, error: unknown): Answer[] {
-    if (error instanceof SysError && error.code === "ECONNREFUSED") return [{ kind: "answer", address }];
+    if (error instanceof SysError && error.code === "ECONNREFUSED") {
+      return [{ kind: "answer", address }];
+    }
     this.#system.failures.record(error, "tcpQuestion");
     return [];
   }

@@ -1,11 +1,21 @@
 import { expect, test } from "vitest";
-
 import { SysError } from "../../linux/sys-error.ts";
 import { NetworkFailures } from "./network-failures.ts";
 
-function make(): { readonly failures: NetworkFailures; readonly dropped: string[]; readonly warnings: unknown[] } {
+function make(): {
+  readonly failures: NetworkFailures;
+  readonly dropped: string[];
+  readonly warnings: unknown[];
+} {
   const [dropped, warnings]: [string[], unknown[]] = [[], []];
-  return { failures: new NetworkFailures({ dropped: (reason) => dropped.push(reason), warn: (event, fields) => warnings.push({ event, ...fields }) }), dropped, warnings };
+  return {
+    failures: new NetworkFailures({
+      dropped: (reason) => dropped.push(reason),
+      warn: (event, fields) => warnings.push({ event, ...fields }),
+    }),
+    dropped,
+    warnings,
+  };
 }
 
 const error = (code: string): SysError => new SysError({ code, syscall: "sendto" });

@@ -1,6 +1,7 @@
 /**
- * Sorts errors of the operating system. Errors that the network or a peer can cause are counted by reason. Unusual ones also
- * cause one warning. An error that only a bug in Herald can cause is thrown again.
+ * Sorts errors of the operating system. Errors that the network or a peer can cause are counted by
+ * reason. Unusual ones also cause one warning. An error that only a bug in Herald can cause is
+ * thrown again.
  */
 
 import { SysError } from "../../linux/sys-error.ts";
@@ -10,9 +11,20 @@ const INTERFACE_DOWN: readonly string[] = ["ENETDOWN", "ENXIO", "ENODEV"];
 /** Try again later. */
 const QUEUE_FULL: readonly string[] = ["ENOBUFS", "EAGAIN", "ENOMEM"];
 /** There is no route to the destination. */
-const UNREACHABLE: readonly string[] = ["EHOSTUNREACH", "ENETUNREACH", "EHOSTDOWN", "EADDRNOTAVAIL"];
+const UNREACHABLE: readonly string[] = [
+  "EHOSTUNREACH",
+  "ENETUNREACH",
+  "EHOSTDOWN",
+  "EADDRNOTAVAIL",
+];
 /** The peer refuses or has ended the connection. Common while processes start and stop. */
-const PEER_GONE: readonly string[] = ["ECONNREFUSED", "ECONNRESET", "ECONNABORTED", "EPIPE", "ETIMEDOUT"];
+const PEER_GONE: readonly string[] = [
+  "ECONNREFUSED",
+  "ECONNRESET",
+  "ECONNABORTED",
+  "EPIPE",
+  "ETIMEDOUT",
+];
 /** Only a bug in Herald causes these errors, so they are thrown. */
 const OUR_MISTAKE: readonly string[] = ["EBADF", "ENOTSOCK", "EFAULT", "ENOSYS"];
 
@@ -32,8 +44,10 @@ export class NetworkFailures {
   }
 
   /**
-   * Counts a failure of `what`. For example, "datagramSend" is counted as `datagramSendInterfaceDown`, `...QueueFull`,
-   * `...Unreachable`, `...PeerGone` or `...Failed`. Warns about the last one, once for each code. Returns the error.
+   * Counts a failure of `what`. For example, "datagramSend" is counted as
+   * `datagramSendInterfaceDown`, `...QueueFull`, `...Unreachable`, `...PeerGone` or `...Failed`.
+   * Warns about the last one, once for each code. Returns the error.
+   *
    * @throws the error itself if the network can't cause it
    */
   record(error: unknown, what: string): SysError {
@@ -53,7 +67,9 @@ export function isInterfaceDown({ code }: SysError): boolean {
   return INTERFACE_DOWN.includes(code);
 }
 
-function kindOf(code: string): "InterfaceDown" | "QueueFull" | "Unreachable" | "PeerGone" | "Failed" {
+function kindOf(
+  code: string,
+): "InterfaceDown" | "QueueFull" | "Unreachable" | "PeerGone" | "Failed" {
   if (INTERFACE_DOWN.includes(code)) return "InterfaceDown";
   if (QUEUE_FULL.includes(code)) return "QueueFull";
   if (UNREACHABLE.includes(code)) return "Unreachable";

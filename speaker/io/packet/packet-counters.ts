@@ -8,7 +8,10 @@ interface Counts {
   gratuitousSent: number;
 }
 
-/** Counters by address and by reason. Has every address that was announced and is still in the table. */
+/**
+ * Counters by address and by reason. Has every address that was announced and is still in the
+ * table.
+ */
 export class PacketCounters {
   readonly #addresses = new Map<string, Counts>();
   readonly #dropped = new Map<string, number>();
@@ -16,7 +19,9 @@ export class PacketCounters {
 
   /** Starts to count for the address. Counters that already exist continue. */
   watch(address: string): void {
-    if (!this.#addresses.has(address)) this.#addresses.set(address, { requestsReceived: 0, responsesSent: 0, gratuitousSent: 0 });
+    if (!this.#addresses.has(address)) {
+      this.#addresses.set(address, { requestsReceived: 0, responsesSent: 0, gratuitousSent: 0 });
+    }
   }
 
   /** The address has left the table, so its counters are deleted. */
@@ -41,9 +46,17 @@ export class PacketCounters {
 
   /** All counters. The longest turn is the longest since the last call. */
   collect(): Omit<Extract<FromPacketThread, { readonly kind: "counters" }>, "bfd"> {
-    const addresses: AddressCounters[] = [...this.#addresses].map(([address, counts]) => ({ address, ...counts }));
+    const addresses: AddressCounters[] = [...this.#addresses].map(([address, counts]) => ({
+      address,
+      ...counts,
+    }));
     const loopLagMaxMs = this.#longestTurnMs;
     this.#longestTurnMs = 0;
-    return { kind: "counters", addresses, dropped: Object.fromEntries(this.#dropped), loopLagMaxMs };
+    return {
+      kind: "counters",
+      addresses,
+      dropped: Object.fromEntries(this.#dropped),
+      loopLagMaxMs,
+    };
   }
 }

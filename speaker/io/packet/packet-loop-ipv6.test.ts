@@ -1,30 +1,44 @@
 import { beforeEach, expect, test } from "vitest";
-
+import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import { FirstInRank } from "../../election/first-in-rank.ts";
+import {
+  decodeNeighborMessage,
+  encodeNeighborMessage,
+  type NeighborMessage,
+} from "../../layer2/ndp-packet.ts";
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import type { Link } from "../../linux/network/interfaces.ts";
-import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
-import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
+import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
 import { SysError } from "../../linux/sys-error.ts";
-import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { ALL_NODES, multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { PacketLoop } from "./packet-loop.ts";
-import { FirstInRank } from "../../election/first-in-rank.ts";
-import { decodeNeighborMessage, encodeNeighborMessage } from "../../layer2/ndp-packet.ts";
-import type { NeighborMessage } from "../../layer2/ndp-packet.ts";
 import { PacketCounters } from "./packet-counters.ts";
-import type { FromPacketThread } from "./thread-protocol.ts";
+import { PacketLoop } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
 const VIP = "fd00::80";
 const WAKE_FD = -800;
-const withoutIpv6: Link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC };
+const withoutIpv6: Link = {
+  index: 2,
+  name: "eth0",
+  up: true,
+  carrier: true,
+  broadcast: true,
+  noArp: false,
+  mac: MAC,
+};
 const eth0: Link = { ...withoutIpv6, addresses: [{ address: "fe80::a", prefixLength: 64 }] };
-const row: AddressRow = { address: VIP, group: VIP, interfaces: "all", candidates: [{ node: "node1", score: 0 }] };
+const row: AddressRow = {
+  address: VIP,
+  group: VIP,
+  interfaces: "all",
+  candidates: [{ node: "node1", score: 0 }],
+};
 
 let now: number;
 let segment: FakeSegment;
@@ -72,7 +86,12 @@ beforeEach(() => {
   messages = [];
   facts = [];
   poller = new FakePoller({
-    isReadable: (fd) => (fd === WAKE_FD ? messages.length > 0 : fd === interfaces.fd ? interfaces.hasNews : [...sockets.values()].some((socket) => socket.fd === fd && socket.waiting > 0)),
+    isReadable: (fd) =>
+      fd === WAKE_FD
+        ? messages.length > 0
+        : fd === interfaces.fd
+          ? interfaces.hasNews
+          : [...sockets.values()].some((socket) => socket.fd === fd && socket.waiting > 0),
     onWait: (timeoutMs) => (now += timeoutMs),
   });
 });
@@ -84,7 +103,9 @@ function turns(loop: PacketLoop, count = 3): void {
 function heard(): NeighborMessage[] {
   const buffer = new Uint8Array(200);
   const all: NeighborMessage[] = [];
-  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) all.push(decodeNeighborMessage(buffer.subarray(0, length)));
+  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
+    all.push(decodeNeighborMessage(buffer.subarray(0, length)));
+  }
   return all;
 }
 
@@ -105,7 +126,10 @@ function ask(address = VIP): void {
 
 /** "target S=... to" for each received advertisement. */
 function told(): string[] {
-  return heard().map((message) => `${message.kind} ${formatIpAddress(message.target)} ${message.kind === "advertisement" && message.solicited ? "solicited" : "unsolicited"} to ${message.ethernetDestination}`);
+  return heard().map(
+    (message) =>
+      `${message.kind} ${formatIpAddress(message.target)} ${message.kind === "advertisement" && message.solicited ? "solicited" : "unsolicited"} to ${message.ethernetDestination}`,
+  );
 }
 
 const UNSOLICITED = `advertisement ${VIP} unsolicited to ${multicastMac(ALL_NODES)}`;
@@ -131,13 +155,18 @@ test("tells all nodes by the schedule, answers, and counts both", () => {
   ask("fd00::81");
   turns(loop, 1);
   expect(told()).toEqual([ANSWER]);
-  expect(counters(loop)).toMatchObject({ addresses: [{ address: VIP, requestsReceived: 1, responsesSent: 1, gratuitousSent: 3 }], dropped: { notOwner: 1 } });
+  expect(counters(loop)).toMatchObject({
+    addresses: [{ address: VIP, requestsReceived: 1, responsesSent: 1, gratuitousSent: 3 }],
+    dropped: { notOwner: 1 },
+  });
 });
 
 test("an interface without a link-local address has no socket for NDP; when it gets one, the address is announced there", () => {
   const loop = start(withoutIpv6);
   turns(loop, 5);
-  expect(facts.filter(({ kind }) => kind === "warning")).toMatchObject([{ event: "ipv6NotAnnounced", fields: { address: VIP } }]);
+  expect(facts.filter(({ kind }) => kind === "warning")).toMatchObject([
+    { event: "ipv6NotAnnounced", fields: { address: VIP } },
+  ]);
   expect([...sockets.keys()]).toEqual(["IPv4"]);
   expect(told()).toEqual([]);
   interfaces.set([eth0]);

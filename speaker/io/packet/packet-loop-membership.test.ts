@@ -1,23 +1,25 @@
 import { beforeEach, describe, expect, test } from "vitest";
-
+import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
+import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
+import {
+  ArpOperation,
+  type ArpPacket,
+  decodeArpPacket,
+  encodeArpPacket,
+} from "../../layer2/arp-packet.ts";
+import { MIN_GATEWAY_INTERVAL_MS } from "../../layer2/network-watch.ts";
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import type { Link } from "../../linux/network/interfaces.ts";
-import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
-import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
-import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { CATCH_UP_BUDGET_MS, PacketLoop, STOP_WITHIN_MS, WOKE_AFTER_MS } from "./packet-loop.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
-import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
-import { MIN_GATEWAY_INTERVAL_MS } from "../../layer2/network-watch.ts";
-import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
-import type { ArpPacket } from "../../layer2/arp-packet.ts";
 import { PacketCounters } from "./packet-counters.ts";
-import type { FromPacketThread } from "./thread-protocol.ts";
+import { CATCH_UP_BUDGET_MS, PacketLoop, STOP_WITHIN_MS, WOKE_AFTER_MS } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
@@ -26,10 +28,29 @@ const PEERS_FD = -700;
 const VIP = "192.0.2.80";
 const PEER = { address: "192.0.2.2", port: 7946 };
 const NODE_ADDRESS = { address: "192.0.2.9", prefixLength: 24 };
-const link: Link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC };
+const link: Link = {
+  index: 2,
+  name: "eth0",
+  up: true,
+  carrier: true,
+  broadcast: true,
+  noArp: false,
+  mac: MAC,
+};
 const eth0 = { name: "eth0", index: 2, mac: MAC, usable: true };
-const row: AddressRow = { address: VIP, group: VIP, interfaces: "all", candidates: [{ node: "node1", score: 0 }] };
-const led: ElectionOutput = { kind: "leads", address: VIP, reason: "FirstInRank", interfaces: [eth0], taken: true };
+const row: AddressRow = {
+  address: VIP,
+  group: VIP,
+  interfaces: "all",
+  candidates: [{ node: "node1", score: 0 }],
+};
+const led: ElectionOutput = {
+  kind: "leads",
+  address: VIP,
+  reason: "FirstInRank",
+  interfaces: [eth0],
+  taken: true,
+};
 const lost: ElectionOutput = { kind: "lost", address: VIP, reason: "HandedOver" };
 
 let now: number;
@@ -58,7 +79,14 @@ beforeEach(() => {
   counters = new PacketCounters();
   interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
   poller = new FakePoller({
-    isReadable: (fd) => (fd === WAKE_FD ? messages.length > 0 : fd === PEERS_FD ? door.waiting.length > 0 : fd === interfaces.fd ? interfaces.hasNews : sockets.some((socket) => socket.fd === fd && socket.waiting > 0)),
+    isReadable: (fd) =>
+      fd === WAKE_FD
+        ? messages.length > 0
+        : fd === PEERS_FD
+          ? door.waiting.length > 0
+          : fd === interfaces.fd
+            ? interfaces.hasNews
+            : sockets.some((socket) => socket.fd === fd && socket.waiting > 0),
     onWait: (timeoutMs) => (now += timeoutMs),
   });
   poller.add(PEERS_FD);
@@ -129,15 +157,24 @@ function ask(address = VIP): void {
 function heard(): ArpPacket[] {
   const buffer = new Uint8Array(100);
   const packets: ArpPacket[] = [];
-  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) packets.push(decodeArpPacket(buffer.subarray(0, length)));
+  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
+    packets.push(decodeArpPacket(buffer.subarray(0, length)));
+  }
   return packets;
 }
 
 /** Everything that was sent, as text: answers, announcements and questions. */
 function said(): string[] {
   return heard().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
-    const [sender, target] = [formatIpAddress(senderProtocolAddress), formatIpAddress(targetProtocolAddress)];
-    return sender === target ? `announce ${sender}` : operation === ArpOperation.reply ? `answer ${sender}` : `ask ${target}`;
+    const [sender, target] = [
+      formatIpAddress(senderProtocolAddress),
+      formatIpAddress(targetProtocolAddress),
+    ];
+    return sender === target
+      ? `announce ${sender}`
+      : operation === ArpOperation.reply
+        ? `answer ${sender}`
+        : `ask ${target}`;
   });
 }
 
@@ -173,7 +210,10 @@ describe("loop with membership", () => {
 
   test("an input that the sockets give back at once goes to the elector in the same turn", () => {
     door.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
-    conclude({ kind: "ask", address: PEER.address }, { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(2) });
+    conclude(
+      { kind: "ask", address: PEER.address },
+      { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(2) },
+    );
     expect(door.performed).toEqual(["ask", "datagram"]);
     expect(story).toEqual(["datagram", "answer"]);
   });
@@ -186,9 +226,15 @@ describe("loop with membership", () => {
   });
 
   test("what the main thread knows of peers and of its watches reaches the elector", () => {
-    messages.push({ kind: "peers", peers: [{ node: "node2", address: PEER.address }] }, { kind: "fresh", fresh: true });
+    messages.push(
+      { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
+      { kind: "fresh", fresh: true },
+    );
     loop.turn();
-    expect(elector.inputs).toEqual([{ kind: "peers", peers: [{ node: "node2", address: PEER.address }] }, { kind: "fresh", fresh: true }]);
+    expect(elector.inputs).toEqual([
+      { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
+      { kind: "fresh", fresh: true },
+    ]);
   });
 
   test("sends ready once, when the first table is complete, and to the elector before the main thread", () => {
@@ -214,7 +260,10 @@ describe("loop with membership", () => {
   });
 
   test("a question to a node goes to the sockets, and the gateway is asked too", () => {
-    messages.push({ kind: "gateways", gateways: [{ address: "192.0.2.254", interfaceName: "eth0" }] });
+    messages.push({
+      kind: "gateways",
+      gateways: [{ address: "192.0.2.254", interfaceName: "eth0" }],
+    });
     loop.turn();
     loop.turn();
     now += MIN_GATEWAY_INTERVAL_MS;
@@ -249,7 +298,12 @@ describe("loop with membership", () => {
 });
 
 test("the elector learns which interface has the node's address, also after a change", () => {
-  const marks = (): unknown[] => elector.inputs.flatMap((input) => (input.kind === "interfaces" ? input.interfaces.map(({ isNodeInterface }) => isNodeInterface) : []));
+  const marks = (): unknown[] =>
+    elector.inputs.flatMap((input) =>
+      input.kind === "interfaces"
+        ? input.interfaces.map(({ isNodeInterface }) => isNodeInterface)
+        : [],
+    );
   interfaces.set([link]);
   loop.turn();
   interfaces.set([{ ...link, addresses: [NODE_ADDRESS] }]);
@@ -258,7 +312,13 @@ test("the elector learns which interface has the node's address, also after a ch
 });
 
 test("the gateway is asked on the interface that leads to it, and the elector learns of the answer", () => {
-  messages.push({ kind: "gateways", gateways: [{ address: "10.0.0.1", interfaceName: "wg0" }, { address: "192.0.2.254", interfaceName: "eth0" }] });
+  messages.push({
+    kind: "gateways",
+    gateways: [
+      { address: "10.0.0.1", interfaceName: "wg0" },
+      { address: "192.0.2.254", interfaceName: "eth0" },
+    ],
+  });
   loop.turn();
   loop.turn();
   expect(said()).toEqual(["ask 192.0.2.254"]);
@@ -299,7 +359,9 @@ describe("after the process was paused", () => {
     door.costMs = 5;
     sleepMs = 2_000;
     loop.turn();
-    expect(story.filter((kind) => kind === "datagram")).toHaveLength(CATCH_UP_BUDGET_MS / door.costMs);
+    expect(story.filter((kind) => kind === "datagram")).toHaveLength(
+      CATCH_UP_BUDGET_MS / door.costMs,
+    );
     loop.turn();
     expect(story.filter((kind) => kind === "woke")).toHaveLength(1);
   });
@@ -308,7 +370,9 @@ describe("after the process was paused", () => {
     conclude(led);
     said();
     ask();
-    elector.script.set("datagram", [{ kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) }]);
+    elector.script.set("datagram", [
+      { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
+    ]);
     const perform = door.perform.bind(door);
     door.perform = (output) => {
       now += 3_000;
@@ -339,7 +403,10 @@ describe("stopping", () => {
     loop.turn();
     expect(said()).toContain("answer 192.0.2.80");
     expect(conclude(lost, { kind: "stopped" })).toBe(false);
-    expect(facts.slice(-2)).toEqual([{ kind: "lost", address: VIP, reason: "HandedOver" }, { kind: "stopped" }]);
+    expect(facts.slice(-2)).toEqual([
+      { kind: "lost", address: VIP, reason: "HandedOver" },
+      { kind: "stopped" },
+    ]);
     expect(door.isOpen).toBe(false);
   });
 
@@ -347,7 +414,11 @@ describe("stopping", () => {
     stop();
     ask();
     door.waiting.push(datagram(), datagram());
-    elector.script.set("datagram", [{ kind: "stopped" }, { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) }, { kind: "ask", address: PEER.address }]);
+    elector.script.set("datagram", [
+      { kind: "stopped" },
+      { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
+      { kind: "ask", address: PEER.address },
+    ]);
     now += 2_000;
     expect(loop.turn()).toBe(false);
     expect(door.performed).toEqual(["datagram", "ask"]);

@@ -1,24 +1,22 @@
 /**
- * Random decisions of the elector and random requests. Whatever happens, this node sends packets only about the addresses
- * that it leads.
+ * Random decisions of the elector and random requests. Whatever happens, this node sends packets
+ * only about the addresses that it leads.
  */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
-
-import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
-import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
-import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts";
-import { FakePoller } from "../../linux/poll-fake.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import type { ElectionOutput } from "../../election/election-protocol.ts";
-import { PacketLoop, MAX_WAIT_MS } from "./packet-loop.ts";
-import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../layer2/ndp-packet.ts";
+import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
+import { FakePoller } from "../../linux/poll-fake.ts";
+import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import { multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
+import { PacketLoop, MAX_WAIT_MS } from "./packet-loop.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
@@ -26,12 +24,21 @@ const PEERS_FD = -700;
 const ADDRESSES = ["192.0.2.80", "192.0.2.81", "fd00::80", "fd00:1::80"];
 
 /** The decisions of the elector. */
-type Conclusion = { readonly kind: "own" | "lose" | "handOver" | "announceAgain"; readonly address: string };
+type Conclusion = {
+  readonly kind: "own" | "lose" | "handOver" | "announceAgain";
+  readonly address: string;
+};
 /** A decision, a request from the network, or time that passes. */
-type Step = Conclusion | { readonly kind: "ask"; readonly address: string } | { readonly kind: "sleep"; readonly ms: number };
+type Step =
+  | Conclusion
+  | { readonly kind: "ask"; readonly address: string }
+  | { readonly kind: "sleep"; readonly ms: number };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  fc.record({ kind: fc.constantFrom("own", "lose", "handOver", "announceAgain"), address: fc.constantFrom(...ADDRESSES) }),
+  fc.record({
+    kind: fc.constantFrom("own", "lose", "handOver", "announceAgain"),
+    address: fc.constantFrom(...ADDRESSES),
+  }),
   fc.record({ kind: fc.constant("ask"), address: fc.constantFrom(...ADDRESSES) }),
   fc.record({ kind: fc.constant("sleep"), ms: fc.constantFrom(10, 70, 400, 1_500, 70_000) }),
 );
@@ -48,7 +55,10 @@ class Scene {
   readonly #elector = new ScriptedElector(() => {});
   readonly #door = new FakeElectionIo({ fd: PEERS_FD, spend: () => {} });
   readonly #poller = new FakePoller({
-    isReadable: (fd) => (fd === PEERS_FD ? this.#door.waiting.length > 0 : this.#sockets.some((socket) => socket.fd === fd && socket.waiting > 0)),
+    isReadable: (fd) =>
+      fd === PEERS_FD
+        ? this.#door.waiting.length > 0
+        : this.#sockets.some((socket) => socket.fd === fd && socket.waiting > 0),
     onWait: (timeoutMs) => (this.now += timeoutMs),
   });
   readonly #loop: PacketLoop;
@@ -60,7 +70,18 @@ class Scene {
       {
         clock: { now: () => this.now, wallMs: () => this.now },
         poller: this.#poller,
-        interfaces: new FakeInterfaceMonitor([{ index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC, addresses: [{ address: "fe80::a", prefixLength: 64 }] }]),
+        interfaces: new FakeInterfaceMonitor([
+          {
+            index: 2,
+            name: "eth0",
+            up: true,
+            carrier: true,
+            broadcast: true,
+            noArp: false,
+            mac: MAC,
+            addresses: [{ address: "fe80::a", prefixLength: 64 }],
+          },
+        ]),
         wake: { fd: -800, drain: () => {} },
         openSocket: (_index, family) => {
           const socket = this.#segment.open(family);
@@ -90,11 +111,16 @@ class Scene {
     expect(answered).toEqual(isAnswerDue ? [taken.address] : []);
     this.#loop.turn();
     expect(this.#check()).toEqual([]);
-    expect(this.#poller.waits.every((ms) => Number.isInteger(ms) && ms >= 0 && ms <= MAX_WAIT_MS)).toBe(true);
+    expect(
+      this.#poller.waits.every((ms) => Number.isInteger(ms) && ms >= 0 && ms <= MAX_WAIT_MS),
+    ).toBe(true);
   }
 
   #conclude(taken: Conclusion): void {
-    this.#elector.script.set("datagram", [this.#conclusion(taken)].filter((output) => output !== undefined));
+    this.#elector.script.set(
+      "datagram",
+      [this.#conclusion(taken)].filter((output) => output !== undefined),
+    );
     this.#door.waiting.push({ kind: "datagram", from: "192.0.2.2", bytes: new Uint8Array(0) });
   }
 
@@ -104,7 +130,13 @@ class Scene {
       const isNew = !this.led.has(address);
       this.led.add(address);
       this.leaving.delete(address);
-      return { kind: "leads", address, reason: "FirstInRank", interfaces: [{ name: "eth0", index: 2, mac: MAC, usable: true }], taken: isNew };
+      return {
+        kind: "leads",
+        address,
+        reason: "FirstInRank",
+        interfaces: [{ name: "eth0", index: 2, mac: MAC, usable: true }],
+        taken: isNew,
+      };
     }
     if (!this.led.has(address)) return undefined;
     if (taken.kind === "lose") {
@@ -133,13 +165,29 @@ class Scene {
   /** All sent frames of both families. */
   *#heard(): Generator<{ readonly address: string; readonly isAnswer: boolean }> {
     const buffer = new Uint8Array(100);
-    for (let length = this.#client.receive(buffer); length !== undefined; length = this.#client.receive(buffer)) {
-      const { ethernetDestination, operation, senderProtocolAddress } = decodeArpPacket(buffer.subarray(0, length));
-      yield { address: formatIpAddress(senderProtocolAddress), isAnswer: operation === ArpOperation.reply && ethernetDestination !== BROADCAST_MAC };
+    for (
+      let length = this.#client.receive(buffer);
+      length !== undefined;
+      length = this.#client.receive(buffer)
+    ) {
+      const { ethernetDestination, operation, senderProtocolAddress } = decodeArpPacket(
+        buffer.subarray(0, length),
+      );
+      yield {
+        address: formatIpAddress(senderProtocolAddress),
+        isAnswer: operation === ArpOperation.reply && ethernetDestination !== BROADCAST_MAC,
+      };
     }
-    for (let length = this.#ipv6Client.receive(buffer); length !== undefined; length = this.#ipv6Client.receive(buffer)) {
+    for (
+      let length = this.#ipv6Client.receive(buffer);
+      length !== undefined;
+      length = this.#ipv6Client.receive(buffer)
+    ) {
       const message = decodeNeighborMessage(buffer.subarray(0, length));
-      yield { address: formatIpAddress(message.target), isAnswer: message.kind === "advertisement" && message.solicited };
+      yield {
+        address: formatIpAddress(message.target),
+        isAnswer: message.kind === "advertisement" && message.solicited,
+      };
     }
   }
 

@@ -1,19 +1,19 @@
 /** Everything outside the packet thread that its loop uses. Tests pass fakes. */
 
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
+import type { ElectionInput, Elector } from "../../election/election-protocol.ts";
 import type { EventFd } from "../../linux/event-fd.ts";
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import type { Poller } from "../../linux/poll.ts";
-import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import type { ElectionIoOutput } from "./election-sockets.ts";
-import type { BfdSockets } from "./bfd-sockets.ts";
-import type { PacketCounters } from "./packet-counters.ts";
-import type { ElectionInput, Elector } from "../../election/election-protocol.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import type { Instant } from "../../machine.ts";
-import type { FromPacketThread } from "./thread-protocol.ts";
+import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import type { BfdSockets } from "./bfd-sockets.ts";
+import type { ElectionIoOutput } from "./election-sockets.ts";
+import type { PacketCounters } from "./packet-counters.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
 
 /** A part of the loop that has sockets. `ready` and `timeout` return what the elector must know. */
 export interface LoopPart {
@@ -29,7 +29,10 @@ export interface LoopPart {
 
 /** The membership's sockets. */
 export interface ElectionIo extends LoopPart {
-  /** The next waiting datagrams, or none when all are read. After a pause of this process, read them all. */
+  /**
+   * The next waiting datagrams, or none when all are read. After a pause of this process, read them
+   * all.
+   */
   drain(): readonly ElectionInput[];
   /** Performs an output and returns what is known at once, such as a failure. */
   perform(output: ElectionIoOutput, now: Instant): ElectionInput[];
@@ -45,7 +48,11 @@ export interface PacketLoopSystem {
   readonly interfaces: InterfaceMonitor;
   /** Readable when messages wait. */
   readonly wake: Pick<EventFd, "fd" | "drain">;
-  /** A socket for ARP, or for NDP. @throws SysError */
+  /**
+   * A socket for ARP, or for NDP.
+   *
+   * @throws SysError
+   */
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
   /** The next message from the main thread, if there is one. */
   receive(): PacketThreadMessage | undefined;

@@ -1,31 +1,47 @@
 import { beforeEach, describe, expect, test } from "vitest";
-
-import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
-import type { Link } from "../../linux/network/interfaces.ts";
-import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
-import type { FakePacketSocket } from "../../linux/sockets/packet-socket-fake.ts";
-import { FakePoller } from "../../linux/poll-fake.ts";
-import { SysError } from "../../linux/sys-error.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { PacketLoop, MAX_WAIT_MS, TRIM_AFTER_MS } from "./packet-loop.ts";
 import { FirstInRank } from "../../election/first-in-rank.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
-import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
-import type { ArpPacket } from "../../layer2/arp-packet.ts";
-import { PacketCounters } from "./packet-counters.ts";
-import type { FromPacketThread } from "./thread-protocol.ts";
+import {
+  ArpOperation,
+  type ArpPacket,
+  decodeArpPacket,
+  encodeArpPacket,
+} from "../../layer2/arp-packet.ts";
+import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
+import type { Link } from "../../linux/network/interfaces.ts";
+import { FakePoller } from "../../linux/poll-fake.ts";
+import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import { SysError } from "../../linux/sys-error.ts";
+import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import { MAX_FRAMES_PER_SOCKET } from "./interface-sockets.ts";
+import { PacketCounters } from "./packet-counters.ts";
+import { PacketLoop, MAX_WAIT_MS, TRIM_AFTER_MS } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
+import type { FromPacketThread } from "./thread-protocol.ts";
 
 const MAC = parseMacAddress("02:00:00:00:00:0a");
 const CLIENT_MAC = parseMacAddress("02:00:00:00:00:01");
 const WAKE_FD = -800;
-const eth0: Link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: MAC };
+const eth0: Link = {
+  index: 2,
+  name: "eth0",
+  up: true,
+  carrier: true,
+  broadcast: true,
+  noArp: false,
+  mac: MAC,
+};
 
 function row(address: string, change: Partial<AddressRow> = {}): AddressRow {
-  return { address, group: address, interfaces: "all", candidates: [{ node: "node1", score: 0 }], ...change };
+  return {
+    address,
+    group: address,
+    interfaces: "all",
+    candidates: [{ node: "node1", score: 0 }],
+    ...change,
+  };
 }
 
 let now: number;
@@ -80,12 +96,21 @@ beforeEach(() => {
   facts = [];
   [slicesTaken, beats, trims] = [0, 0, 0];
   poller = new FakePoller({
-    isReadable: (fd) => (fd === WAKE_FD ? messages.length > 0 : fd === interfaces.fd ? interfaces.hasNews : [...opened.values()].some((socket) => socket.fd === fd && socket.waiting > 0)),
+    isReadable: (fd) =>
+      fd === WAKE_FD
+        ? messages.length > 0
+        : fd === interfaces.fd
+          ? interfaces.hasNews
+          : [...opened.values()].some((socket) => socket.fd === fd && socket.waiting > 0),
     onWait: (timeoutMs) => (now += timeoutMs),
   });
 });
 
-function slice(upsert: readonly AddressRow[], remove: readonly string[] = [], isLast = false): void {
+function slice(
+  upsert: readonly AddressRow[],
+  remove: readonly string[] = [],
+  isLast = false,
+): void {
   messages.push({ kind: "slice", upsert, remove, isLast });
 }
 
@@ -96,7 +121,9 @@ function turns(loop: PacketLoop, count = 3): void {
 function heard(): ArpPacket[] {
   const buffer = new Uint8Array(100);
   const packets: ArpPacket[] = [];
-  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) packets.push(decodeArpPacket(buffer.subarray(0, length)));
+  for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
+    packets.push(decodeArpPacket(buffer.subarray(0, length)));
+  }
   return packets;
 }
 
@@ -138,7 +165,12 @@ describe("loop", () => {
     const loop = start();
     loop.turn();
     expect(kinds()).toEqual(["started", "leads", "tableApplied"]);
-    expect(facts[1]).toMatchObject({ address: "192.0.2.80", reason: "FirstInRank", sinceUnixMs: 1_700_000_000_000, interfaces: [{ name: "eth0" }] });
+    expect(facts[1]).toMatchObject({
+      address: "192.0.2.80",
+      reason: "FirstInRank",
+      sinceUnixMs: 1_700_000_000_000,
+      interfaces: [{ name: "eth0" }],
+    });
     expect(slicesTaken).toBe(1);
     expect(heard()).toHaveLength(1);
   });
@@ -189,7 +221,11 @@ describe("loop", () => {
 
   test("packets come between the rows of a long table", () => {
     slice([row("192.0.2.80")]);
-    slice(Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)), [], true);
+    slice(
+      Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)),
+      [],
+      true,
+    );
     clockStep = 0.3;
     const loop = start();
     loop.turn();
@@ -215,10 +251,16 @@ describe("loop", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);
-    slice(Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)), [], true);
+    slice(
+      Array.from({ length: 100 }, (_, index) => row(`10.0.0.${index}`)),
+      [],
+      true,
+    );
     beats = 0;
     for (let turn = 0; turn < 40; turn++) {
-      for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) ask(count === 0 ? "192.0.2.80" : "192.0.2.99");
+      for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
+        ask(count === 0 ? "192.0.2.80" : "192.0.2.99");
+      }
       interfaces.set([eth0, { ...eth0, index: 50 + turn, name: `docker${turn}` }]);
       clockStep = 0.1;
       loop.turn();
@@ -290,7 +332,10 @@ describe("loop", () => {
     expect(facts.at(-1)).toMatchObject({ kind: "leads", sinceUnixMs: 1_700_000_000_000 });
     ask("192.0.2.80");
     loop.turn();
-    expect(heard().at(-1)).toMatchObject({ operation: ArpOperation.reply, senderHardwareAddress: other });
+    expect(heard().at(-1)).toMatchObject({
+      operation: ArpOperation.reply,
+      senderHardwareAddress: other,
+    });
   });
 
   test("a new interface gets announcements of the address, and the others don't get them again", () => {
@@ -299,7 +344,10 @@ describe("loop", () => {
     turns(loop, 100);
     const before = counters(loop).addresses[0]?.gratuitousSent;
     expect(before).toBe(ANNOUNCE_SCHEDULE_MS.length);
-    interfaces.set([eth0, { ...eth0, index: 9, name: "pod9", mac: parseMacAddress("02:00:00:00:00:99") }]);
+    interfaces.set([
+      eth0,
+      { ...eth0, index: 9, name: "pod9", mac: parseMacAddress("02:00:00:00:00:99") },
+    ]);
     turns(loop, 100);
     expect(counters(loop).addresses[0]?.gratuitousSent).toBe(2 * ANNOUNCE_SCHEDULE_MS.length);
   });
@@ -307,7 +355,9 @@ describe("loop", () => {
   test("an interface that goes while its socket is being opened counts as down", () => {
     openError = new SysError({ code: "ENODEV", syscall: "bind" });
     start();
-    expect(facts).toMatchObject([{ kind: "started", interfaces: [{ name: "eth0", usable: false, reason: "down" }] }]);
+    expect(facts).toMatchObject([
+      { kind: "started", interfaces: [{ name: "eth0", usable: false, reason: "down" }] },
+    ]);
   });
 
   test("without the right to open sockets it ends", () => {
@@ -324,7 +374,10 @@ describe("loop", () => {
     segment.setDown(socket, true);
     ask("192.0.2.80");
     loop.turn();
-    expect(counters(loop)).toMatchObject({ addresses: [{ responsesSent: 0, requestsReceived: 1 }], dropped: { sendInterfaceDown: 1 } });
+    expect(counters(loop)).toMatchObject({
+      addresses: [{ responsesSent: 0, requestsReceived: 1 }],
+      dropped: { sendInterfaceDown: 1 },
+    });
   });
 
   test("a send that the OS refuses is counted, and warned of once", () => {
@@ -339,7 +392,9 @@ describe("loop", () => {
     ask("192.0.2.80");
     ask("192.0.2.80");
     loop.turn();
-    expect(facts.filter(({ kind }) => kind === "warning")).toEqual([{ kind: "warning", event: "sendFailed", fields: { code: "EPERM", syscall: "send" } }]);
+    expect(facts.filter(({ kind }) => kind === "warning")).toEqual([
+      { kind: "warning", event: "sendFailed", fields: { code: "EPERM", syscall: "send" } },
+    ]);
     expect(counters(loop)).toMatchObject({ dropped: { sendFailed: 2 } });
   });
 
@@ -369,7 +424,10 @@ describe("loop", () => {
     messages.push({ kind: "stop", handsOver: true });
     const loop = start();
     expect(loop.turn()).toBe(false);
-    expect(facts.slice(-2)).toEqual([{ kind: "lost", address: "192.0.2.80", reason: "Stopping" }, { kind: "stopped" }]);
+    expect(facts.slice(-2)).toEqual([
+      { kind: "lost", address: "192.0.2.80", reason: "Stopping" },
+      { kind: "stopped" },
+    ]);
     expect([...poller.descriptors].toSorted()).toEqual([WAKE_FD, interfaces.fd]);
   });
 });

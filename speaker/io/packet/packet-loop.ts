@@ -1,18 +1,20 @@
 /**
- * The main loop of the packet thread. Each turn waits, passes inputs to the state machines, performs their outputs, and
- * computes the next wait. It has no timers. Everything comes in through `PacketLoopSystem`.
+ * The main loop of the packet thread. Each turn waits, passes inputs to the state machines,
+ * performs their outputs, and computes the next wait. It has no timers. Everything comes in through
+ * `PacketLoopSystem`.
  *
- * The order in a turn matters (docs/contributing/leadership.md): first messages from peers, then timeouts, then ARP and NDP.
- * So a process that was paused learns that it lost its addresses before it answers for them.
+ * The order in a turn matters (docs/contributing/leadership.md): first messages from peers, then
+ * timeouts, then ARP and NDP. So a process that was paused learns that it lost its addresses before
+ * it answers for them.
  */
 
 import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
-import type { Layer2Driver } from "./layer2-driver.ts";
-import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
-import type { PacketCounters } from "./packet-counters.ts";
 import { InterfaceSockets, type InterfaceSocketsOptions } from "./interface-sockets.ts";
+import type { Layer2Driver } from "./layer2-driver.ts";
+import type { PacketCounters } from "./packet-counters.ts";
+import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 import type { PacketThreadMessage, TableSlice } from "./table-queue.ts";
 
 /** Longest wait. A thread that shows no sign of life for much longer is stuck. */
@@ -22,13 +24,13 @@ const TABLE_BUDGET_MS = 1;
 /** How long after the last change of the table a burst counts as over. Then its memory is freed. */
 export const TRIM_AFTER_MS = 10_000;
 /**
- * If a turn starts this much too late, the process was paused. The state machines must know, because their measured times
- * include the pause.
+ * If a turn starts this much too late, the process was paused. The state machines must know,
+ * because their measured times include the pause.
  */
 export const WOKE_AFTER_MS = 100;
 /**
- * Time for reading what peers sent during a pause. Less than WOKE_AFTER_MS, so that reading a flood doesn't count as another
- * pause.
+ * Time for reading what peers sent during a pause. Less than WOKE_AFTER_MS, so that reading a flood
+ * doesn't count as another pause.
  */
 export const CATCH_UP_BUDGET_MS = 50;
 /** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
@@ -47,7 +49,10 @@ export class PacketLoop {
   /** The slice that is being read, and the position in it. */
   #slice: { readonly slice: TableSlice; position: number } | undefined;
   #isReady = false;
-  /** Messages may wait. Earlier ones didn't wake this thread, because the main thread didn't know the eventfd yet. */
+  /**
+   * Messages may wait. Earlier ones didn't wake this thread, because the main thread didn't know
+   * the eventfd yet.
+   */
   #mayHaveMessages = true;
   /** When to free memory. Undefined if nothing came since the last time. */
   #trimAt: Instant | undefined;
@@ -75,12 +80,18 @@ export class PacketLoop {
       options,
     );
     this.#answers = this.#segments.answers;
-    this.#parts = [system.bfd, system.agreement, this.#segments].filter((part) => part !== undefined);
+    this.#parts = [system.bfd, system.agreement, this.#segments].filter(
+      (part) => part !== undefined,
+    );
     system.poller.add(system.wake.fd);
     this.#elect(...this.#segments.apply("started"));
   }
 
-  /** Runs turns until it must stop. @throws SysError for errors that a retry can't fix, and any error for a bug */
+  /**
+   * Runs turns until it must stop.
+   *
+   * @throws SysError for errors that a retry can't fix, and any error for a bug
+   */
   run(): void {
     while (this.turn());
   }
@@ -119,7 +130,10 @@ export class PacketLoop {
   #waitMs(now: Instant): number {
     if (this.#slice !== undefined || this.#mayHaveMessages) return 0;
     const deadlines = [...this.#parts, this.#elector].map((part) => part.nextTimeout() ?? Infinity);
-    return Math.min(MAX_WAIT_MS, Math.max(0, Math.ceil(Math.min(...deadlines, this.#stopBy ?? Infinity) - now)));
+    return Math.min(
+      MAX_WAIT_MS,
+      Math.max(0, Math.ceil(Math.min(...deadlines, this.#stopBy ?? Infinity) - now)),
+    );
   }
 
   /** Lets a part read its sockets and do what is due. */
@@ -130,7 +144,10 @@ export class PacketLoop {
     if (isDue(part.nextTimeout(), clock.now())) this.#elect(...part.timeout(clock.now()));
   }
 
-  /** After a pause of this process, reads everything that peers sent meanwhile before it draws conclusions from silence. */
+  /**
+   * After a pause of this process, reads everything that peers sent meanwhile before it draws
+   * conclusions from silence.
+   */
   #catchUp(lagMs: number, now: Instant): void {
     if (lagMs < WOKE_AFTER_MS) return;
     this.#counters.dropped("woke");
@@ -219,8 +236,12 @@ export class PacketLoop {
   #elect(...inputs: ElectionInput[]): void {
     // The list grows during the loop: a connection that is refused at once is another input.
     for (const input of inputs) {
-      if (inputs.length > MAX_FOLLOW_UPS) throw new Error("the sockets and the election go round in circles");
-      for (const output of this.#elector.handle(input, this.#system.clock.now())) inputs.push(...this.#perform(output));
+      if (inputs.length > MAX_FOLLOW_UPS) {
+        throw new Error("the sockets and the election go round in circles");
+      }
+      for (const output of this.#elector.handle(input, this.#system.clock.now())) {
+        inputs.push(...this.#perform(output));
+      }
     }
   }
 
@@ -274,7 +295,10 @@ export class PacketLoop {
     const { clock, post } = this.#system;
     const sinceUnixMs = (taken ? undefined : this.#sinceUnixMs.get(address)) ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);
-    this.#answers.own(address, interfaces.map(({ index }) => index));
+    this.#answers.own(
+      address,
+      interfaces.map(({ index }) => index),
+    );
     post({ kind: "leads", address, sinceUnixMs, reason, interfaces });
   }
 }

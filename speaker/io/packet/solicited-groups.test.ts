@@ -1,15 +1,31 @@
 import fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
-
-import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { FakeMulticastGroups } from "../../linux/sockets/multicast-groups-fake.ts";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
+import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
-import { GROUPS_PER_BATCH, MAX_MEMBERSHIPS, RETRY_AFTER_MS, SolicitedGroups } from "./solicited-groups.ts";
+import { FakeMulticastGroups } from "../../linux/sockets/multicast-groups-fake.ts";
+import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
+import {
+  GROUPS_PER_BATCH,
+  MAX_MEMBERSHIPS,
+  RETRY_AFTER_MS,
+  SolicitedGroups,
+} from "./solicited-groups.ts";
 
-const eth0: NetworkInterface = { index: 2, name: "eth0", mac: "02:00:00:00:00:0a", usable: true, linkLocal: "fe80::a" };
-const eth1: NetworkInterface = { index: 3, name: "eth1", mac: "02:00:00:00:00:0b", usable: true, linkLocal: "fe80::b" };
+const eth0: NetworkInterface = {
+  index: 2,
+  name: "eth0",
+  mac: "02:00:00:00:00:0a",
+  usable: true,
+  linkLocal: "fe80::a",
+};
+const eth1: NetworkInterface = {
+  index: 3,
+  name: "eth1",
+  mac: "02:00:00:00:00:0b",
+  usable: true,
+  linkLocal: "fe80::b",
+};
 
 let clock: FakeClock;
 let door: FakeMulticastGroups;
@@ -19,12 +35,22 @@ beforeEach(() => {
   clock = new FakeClock();
   door = new FakeMulticastGroups([2, 3]);
   warnings = [];
-  groups = new SolicitedGroups({ clock, log: { warn: (event, fields) => warnings.push([event, fields?.["reason"]]) }, groups: door });
+  groups = new SolicitedGroups({
+    clock,
+    log: { warn: (event, fields) => warnings.push([event, fields?.["reason"]]) },
+    groups: door,
+  });
   groups.take({ kind: "started", interfaces: [eth0, eth1] });
 });
 
 function want(address: string, interfaces: readonly NetworkInterface[] = [eth0]): void {
-  groups.take({ kind: "table", upsert: [{ address, group: address, candidates: [], interfaces: interfaces.map(({ name }) => name) }], remove: [] });
+  groups.take({
+    kind: "table",
+    upsert: [
+      { address, group: address, candidates: [], interfaces: interfaces.map(({ name }) => name) },
+    ],
+    remove: [],
+  });
 }
 
 function drop(address: string): void {
@@ -59,7 +85,10 @@ test("addresses that end alike share a group until the last one goes", async () 
 });
 
 test("an interface without a link-local address joins nothing until it has one", async () => {
-  groups.take({ kind: "interfaces", interfaces: [{ index: 2, name: "eth0", mac: eth0.mac, usable: true }, eth1] });
+  groups.take({
+    kind: "interfaces",
+    interfaces: [{ index: 2, name: "eth0", mac: eth0.mac, usable: true }, eth1],
+  });
   want("fd00::1");
   expect(await members()).toEqual([]);
   groups.take({ kind: "interfaces", interfaces: [eth0, eth1] });
@@ -89,7 +118,9 @@ test("works a batch at a time, so that others have their turn", async () => {
   };
   groups = new SolicitedGroups({ clock: counting, log: { warn: () => {} }, groups: door });
   groups.take({ kind: "started", interfaces: [eth0] });
-  for (let number = 1; number <= 2 * GROUPS_PER_BATCH + 1; number++) want(`fd00::${number.toString(16)}`);
+  for (let number = 1; number <= 2 * GROUPS_PER_BATCH + 1; number++) {
+    want(`fd00::${number.toString(16)}`);
+  }
   expect(door.members()).toEqual([]);
   await members();
   expect(batches).toEqual([GROUPS_PER_BATCH, GROUPS_PER_BATCH, 1]);
@@ -108,14 +139,17 @@ test("reports each reason of the kernel for a refusal once, and tries again", as
 });
 
 test("beyond the maximum nothing is joined until something is left", async () => {
-  const address = (number: number): string => `fd00::${(number >> 16).toString(16)}:${(number & 0xffff).toString(16)}`;
+  const address = (number: number): string =>
+    `fd00::${(number >> 16).toString(16)}:${(number & 0xffff).toString(16)}`;
   for (let number = 0; number <= MAX_MEMBERSHIPS; number++) want(address(number));
   expect(await members()).toHaveLength(MAX_MEMBERSHIPS);
   expect(warnings).toEqual([["groupNotJoined", "tooMany"]]);
   drop(address(0));
   await clock.advance(RETRY_AFTER_MS);
   expect(await members()).toHaveLength(MAX_MEMBERSHIPS);
-  expect(door.members()).toContain(`2 ${formatIpAddress(solicitedNodeGroup(parseIpAddress(address(MAX_MEMBERSHIPS))))}`);
+  expect(door.members()).toContain(
+    `2 ${formatIpAddress(solicitedNodeGroup(parseIpAddress(address(MAX_MEMBERSHIPS))))}`,
+  );
 });
 
 test("whatever happens, in the end the groups are those of the table where IPv6 is", async () => {
@@ -149,7 +183,13 @@ test("whatever happens, in the end the groups are those of the table where IPv6 
           await clock.advance(5);
         }
       }
-      const wanted = [...led].flatMap(([text, facts]) => facts.filter((fact) => carrying.includes(fact)).map(({ index }) => `${index} ${formatIpAddress(solicitedNodeGroup(parseIpAddress(text)))}`));
+      const wanted = [...led].flatMap(([text, facts]) =>
+        facts
+          .filter((fact) => carrying.includes(fact))
+          .map(
+            ({ index }) => `${index} ${formatIpAddress(solicitedNodeGroup(parseIpAddress(text)))}`,
+          ),
+      );
       expect(await members()).toEqual([...new Set(wanted)].toSorted());
     }),
     { numRuns: 100 },

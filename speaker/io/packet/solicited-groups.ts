@@ -1,20 +1,22 @@
 /**
- * Joins the solicited-node multicast groups of all IPv6 addresses in the table, so that interfaces and switches let neighbor
- * solicitations through (RFC 4291 §2.7.1, RFC 4861 §7.2.1). Every node does this, because any of them can suddenly have to answer:
- * for itself, or for a node without a speaker.
+ * Joins the solicited-node multicast groups of all IPv6 addresses in the table, so that interfaces
+ * and switches let neighbor solicitations through (RFC 4291 §2.7.1, RFC 4861 §7.2.1). Every node
+ * does this, because any of them can suddenly have to answer: for itself, or for a node without a
+ * speaker.
  *
- * It reads the messages between the threads, and runs on the main thread. Joining waits for a kernel lock that can be busy while
- * interfaces change, and the packet thread must not wait. Addresses with the same last 24 bits share a group.
+ * It reads the messages between the threads, and runs on the main thread. Joining waits for a
+ * kernel lock that can be busy while interfaces change, and the packet thread must not wait.
+ * Addresses with the same last 24 bits share a group.
  */
 
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import type { GroupMembership, MulticastGroups } from "../../linux/sockets/multicast-groups.ts";
-import { SysError } from "../../linux/sys-error.ts";
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import type { GroupMembership, MulticastGroups } from "../../linux/sockets/multicast-groups.ts";
+import { SysError } from "../../linux/sys-error.ts";
+import { solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
 
 export interface SolicitedGroupsOptions {
@@ -26,8 +28,8 @@ export interface SolicitedGroupsOptions {
 /** Groups joined or left in one batch, before other work can run. */
 export const GROUPS_PER_BATCH = 64;
 /**
- * Most memberships of this node, counted for each interface. Further addresses are still announced and answered if the
- * network delivers the questions.
+ * Most memberships of this node, counted for each interface. Further addresses are still announced
+ * and answered if the network delivers the questions.
  */
 export const MAX_MEMBERSHIPS = 32_768;
 /** Time before failed attempts are repeated. */
@@ -41,7 +43,14 @@ interface Membership extends GroupMembership {
 export class SolicitedGroups {
   readonly #options: SolicitedGroupsOptions;
   /** By address: its group, also as text, and the interfaces that may announce it. */
-  readonly #needed = new Map<string, { readonly group: IpAddress; readonly text: string; readonly interfaces: AddressRow["interfaces"] }>();
+  readonly #needed = new Map<
+    string,
+    {
+      readonly group: IpAddress;
+      readonly text: string;
+      readonly interfaces: AddressRow["interfaces"];
+    }
+  >();
   /** Interfaces that carry IPv6. The others can't join. */
   #carrying: readonly NetworkInterface[] = [];
   readonly #joined = new Map<string, Membership>();
@@ -66,10 +75,17 @@ export class SolicitedGroups {
       const removed = message.remove.filter((address) => this.#needed.delete(address));
       if (rows.length + removed.length === 0) return;
     } else if (message.kind === "started" || message.kind === "interfaces") {
-      this.#carrying = message.interfaces.filter(({ usable, linkLocal }) => usable && linkLocal !== undefined);
-      // Even if the interface is back before the next batch, it may be another one with the same index.
-      this.#leaveAll(({ interfaceIndex }) => !this.#carrying.some(({ index }) => index === interfaceIndex));
-    } else return;
+      this.#carrying = message.interfaces.filter(
+        ({ usable, linkLocal }) => usable && linkLocal !== undefined,
+      );
+      // Even if the interface is back before the next batch, it may be another one with the same
+      // index.
+      this.#leaveAll(
+        ({ interfaceIndex }) => !this.#carrying.some(({ index }) => index === interfaceIndex),
+      );
+    } else {
+      return;
+    }
     this.#toJoin = undefined;
     this.#plan();
   }
@@ -94,7 +110,9 @@ export class SolicitedGroups {
     const toJoin = (this.#toJoin ??= this.#compare());
     const leaving = this.#toLeave.splice(0, GROUPS_PER_BATCH);
     for (const membership of leaving) this.#options.groups.leave(membership);
-    for (const membership of toJoin.splice(0, GROUPS_PER_BATCH - leaving.length)) this.#join(membership);
+    for (const membership of toJoin.splice(0, GROUPS_PER_BATCH - leaving.length)) {
+      this.#join(membership);
+    }
     if (this.#toLeave.length > 0 || toJoin.length > 0) this.#plan();
   }
 
@@ -104,11 +122,15 @@ export class SolicitedGroups {
     for (const { index: interfaceIndex, name } of this.#carrying) {
       for (const { group, text, interfaces } of this.#needed.values()) {
         const key = `${interfaceIndex} ${text}`;
-        if (interfaces === "all" || interfaces.includes(name)) needed.set(key, { key, interfaceIndex, group });
+        if (interfaces === "all" || interfaces.includes(name)) {
+          needed.set(key, { key, interfaceIndex, group });
+        }
       }
     }
     this.#leaveAll(({ key }) => !needed.has(key));
-    return [...needed.values()].filter(({ key }) => !this.#joined.has(key) && !this.#failed.has(key));
+    return [...needed.values()].filter(
+      ({ key }) => !this.#joined.has(key) && !this.#failed.has(key),
+    );
   }
 
   #join(membership: Membership): void {
@@ -126,7 +148,12 @@ export class SolicitedGroups {
   #fail({ key, group, interfaceIndex }: Membership, reason: string): void {
     if (!this.#warnedOf.has(reason)) {
       this.#warnedOf.add(reason);
-      this.#options.log.warn("groupNotJoined", { msg: "Couldn't join a multicast group, so an IPv6 address can be unreachable on this interface; trying again", group: formatIpAddress(group), interfaceIndex, reason });
+      this.#options.log.warn("groupNotJoined", {
+        msg: "Couldn't join a multicast group, so an IPv6 address can be unreachable on this interface; trying again",
+        group: formatIpAddress(group),
+        interfaceIndex,
+        reason,
+      });
     }
     if (this.#failed.size === 0) {
       this.#options.clock.after(RETRY_AFTER_MS, () => {

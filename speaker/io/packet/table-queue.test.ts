@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
 import { MAX_ROWS_PER_SLICE, MAX_SLICES_UNDER_WAY, TableQueue } from "./table-queue.ts";
 
@@ -30,13 +29,19 @@ describe("table queue", () => {
     }
     for (let count = 0; count < MAX_SLICES_UNDER_WAY; count++) queue.taken();
     const slice = queue.take();
-    expect(slice?.upsert.map(({ candidates }) => candidates[0]?.score)).toEqual([991, 992, 993, 994, 995, 996, 997, 998, 999, 1000]);
+    expect(slice?.upsert.map(({ candidates }) => candidates[0]?.score)).toEqual([
+      991, 992, 993, 994, 995, 996, 997, 998, 999, 1000,
+    ]);
     expect(slice?.isLast).toBe(true);
   });
 
   test("whatever the changes and the pace, the thread ends with main's table, in small slices", () => {
     const address = fc.integer({ min: 0, max: 400 }).map(String);
-    const change = fc.record({ upsert: fc.uniqueArray(address, { maxLength: 300 }), remove: fc.uniqueArray(address, { maxLength: 50 }), pace: fc.nat({ max: 4 }) });
+    const change = fc.record({
+      upsert: fc.uniqueArray(address, { maxLength: 300 }),
+      remove: fc.uniqueArray(address, { maxLength: 50 }),
+      pace: fc.nat({ max: 4 }),
+    });
     fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 12 }), (changes) => {
         const queue = new TableQueue();
@@ -47,16 +52,24 @@ describe("table queue", () => {
           for (let index = 0; index < count; index++) {
             const slice = queue.take();
             if (slice === undefined) return;
-            expect(slice.upsert.length + slice.remove.length).toBeLessThanOrEqual(MAX_ROWS_PER_SLICE);
+            expect(slice.upsert.length + slice.remove.length).toBeLessThanOrEqual(
+              MAX_ROWS_PER_SLICE,
+            );
             for (const gone of slice.remove) thread.delete(gone);
-            for (const { address: key, candidates } of slice.upsert) thread.set(key, candidates[0]?.score ?? 0);
+            for (const { address: key, candidates } of slice.upsert) {
+              thread.set(key, candidates[0]?.score ?? 0);
+            }
             isComplete = slice.isLast;
             queue.taken();
           }
         };
         for (const [score, { upsert, remove, pace }] of changes.entries()) {
           const removed = remove.filter((key) => !upsert.includes(key));
-          queue.push({ kind: "table", upsert: upsert.map((key) => row(key, score)), remove: removed });
+          queue.push({
+            kind: "table",
+            upsert: upsert.map((key) => row(key, score)),
+            remove: removed,
+          });
           for (const key of removed) main.delete(key);
           for (const key of upsert) main.set(key, score);
           take(pace);

@@ -1,6 +1,7 @@
 /**
- * Sends the table from the main thread to the packet thread, in slices that are small enough to read between two packets. If
- * the thread is behind, changes are merged, so at most one row per address waits.
+ * Sends the table from the main thread to the packet thread, in slices that are small enough to
+ * read between two packets. If the thread is behind, changes are merged, so at most one row per
+ * address waits.
  */
 
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
@@ -25,7 +26,10 @@ export const MAX_SLICES_UNDER_WAY = 8;
 export class TableQueue {
   /** What is still to be sent: a row, or undefined for a removal. Sent in order of insertion. */
   readonly #waiting = new Map<string, AddressRow | undefined>();
-  /** True if a change isn't completely sent. The first table can be empty, and the thread must still know that it has it. */
+  /**
+   * True if a change isn't completely sent. The first table can be empty, and the thread must still
+   * know that it has it.
+   */
   #hasNews = false;
   #underWay = 0;
 

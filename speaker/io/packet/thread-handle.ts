@@ -1,19 +1,21 @@
 /**
- * The main thread's side of the packet thread. Starts it, sends it the table, receives its facts, and checks that it is
- * alive.
+ * The main thread's side of the packet thread. Starts it, sends it the table, receives its facts,
+ * and checks that it is alive.
  */
 
-import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
-import type { MessagePort } from "node:worker_threads";
-
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  Worker,
+} from "node:worker_threads";
 import { systemClock } from "../../../lib/runtime/clock.ts";
 import { Heartbeat } from "../../linux/heartbeat.ts";
 import { closeWakeFd, wake } from "../../linux/wake.ts";
 import type { MembershipSettings } from "../../membership-settings.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
+import { type PacketThreadMessage, TableQueue } from "./table-queue.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
-import { TableQueue } from "./table-queue.ts";
-import type { PacketThreadMessage } from "./table-queue.ts";
 
 /** What the thread gets when it starts. */
 export interface PacketThreadData {
@@ -45,13 +47,19 @@ export interface PacketThreadOptions {
 
 export interface PacketThreadHandle {
   /**
-   * Sends a message, in order. If the thread is behind, changes of the table are merged, so at most one row per address
-   * waits.
+   * Sends a message, in order. If the thread is behind, changes of the table are merged, so at most
+   * one row per address waits.
    */
   send(message: ToPacketThread): void;
-  /** Milliseconds since the thread last showed that it is alive. More than about a second means that it is stuck. */
+  /**
+   * Milliseconds since the thread last showed that it is alive. More than about a second means that
+   * it is stuck.
+   */
   lastTurnAgoMs(): number;
-  /** Stops the thread, by force if it hasn't ended after STOP_TIMEOUT_MS. Facts still arrive until it ended. */
+  /**
+   * Stops the thread, by force if it hasn't ended after STOP_TIMEOUT_MS. Facts still arrive until
+   * it ended.
+   */
   stop(options: { readonly handsOver: boolean }): Promise<void>;
 }
 
@@ -59,8 +67,8 @@ export interface PacketThreadHandle {
 const STOP_TIMEOUT_MS = STOP_STEPS_MS.leave + STOP_STEPS_MS.thread;
 
 /**
- * Memory for young objects. Few objects live long here, and a larger space would stay large after a burst.
- * bench/arp-latency.ts and bench/memory.ts measure with this value.
+ * Memory for young objects. Few objects live long here, and a larger space would stay large after a
+ * burst. bench/arp-latency.ts and bench/memory.ts measure with this value.
  */
 const YOUNG_GENERATION_MB = 4;
 
@@ -115,7 +123,11 @@ export function startPacketThread(options: PacketThreadOptions): PacketThreadHan
       if (fd !== undefined) closeWakeFd(fd);
       messages.port1.close();
       // Facts that are still on their way come first.
-      for (let left = receiveMessageOnPort(facts.port1); left !== undefined; left = receiveMessageOnPort(facts.port1)) {
+      for (
+        let left = receiveMessageOnPort(facts.port1);
+        left !== undefined;
+        left = receiveMessageOnPort(facts.port1)
+      ) {
         hear(left.message as PacketThreadAnswer);
       }
       facts.port1.close();

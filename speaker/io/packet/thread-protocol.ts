@@ -1,20 +1,30 @@
-/**
- * The messages between the main thread and the packet thread. The packet thread doesn't know Kubernetes. It gets tables (an
- * address, its candidates with scores, its interfaces) and answers with facts (this node has had this address since a time,
- * for a reason).
- */
-import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import type { BfdCounters, BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
 import type { AddressRow, LeadReason } from "../../election/claims/claims-protocol.ts";
+/**
+ * The messages between the main thread and the packet thread. The packet thread doesn't know
+ * Kubernetes. It gets tables (an address, its candidates with scores, its interfaces) and answers
+ * with facts (this node has had this address since a time, for a reason).
+ */
+import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 
 export type ToPacketThread =
   /** A change of the table. */
-  | { readonly kind: "table"; readonly upsert: readonly AddressRow[]; readonly remove: readonly string[] }
-  /** Data for the election. Each message replaces the previous one. With `stop`, the thread ends, and answers `stopped`. */
+  | {
+      readonly kind: "table";
+      readonly upsert: readonly AddressRow[];
+      readonly remove: readonly string[];
+    }
+  /**
+   * Data for the election. Each message replaces the previous one. With `stop`, the thread ends,
+   * and answers `stopped`.
+   */
   | Extract<ElectionInput, { kind: "peers" | "fresh" | "notReady" | "stop" }>
   /** The default gateways of this node, best first. They show whether the network works. */
-  | { readonly kind: "gateways"; readonly gateways: readonly { readonly address: string; readonly interfaceName: string }[] }
+  | {
+      readonly kind: "gateways";
+      readonly gateways: readonly { readonly address: string; readonly interfaceName: string }[];
+    }
   /** All routers to watch with BFD from now on. */
   | { readonly kind: "bfdPeers"; readonly peers: readonly BfdPeer[] }
   /** Asks for a `counters` fact. */
@@ -31,15 +41,49 @@ export interface AddressCounters {
 export type FromPacketThread =
   | { readonly kind: "started"; readonly interfaces: readonly NetworkInterface[] }
   /** This node now announces the address. `interfaces` are those on which it answers. */
-  | { readonly kind: "leads"; readonly address: string; readonly sinceUnixMs: number; readonly reason: LeadReason; readonly interfaces: readonly NetworkInterface[] }
-  /** `blocked`: this node would announce the address, but none of the wanted interfaces is usable here. */
-  | Extract<ElectionOutput, { kind: "blocked" | "lost" | "inUse" | "handingOver" | "settled" | "unreachable" | "nodeDead" | "member" }>
-  /** A BFD session has changed. `isFailure`: it was up, and the path to the router or the router itself failed. */
+  | {
+      readonly kind: "leads";
+      readonly address: string;
+      readonly sinceUnixMs: number;
+      readonly reason: LeadReason;
+      readonly interfaces: readonly NetworkInterface[];
+    }
+  /**
+   * `blocked`: this node would announce the address, but none of the wanted interfaces is usable
+   * here.
+   */
+  | Extract<
+      ElectionOutput,
+      {
+        kind:
+          | "blocked"
+          | "lost"
+          | "inUse"
+          | "handingOver"
+          | "settled"
+          | "unreachable"
+          | "nodeDead"
+          | "member";
+      }
+    >
+  /**
+   * A BFD session has changed. `isFailure`: it was up, and the path to the router or the router
+   * itself failed.
+   */
   | { readonly kind: "bfd"; readonly session: BfdReport; readonly isFailure: boolean }
   | { readonly kind: "interfaces"; readonly interfaces: readonly NetworkInterface[] }
   /** The thread has read all changes of the table that were sent. */
   | { readonly kind: "tableApplied" }
-  | { readonly kind: "counters"; readonly addresses: readonly AddressCounters[]; readonly dropped: Readonly<Record<string, number>>; readonly loopLagMaxMs: number; readonly bfd: readonly BfdCounters[] }
-  | { readonly kind: "warning"; readonly event: string; readonly fields: Readonly<Record<string, string | number>> }
+  | {
+      readonly kind: "counters";
+      readonly addresses: readonly AddressCounters[];
+      readonly dropped: Readonly<Record<string, number>>;
+      readonly loopLagMaxMs: number;
+      readonly bfd: readonly BfdCounters[];
+    }
+  | {
+      readonly kind: "warning";
+      readonly event: string;
+      readonly fields: Readonly<Record<string, string | number>>;
+    }
   | { readonly kind: "stopped" };
-

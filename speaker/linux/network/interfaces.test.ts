@@ -1,12 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-
-import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
-import type { VethPair } from "../../../test/netns/veth-pair.ts";
-import { FakeInterfaceMonitor } from "./interfaces-fake.ts";
-import { watchInterfaces } from "./interfaces.ts";
-import type { InterfaceMonitor, Link } from "./interfaces.ts";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { makeVethPair, type VethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
+import { FakeInterfaceMonitor } from "./interfaces-fake.ts";
+import { type InterfaceMonitor, type Link, watchInterfaces } from "./interfaces.ts";
 
 /** A host with one interface, eth0, and a way to change it. */
 interface Subject {
@@ -56,7 +53,8 @@ function suite(open: () => Subject): void {
   });
 
   test("sees addresses of both families come and go, in the order in which they came", async () => {
-    const addresses = (): string[] => (eth0()?.addresses ?? []).map(({ address, prefixLength }) => `${address}/${prefixLength}`);
+    const addresses = (): string[] =>
+      (eth0()?.addresses ?? []).map(({ address, prefixLength }) => `${address}/${prefixLength}`);
     expect(addresses()).toEqual([]);
     subject.setAddressThere("fe80::1:1/64", true);
     await until(() => expect(addresses()).toEqual(["fe80::1:1/64"]));
@@ -86,12 +84,28 @@ function suite(open: () => Subject): void {
 
 describe("interfaces, fake", () => {
   suite(() => {
-    let link = { index: 2, name: "eth0", up: true, carrier: true, broadcast: true, noArp: false, mac: "02:00:00:00:00:0a" } as Link;
+    let link = {
+      index: 2,
+      name: "eth0",
+      up: true,
+      carrier: true,
+      broadcast: true,
+      noArp: false,
+      mac: "02:00:00:00:00:0a",
+    } as Link;
     const monitor = new FakeInterfaceMonitor([link]);
     const texts = new Set<string>();
     const change = (fields: Partial<Link>): void => {
       link = { ...link, ...fields };
-      monitor.set([{ ...link, addresses: [...texts].map((text) => ({ address: text.split("/")[0] ?? "", prefixLength: Number(text.split("/")[1]) })) }]);
+      monitor.set([
+        {
+          ...link,
+          addresses: [...texts].map((text) => ({
+            address: text.split("/")[0] ?? "",
+            prefixLength: Number(text.split("/")[1]),
+          })),
+        },
+      ]);
     };
     return {
       monitor,
@@ -109,92 +123,135 @@ describe("interfaces, fake", () => {
 });
 
 const why = whyNoNamespaces();
-describe.skipIf(why !== undefined)(`interfaces, real${why === undefined ? "" : ` (${why})`}`, () => {
-  let pair: VethPair;
-  let monitor: InterfaceMonitor;
-  const open = (): Subject => {
-    pair = makeVethPair("links");
-    // Otherwise, the kernel gives eth0 a link-local address at some point.
-    pair.ip(pair.speaker, "link", "set", "eth0", "addrgenmode", "none");
-    pair.ip(pair.speaker, "-6", "address", "flush", "dev", "eth0");
-    monitor = inNetworkNamespace(pair.speaker, watchInterfaces);
-    // The setup can still cause changes, such as a late link. The tests ignore them.
-    const poller = createPoller();
-    poller.add(monitor.fd);
-    while (poller.wait(50).length > 0) monitor.update();
-    return {
-      monitor,
-      setUp: (isUp) => pair.ip(pair.speaker, "link", "set", "eth0", isUp ? "up" : "down"),
-      setAddress: (mac) => pair.ip(pair.speaker, "link", "set", "eth0", "address", mac),
-      setAddressThere: (text, isThere) => pair.ip(pair.speaker, "address", isThere ? "add" : "delete", text, "dev", "eth0", ...(isThere && text.includes(":") ? ["nodad"] : [])),
-      remove: () => pair.ip(pair.speaker, "link", "delete", "eth0"),
-      close() {
-        monitor.close();
-        pair.remove();
-      },
+describe.skipIf(why !== undefined)(
+  `interfaces, real${why === undefined ? "" : ` (${why})`}`,
+  () => {
+    let pair: VethPair;
+    let monitor: InterfaceMonitor;
+    const open = (): Subject => {
+      pair = makeVethPair("links");
+      // Otherwise, the kernel gives eth0 a link-local address at some point.
+      pair.ip(pair.speaker, "link", "set", "eth0", "addrgenmode", "none");
+      pair.ip(pair.speaker, "-6", "address", "flush", "dev", "eth0");
+      monitor = inNetworkNamespace(pair.speaker, watchInterfaces);
+      // The setup can still cause changes, such as a late link. The tests ignore them.
+      const poller = createPoller();
+      poller.add(monitor.fd);
+      while (poller.wait(50).length > 0) monitor.update();
+      return {
+        monitor,
+        setUp: (isUp) => pair.ip(pair.speaker, "link", "set", "eth0", isUp ? "up" : "down"),
+        setAddress: (mac) => pair.ip(pair.speaker, "link", "set", "eth0", "address", mac),
+        setAddressThere: (text, isThere) =>
+          pair.ip(
+            pair.speaker,
+            "address",
+            isThere ? "add" : "delete",
+            text,
+            "dev",
+            "eth0",
+            ...(isThere && text.includes(":") ? ["nodad"] : []),
+          ),
+        remove: () => pair.ip(pair.speaker, "link", "delete", "eth0"),
+        close() {
+          monitor.close();
+          pair.remove();
+        },
+      };
     };
-  };
-  describe("as any", () => suite(open));
+    describe("as any", () => suite(open));
 
-  test("a link that was down and is up again shows both", () => {
-    const { setUp, close } = open();
-    try {
-      setUp(false);
-      setUp(true);
-      const seen: (boolean | undefined)[] = [];
-      while (monitor.update()) seen.push(monitor.links().find(({ name }) => name === "eth0")?.up);
-      expect(seen[0]).toBe(false);
-      expect(seen.at(-1)).toBe(true);
-    } finally {
-      close();
-    }
-  });
+    test("a link that was down and is up again shows both", () => {
+      const { setUp, close } = open();
+      try {
+        setUp(false);
+        setUp(true);
+        const seen: (boolean | undefined)[] = [];
+        while (monitor.update()) seen.push(monitor.links().find(({ name }) => name === "eth0")?.up);
+        expect(seen[0]).toBe(false);
+        expect(seen.at(-1)).toBe(true);
+      } finally {
+        close();
+      }
+    });
 
-  test("a link that was removed and made again under the same index shows both", () => {
-    const { close } = open();
-    const make = (): void => pair.ip(pair.speaker, "link", "add", "again0", "index", "77", "address", "02:00:00:00:00:77", "up", "type", "bridge");
-    try {
-      make();
-      while (monitor.update());
-      pair.ip(pair.speaker, "link", "delete", "again0");
-      make();
-      const seen: boolean[] = [];
-      while (monitor.update()) seen.push(monitor.links().some(({ index }) => index === 77));
-      expect(seen).toContain(false);
-      expect(seen.at(-1)).toBe(true);
-    } finally {
-      close();
-    }
-  });
+    test("a link that was removed and made again under the same index shows both", () => {
+      const { close } = open();
+      const make = (): void =>
+        pair.ip(
+          pair.speaker,
+          "link",
+          "add",
+          "again0",
+          "index",
+          "77",
+          "address",
+          "02:00:00:00:00:77",
+          "up",
+          "type",
+          "bridge",
+        );
+      try {
+        make();
+        while (monitor.update());
+        pair.ip(pair.speaker, "link", "delete", "again0");
+        make();
+        const seen: boolean[] = [];
+        while (monitor.update()) seen.push(monitor.links().some(({ index }) => index === 77));
+        expect(seen).toContain(false);
+        expect(seen.at(-1)).toBe(true);
+      } finally {
+        close();
+      }
+    });
 
-  test("knows no addresses of interfaces without ARP, because kube-proxy adds thousands to one", () => {
-    const { close } = open();
-    try {
-      pair.ip(pair.speaker, "link", "add", "ipvs0", "arp", "off", "type", "veth", "peer", "name", "ipvs1");
-      for (let last = 1; last < 50; last++) pair.ip(pair.speaker, "address", "add", `10.10.0.${last}/32`, "dev", "ipvs0");
-      monitor.refresh();
-      expect(monitor.links().find(({ name }) => name === "ipvs0")?.addresses).toBeUndefined();
-    } finally {
-      close();
-    }
-  });
+    test("knows no addresses of interfaces without ARP, because kube-proxy adds thousands to one", () => {
+      const { close } = open();
+      try {
+        pair.ip(
+          pair.speaker,
+          "link",
+          "add",
+          "ipvs0",
+          "arp",
+          "off",
+          "type",
+          "veth",
+          "peer",
+          "name",
+          "ipvs1",
+        );
+        for (let last = 1; last < 50; last++) {
+          pair.ip(pair.speaker, "address", "add", `10.10.0.${last}/32`, "dev", "ipvs0");
+        }
+        monitor.refresh();
+        expect(monitor.links().find(({ name }) => name === "ipvs0")?.addresses).toBeUndefined();
+      } finally {
+        close();
+      }
+    });
 
-  test("a long dump comes whole, and a bridge port is enslaved until it leaves", () => {
-    const { close } = open();
-    try {
-      for (let index = 0; index < 40; index++) pair.ip(pair.speaker, "link", "add", `br${index}`, "type", "bridge");
-      const second = inNetworkNamespace(pair.speaker, watchInterfaces);
-      expect(second.links().filter(({ name }) => name.startsWith("br"))).toHaveLength(40);
-      second.close();
-      pair.ip(pair.speaker, "link", "set", "eth0", "master", "br0");
-      while (monitor.update());
-      const links = monitor.links();
-      expect(links.find(({ name }) => name === "eth0")?.master).toBe(links.find(({ name }) => name === "br0")?.index);
-      pair.ip(pair.speaker, "link", "set", "eth0", "nomaster");
-      while (monitor.update());
-      expect(monitor.links().find(({ name }) => name === "eth0")?.master).toBeUndefined();
-    } finally {
-      close();
-    }
-  });
-});
+    test("a long dump comes whole, and a bridge port is enslaved until it leaves", () => {
+      const { close } = open();
+      try {
+        for (let index = 0; index < 40; index++) {
+          pair.ip(pair.speaker, "link", "add", `br${index}`, "type", "bridge");
+        }
+        const second = inNetworkNamespace(pair.speaker, watchInterfaces);
+        expect(second.links().filter(({ name }) => name.startsWith("br"))).toHaveLength(40);
+        second.close();
+        pair.ip(pair.speaker, "link", "set", "eth0", "master", "br0");
+        while (monitor.update());
+        const links = monitor.links();
+        expect(links.find(({ name }) => name === "eth0")?.master).toBe(
+          links.find(({ name }) => name === "br0")?.index,
+        );
+        pair.ip(pair.speaker, "link", "set", "eth0", "nomaster");
+        while (monitor.update());
+        expect(monitor.links().find(({ name }) => name === "eth0")?.master).toBeUndefined();
+      } finally {
+        close();
+      }
+    });
+  },
+);

@@ -1,22 +1,53 @@
 /**
- * The host's interfaces and their addresses. Changes arrive as netlink events. The fake for tests is `interfaces-fake.ts`.
+ * The host's interfaces and their addresses. Changes arrive as netlink events. The fake for tests
+ * is `interfaces-fake.ts`.
  */
 
-import { bindRoute, close, hostByteOrder, openRouteDescriptor, PollSet, receive, sendToKernel, setReceiveBuffer } from "../libc.ts";
-import { decodeNetlinkMessages, encodeAddressDumpRequest, encodeLinkDumpRequest, IPV4_ADDRESS_GROUP, IPV6_ADDRESS_GROUP, LINK_GROUP } from "./netlink-message.ts";
-import type { InterfaceAddress, Link, LinkAddress, NetlinkMessage } from "./netlink-message.ts";
+import {
+  bindRoute,
+  close,
+  hostByteOrder,
+  openRouteDescriptor,
+  PollSet,
+  receive,
+  sendToKernel,
+  setReceiveBuffer,
+} from "../libc.ts";
 import { SysError } from "../sys-error.ts";
+import {
+  decodeNetlinkMessages,
+  encodeAddressDumpRequest,
+  encodeLinkDumpRequest,
+  type InterfaceAddress,
+  IPV4_ADDRESS_GROUP,
+  IPV6_ADDRESS_GROUP,
+  type Link,
+  LINK_GROUP,
+  type LinkAddress,
+  type NetlinkMessage,
+} from "./netlink-message.ts";
 
 export type { Link } from "./netlink-message.ts";
 
 export interface InterfaceMonitor {
   /** The file descriptor to wait for. It's readable when something changed. */
   readonly fd: number;
-  /** All interfaces, by index. Those without ARP have no addresses here, because kube-proxy can add thousands to them. */
+  /**
+   * All interfaces, by index. Those without ARP have no addresses here, because kube-proxy can add
+   * thousands to them.
+   */
   links(): readonly Link[];
-  /** Processes a limited number of waiting messages. True if an interface may have changed. @throws SysError */
+  /**
+   * Processes a limited number of waiting messages. True if an interface may have changed.
+   *
+   * @throws SysError
+   */
   update(): boolean;
-  /** Reads everything again. @throws SysError ETIMEDOUT after 5 s */
+  /**
+   * Reads everything again.
+   *
+   * @throws SysError ETIMEDOUT after 5 s
+   */
   refresh(): void;
   close(): void;
 }
@@ -34,6 +65,7 @@ const MAX_DUMPS = 3;
 
 /**
  * Starts the monitor, and reads all interfaces before it returns.
+ *
  * @throws SysError when netlink isn't available, ETIMEDOUT when the first dump takes over 5 s.
  */
 export function watchInterfaces(): InterfaceMonitor {
@@ -70,17 +102,19 @@ class RouteMonitor implements InterfaceMonitor {
   }
 
   links(): readonly Link[] {
-    return [...this.#links.values()].sort((a, b) => a.index - b.index).map((link) => {
-      const addresses = this.#addresses.get(link.index);
-      return addresses === undefined ? link : { ...link, addresses: [...addresses.values()] };
-    });
+    return [...this.#links.values()]
+      .sort((a, b) => a.index - b.index)
+      .map((link) => {
+        const addresses = this.#addresses.get(link.index);
+        return addresses === undefined ? link : { ...link, addresses: [...addresses.values()] };
+      });
   }
 
   update(): boolean {
     let changed = false;
     this.#wentDown = false;
-    // A link that went down can be back in the next message. The caller must see it down in between, because its neighbors and
-    // switches have forgotten its addresses.
+    // A link that went down can be back in the next message. The caller must see it down in
+    // between, because its neighbors and switches have forgotten its addresses.
     for (let count = 0; count < MAX_DATAGRAMS_PER_UPDATE && !this.#wentDown; count++) {
       const messages = this.#receive();
       if (messages === undefined) break;
@@ -106,13 +140,18 @@ class RouteMonitor implements InterfaceMonitor {
     this.#open = false;
   }
 
-  /** Requests a list, and waits until it's complete. Events that arrive meanwhile are newer than the parts before them. */
+  /**
+   * Requests a list, and waits until it's complete. Events that arrive meanwhile are newer than the
+   * parts before them.
+   */
   #dump(request: typeof encodeLinkDumpRequest): void {
     this.#sequence += 1;
     this.#isDumping = true;
     sendToKernel(this.fd, request(this.#sequence, hostByteOrder));
     while (this.#isDumping) {
-      if (this.#waiting.wait(DUMP_TIMEOUT_MS).length === 0) throw new SysError({ code: "ETIMEDOUT", syscall: "recv", detail: "netlink dump" });
+      if (this.#waiting.wait(DUMP_TIMEOUT_MS).length === 0) {
+        throw new SysError({ code: "ETIMEDOUT", syscall: "recv", detail: "netlink dump" });
+      }
       for (const message of this.#receive() ?? []) this.#apply(message);
     }
   }
@@ -121,7 +160,13 @@ class RouteMonitor implements InterfaceMonitor {
   #receive(): readonly NetlinkMessage[] | undefined {
     try {
       const length = receive(this.fd, this.#buffer);
-      return length === undefined ? undefined : decodeNetlinkMessages(this.#buffer.subarray(0, length), hostByteOrder, (index) => this.#links.get(index)?.noArp === true);
+      return length === undefined
+        ? undefined
+        : decodeNetlinkMessages(
+            this.#buffer.subarray(0, length),
+            hostByteOrder,
+            (index) => this.#links.get(index)?.noArp === true,
+          );
     } catch (error) {
       if (!(error instanceof SysError) || error.code !== "ENOBUFS") throw error;
       // The kernel dropped events because its queue was full.
@@ -154,12 +199,17 @@ class RouteMonitor implements InterfaceMonitor {
         this.#isStale = true;
         return false;
       case "error":
-        if (message.errno !== 0) throw new SysError({ code: `E${message.errno}`, syscall: "netlink", detail: "dump" });
+        if (message.errno !== 0) {
+          throw new SysError({ code: `E${message.errno}`, syscall: "netlink", detail: "dump" });
+        }
         return false;
     }
   }
 
-  #applyAddress(kind: "address" | "addressRemoved", { interfaceIndex, address, prefixLength }: InterfaceAddress): boolean {
+  #applyAddress(
+    kind: "address" | "addressRemoved",
+    { interfaceIndex, address, prefixLength }: InterfaceAddress,
+  ): boolean {
     const known = this.#addresses.get(interfaceIndex) ?? new Map<string, LinkAddress>();
     const key = `${address}/${prefixLength}`;
     if (kind === "addressRemoved") return known.delete(key);

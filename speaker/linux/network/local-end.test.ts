@@ -4,7 +4,17 @@ import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts"
 import { findLocalEnd } from "./local-end.ts";
 
 function on(internal: boolean, ...cidrs: string[]): NetworkInterfaceInfo[] {
-  return cidrs.map((cidr) => ({ address: cidr.split("/", 1).join(), cidr, netmask: "", mac: "", internal, ...(cidr.includes(":") ? { family: "IPv6", scopeid: 0 } : { family: "IPv4" }) }) as NetworkInterfaceInfo);
+  return cidrs.map(
+    (cidr) =>
+      ({
+        address: cidr.split("/", 1).join(),
+        cidr,
+        netmask: "",
+        mac: "",
+        internal,
+        ...(cidr.includes(":") ? { family: "IPv6", scopeid: 0 } : { family: "IPv4" }),
+      }) as NetworkInterfaceInfo,
+  );
 }
 
 const lo = on(true, "127.0.0.1/8", "::1/128", "10.9.9.9/32");
@@ -16,20 +26,38 @@ it.each([
   ["an IPv6 session", "fd00::2", "fd00::1", "10.0.0.2 fd00::2"],
   ["a router several hops away", "10.0.0.2", "192.0.2.1", "10.0.0.2 fd00::2"],
   ["an IPv4 address on lo", "10.9.9.9", "10.0.0.1", "10.9.9.9 fd00::2"],
-  ["an IPv4 address on lo, and a router several hops away", "10.9.9.9", "192.0.2.1", "10.9.9.9 none"],
+  [
+    "an IPv4 address on lo, and a router several hops away",
+    "10.9.9.9",
+    "192.0.2.1",
+    "10.9.9.9 none",
+  ],
   ["a router without an address", "fe80::2%eth1", "fe80::1%eth1", "10.1.0.2 fe80::2"],
-  ["an interface that only has a link-local IPv6 address", "10.1.0.2", "10.1.0.1", "10.1.0.2 fe80::2"],
+  [
+    "an interface that only has a link-local IPv6 address",
+    "10.1.0.2",
+    "10.1.0.1",
+    "10.1.0.2 fe80::2",
+  ],
   ["an address that no interface has", "10.0.0.99", "10.0.0.1", "10.0.0.99 fd00::2"],
 ])("finds the next hops for %s", (_what, own, router, expected) => {
-  const { addresses: { IPv4, IPv6 } } = findLocalEnd(own, router, { lo, eth0, eth1 }) ?? { addresses: {} };
-  expect([IPv4, IPv6].map((address) => (address === undefined ? "none" : formatIpAddress(address))).join(" ")).toBe(expected);
+  const {
+    addresses: { IPv4, IPv6 },
+  } = findLocalEnd(own, router, { lo, eth0, eth1 }) ?? { addresses: {} };
+  expect(
+    [IPv4, IPv6]
+      .map((address) => (address === undefined ? "none" : formatIpAddress(address)))
+      .join(" "),
+  ).toBe(expected);
 });
 
 it("keeps the next hop while the node has it, whatever address comes first", () => {
   const before = findLocalEnd("10.0.0.2", "10.0.0.1", { eth0 });
   const more = on(false, "10.0.0.2/24", "fd00::3/64", "fe80::2/64", "fd00::2/64");
   expect(findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more }, before)).toEqual(before);
-  expect(findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more.slice(0, 3) }, before)?.addresses.IPv6).toEqual(parseIpAddress("fd00::3"));
+  expect(
+    findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more.slice(0, 3) }, before)?.addresses.IPv6,
+  ).toEqual(parseIpAddress("fd00::3"));
 });
 
 it("finds none while the interface is down", () => {

@@ -1,10 +1,21 @@
-/** Finds the addresses of this node that a router can send packets to: the next hops of BGP routes. Pure. */
+/**
+ * Finds the addresses of this node that a router can send packets to: the next hops of BGP routes.
+ * Pure.
+ */
 
 import type { networkInterfaces } from "node:os";
+import {
+  parseCidr,
+  parseIpAddress,
+  rangeContains,
+  type IpAddress,
+  type IpFamily,
+} from "../../../lib/net/ip-address.ts";
 
-import { parseCidr, parseIpAddress, rangeContains, type IpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
-
-/** This node's end of a connection: the family of the connection, and an address of each family that the router can send packets to. */
+/**
+ * This node's end of a connection: the family of the connection, and an address of each family that
+ * the router can send packets to.
+ */
 export interface LocalEnd {
   readonly family: IpFamily;
   readonly addresses: Readonly<Partial<Record<IpFamily, IpAddress>>>;
@@ -21,21 +32,41 @@ const LINK_LOCAL = /^fe80:/;
  * @param before the result stays the same while the node has these addresses
  * @returns undefined if the interface is down
  */
-export function findLocalEnd(own: string, router: string, interfaces: ReturnType<typeof networkInterfaces>, before?: LocalEnd): LocalEnd | undefined {
+export function findLocalEnd(
+  own: string,
+  router: string,
+  interfaces: ReturnType<typeof networkInterfaces>,
+  before?: LocalEnd,
+): LocalEnd | undefined {
   const [peer = "", interfaceName] = router.split("%");
   const { family, addresses } = onlyAddress(own);
   const all = Object.entries(interfaces).map(([name, ofInterface = []]) => ({ name, ofInterface }));
   // Several interfaces can have the same link-local address.
-  const holder = all.find(({ name, ofInterface }) => (interfaceName ?? name) === name && ofInterface.some(({ address }) => address === own.split("%", 1).join()));
-  const towardsRouter = all.find(({ ofInterface }) => ofInterface.some(({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parseIpAddress(peer))));
+  const holder = all.find(
+    ({ name, ofInterface }) =>
+      (interfaceName ?? name) === name &&
+      ofInterface.some(({ address }) => address === own.split("%", 1).join()),
+  );
+  const towardsRouter = all.find(({ ofInterface }) =>
+    ofInterface.some(
+      ({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parseIpAddress(peer)),
+    ),
+  );
   if (holder === undefined && towardsRouter === undefined) return undefined;
-  // If the address of the connection is on `lo`, the router may not have a route to the others there.
-  const candidates = [holder, towardsRouter].flatMap((each) => each?.ofInterface ?? []).toSorted((a, b) => Number(a.internal) - Number(b.internal));
+  // If the address of the connection is on `lo`, the router may not have a route to the others
+  // there.
+  const candidates = [holder, towardsRouter]
+    .flatMap((each) => each?.ofInterface ?? [])
+    .toSorted((a, b) => Number(a.internal) - Number(b.internal));
   const usable = candidates.map(({ address }) => address).filter((address) => !OWN.test(address));
   const routable = usable.filter((address) => !LINK_LOCAL.test(address)).map(parseIpAddress);
-  const known = routable.filter(({ family: each, value }) => before?.addresses[each]?.value === value);
+  const known = routable.filter(
+    ({ family: each, value }) => before?.addresses[each]?.value === value,
+  );
   const found: Partial<Record<IpFamily, IpAddress>> = { ...addresses };
-  for (const each of [...known, ...routable, ...usable.map(parseIpAddress)]) found[each.family] ??= each;
+  for (const each of [...known, ...routable, ...usable.map(parseIpAddress)]) {
+    found[each.family] ??= each;
+  }
   return { family, addresses: found };
 }
 

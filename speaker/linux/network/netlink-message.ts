@@ -1,15 +1,13 @@
 /**
- * Encodes and decodes the messages of rtnetlink about interfaces and their addresses. Everything is in host byte order, as
- * in <linux/netlink.h> and <linux/rtnetlink.h> (rtnetlink(7)). Unknown messages and attributes are ignored, because newer
- * kernels add some.
+ * Encodes and decodes the messages of rtnetlink about interfaces and their addresses. Everything is
+ * in host byte order, as in <linux/netlink.h> and <linux/rtnetlink.h> (rtnetlink(7)). Unknown
+ * messages and attributes are ignored, because newer kernels add some.
  */
 
-import { ByteReader } from "../../wire/byte-reader.ts";
-import type { ByteOrder } from "../../wire/byte-reader.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
 import { formatIpAddress, ipAddressFromBytes } from "../../../lib/net/ip-address.ts";
-import { MAC_LENGTH, macAddressFromBytes } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { type ByteOrder, ByteReader } from "../../wire/byte-reader.ts";
+import { ByteWriter } from "../../wire/byte-writer.ts";
+import { MAC_LENGTH, type MacAddress, macAddressFromBytes } from "../../wire/mac-address.ts";
 
 /** Bytes of the header of each message: length, type, flags, sequence, port id. */
 const HEADER_LENGTH = 16;
@@ -94,13 +92,21 @@ export type NetlinkMessage =
   | { readonly kind: "done" }
   /** The answer to a request. errno is 0 if the request succeeded. */
   | { readonly kind: "error"; readonly errno: number }
-  /** Messages were lost, or a change interrupted a dump, which may now lack a link. Request everything again. */
+  /**
+   * Messages were lost, or a change interrupted a dump, which may now lack a link. Request
+   * everything again.
+   */
   | { readonly kind: "overrun" };
 
 /** Requests all links. Shape: 32 bytes. */
 export function encodeLinkDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
   const writer = new ByteWriter(HEADER_LENGTH + LINK_HEADER_LENGTH, order);
-  writer.u32(HEADER_LENGTH + LINK_HEADER_LENGTH).u16(RTM_GETLINK).u16(NLM_F_REQUEST | NLM_F_DUMP).u32(sequence).u32(0);
+  writer
+    .u32(HEADER_LENGTH + LINK_HEADER_LENGTH)
+    .u16(RTM_GETLINK)
+    .u16(NLM_F_REQUEST | NLM_F_DUMP)
+    .u32(sequence)
+    .u32(0);
   writer.u8(0).u8(0).u16(0).u32(0).u32(0).u32(0);
   return writer.finish();
 }
@@ -108,21 +114,33 @@ export function encodeLinkDumpRequest(sequence: number, order: ByteOrder): Uint8
 /** Requests all addresses. Shape: 24 bytes. */
 export function encodeAddressDumpRequest(sequence: number, order: ByteOrder): Uint8Array {
   const writer = new ByteWriter(HEADER_LENGTH + ADDRESS_HEADER_LENGTH, order);
-  writer.u32(HEADER_LENGTH + ADDRESS_HEADER_LENGTH).u16(RTM_GETADDR).u16(NLM_F_REQUEST | NLM_F_DUMP).u32(sequence).u32(0);
+  writer
+    .u32(HEADER_LENGTH + ADDRESS_HEADER_LENGTH)
+    .u16(RTM_GETADDR)
+    .u16(NLM_F_REQUEST | NLM_F_DUMP)
+    .u32(sequence)
+    .u32(0);
   return writer.u8(AF_UNSPEC).u8(0).u16(0).u32(0).finish();
 }
 
 /**
- * Decodes the result of one `recv`: any number of messages, each padded to 4 bytes. Skips the addresses of interfaces for
- * which `isIgnored` returns true.
+ * Decodes the result of one `recv`: any number of messages, each padded to 4 bytes. Skips the
+ * addresses of interfaces for which `isIgnored` returns true.
+ *
  * @throws DecodeError when a length is wrong.
  */
-export function decodeNetlinkMessages(bytes: Uint8Array, order: ByteOrder, isIgnored: (interfaceIndex: number) => boolean = () => false): NetlinkMessage[] {
+export function decodeNetlinkMessages(
+  bytes: Uint8Array,
+  order: ByteOrder,
+  isIgnored: (interfaceIndex: number) => boolean = () => false,
+): NetlinkMessage[] {
   const messages: NetlinkMessage[] = [];
   const reader = new ByteReader(bytes, { clause: "netlink(7)", order });
   while (reader.remaining >= HEADER_LENGTH) {
     const length = reader.u32();
-    if (length < HEADER_LENGTH) throw reader.error(`message of ${length} bytes is shorter than its header`);
+    if (length < HEADER_LENGTH) {
+      throw reader.error(`message of ${length} bytes is shorter than its header`);
+    }
     const type = reader.u16();
     const flags = reader.u16();
     reader.skip(HEADER_LENGTH - 8);
@@ -135,7 +153,11 @@ export function decodeNetlinkMessages(bytes: Uint8Array, order: ByteOrder, isIgn
   return messages;
 }
 
-function decodeBody(type: number, body: ByteReader, isIgnored: (interfaceIndex: number) => boolean): NetlinkMessage | undefined {
+function decodeBody(
+  type: number,
+  body: ByteReader,
+  isIgnored: (interfaceIndex: number) => boolean,
+): NetlinkMessage | undefined {
   switch (type) {
     case RTM_NEWLINK:
     case RTM_DELLINK:
@@ -161,7 +183,8 @@ function decodeLink(type: number, body: ByteReader): NetlinkMessage | undefined 
   const index = body.u32();
   const flags = body.u32();
   body.skip(4);
-  // A bridge uses the same message for the forwarding state of its ports. The link itself doesn't change then.
+  // A bridge uses the same message for the forwarding state of its ports. The link itself doesn't
+  // change then.
   if (family === AF_BRIDGE) return undefined;
   if (type === RTM_DELLINK) return { kind: "linkRemoved", index };
   const attributes = decodeAttributes(body);
@@ -183,7 +206,11 @@ function decodeLink(type: number, body: ByteReader): NetlinkMessage | undefined 
   };
 }
 
-function decodeAddress(type: number, body: ByteReader, isIgnored: (interfaceIndex: number) => boolean): NetlinkMessage | undefined {
+function decodeAddress(
+  type: number,
+  body: ByteReader,
+  isIgnored: (interfaceIndex: number) => boolean,
+): NetlinkMessage | undefined {
   const family = body.u8();
   const prefixLength = body.u8();
   body.skip(2);
@@ -193,16 +220,22 @@ function decodeAddress(type: number, body: ByteReader, isIgnored: (interfaceInde
   let local: string | undefined;
   let other: string | undefined;
   forEachAttribute(body, (attribute, value) => {
-    if ((attribute !== IFA_LOCAL && attribute !== IFA_ADDRESS) || value.remaining !== length) return;
+    if ((attribute !== IFA_LOCAL && attribute !== IFA_ADDRESS) || value.remaining !== length) {
+      return;
+    }
     const text = formatIpAddress(ipAddressFromBytes(value.bytes(length)));
     if (attribute === IFA_LOCAL) local = text;
     else other = text;
   });
   if (prefixLength > length * 8) throw body.error(`prefix of ${prefixLength} bits`, "rtnetlink(7)");
-  // On point-to-point links, IFA_ADDRESS is the address of the other end. On other links, IPv6 omits IFA_LOCAL.
+  // On point-to-point links, IFA_ADDRESS is the address of the other end. On other links, IPv6
+  // omits IFA_LOCAL.
   const address = local ?? (family === AF_INET6 ? other : undefined);
   if (address === undefined) return undefined;
-  return { kind: type === RTM_NEWADDR ? "address" : "addressRemoved", address: { interfaceIndex, address, prefixLength } };
+  return {
+    kind: type === RTM_NEWADDR ? "address" : "addressRemoved",
+    address: { interfaceIndex, address, prefixLength },
+  };
 }
 
 interface LinkAttributes {
@@ -229,11 +262,17 @@ function decodeAttributes(body: ByteReader): LinkAttributes {
   return found;
 }
 
-/** Calls `take` with each attribute in the rest of a message. @throws DecodeError when a length is wrong */
+/**
+ * Calls `take` with each attribute in the rest of a message.
+ *
+ * @throws DecodeError when a length is wrong
+ */
 function forEachAttribute(body: ByteReader, take: (type: number, value: ByteReader) => void): void {
   while (body.remaining >= ATTRIBUTE_HEADER_LENGTH) {
     const length = body.u16();
-    if (length < ATTRIBUTE_HEADER_LENGTH) throw body.error(`attribute of ${length} bytes is shorter than its header`, "rtnetlink(7)");
+    if (length < ATTRIBUTE_HEADER_LENGTH) {
+      throw body.error(`attribute of ${length} bytes is shorter than its header`, "rtnetlink(7)");
+    }
     const type = body.u16();
     take(type, body.within(length - ATTRIBUTE_HEADER_LENGTH));
     body.skip(Math.min(padding(length), body.remaining));

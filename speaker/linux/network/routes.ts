@@ -1,17 +1,18 @@
 /**
- * The gateways of the default routes, from the kernel's text tables (proc_net(5)). If a route has several next hops, it
- * contains the first one. It contains only the table "main".
+ * The gateways of the default routes, from the kernel's text tables (proc_net(5)). If a route has
+ * several next hops, it contains the first one. It contains only the table "main".
  */
 
 import { closeSync, openSync, readSync } from "node:fs";
-
-import { formatIpAddress, ipAddressFromBytes } from "../../../lib/net/ip-address.ts";
-import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import { formatIpAddress, ipAddressFromBytes, type IpFamily } from "../../../lib/net/ip-address.ts";
 import type { ByteOrder } from "../../wire/byte-reader.ts";
 import { hostByteOrder } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 
-/** `address` is canonical text. For IPv6, it is usually link-local. `interfaceName` is the interface that leads to it. */
+/**
+ * `address` is canonical text. For IPv6, it is usually link-local. `interfaceName` is the interface
+ * that leads to it.
+ */
 export interface DefaultGateway {
   readonly address: string;
   readonly interfaceName: string;
@@ -19,20 +20,29 @@ export interface DefaultGateway {
 }
 
 /**
- * Number of bytes to read. The IPv4 table begins with the default routes, so reading about 30 lines is enough. The IPv6
- * table ends with them. If a node has more routes than fit (about 10,000), we don't find its gateway.
+ * Number of bytes to read. The IPv4 table begins with the default routes, so reading about 30 lines
+ * is enough. The IPv6 table ends with them. If a node has more routes than fit (about 10,000), we
+ * don't find its gateway.
  */
-const MAX_TABLE_BYTES: Readonly<Record<IpFamily, number>> = { IPv4: 4 * 1024, IPv6: 2 * 1024 * 1024 };
+const MAX_TABLE_BYTES: Readonly<Record<IpFamily, number>> = {
+  IPv4: 4 * 1024,
+  IPv6: 2 * 1024 * 1024,
+};
 /** A thread can be in its own network namespace. */
-const TABLES: Readonly<Record<IpFamily, string>> = { IPv4: "/proc/thread-self/net/route", IPv6: "/proc/thread-self/net/ipv6_route" };
+const TABLES: Readonly<Record<IpFamily, string>> = {
+  IPv4: "/proc/thread-self/net/route",
+  IPv6: "/proc/thread-self/net/ipv6_route",
+};
 
 const RTF_UP = 0x1;
 const RTF_GATEWAY = 0x2;
 const RTF_REJECT = 0x200;
 
 /**
- * The default gateways of this network namespace, lowest metric first. Empty if there are none, or if the table doesn't
- * exist. @throws SysError (EMFILE, ENFILE, ENOMEM)
+ * The default gateways of this network namespace, lowest metric first. Empty if there are none, or
+ * if the table doesn't exist.
+ *
+ * @throws SysError (EMFILE, ENFILE, ENOMEM)
  */
 export function defaultGateways(family: IpFamily): DefaultGateway[] {
   const text = readBeginning(TABLES[family], MAX_TABLE_BYTES[family]);
@@ -67,14 +77,17 @@ function readBeginning(path: string, most: number): string {
 }
 
 /** @throws errors that don't come from the system */
-function sysError(error: unknown, { syscall, path }: { readonly syscall: string; readonly path: string }): SysError {
+function sysError(
+  error: unknown,
+  { syscall, path }: { readonly syscall: string; readonly path: string },
+): SysError {
   if (!(error instanceof Error) || !("code" in error)) throw error;
   return new SysError({ code: String(error.code), syscall, detail: path });
 }
 
 /**
- * Parses /proc/net/route: columns Iface Destination Gateway Flags RefCnt Use Metric Mask ... Addresses are hexadecimal
- * numbers in the kernel's byte order. Other lines are ignored.
+ * Parses /proc/net/route: columns Iface Destination Gateway Flags RefCnt Use Metric Mask ...
+ * Addresses are hexadecimal numbers in the kernel's byte order. Other lines are ignored.
  */
 export function parseIpv4Gateways(table: string, order: ByteOrder): DefaultGateway[] {
   const found: DefaultGateway[] = [];
@@ -82,25 +95,43 @@ export function parseIpv4Gateways(table: string, order: ByteOrder): DefaultGatew
     const [interfaceName, destination, gateway, flags, , , metric, mask] = line.trim().split(/\s+/);
     if (interfaceName === undefined || destination !== "00000000" || mask !== "00000000") continue;
     const bytes = addressBytes(gateway, 4);
-    if (bytes === undefined || !leadsToGateway(flags) || !/^-?\d{1,10}$/.test(metric ?? "")) continue;
+    if (bytes === undefined || !leadsToGateway(flags) || !/^-?\d{1,10}$/.test(metric ?? "")) {
+      continue;
+    }
     // A 32-bit number without a sign. The kernel prints it with one.
-    found.push({ address: formatIpAddress(ipAddressFromBytes(order === "little" ? bytes.toReversed() : bytes)), interfaceName, metric: Number(metric) >>> 0 });
+    found.push({
+      address: formatIpAddress(ipAddressFromBytes(order === "little" ? bytes.toReversed() : bytes)),
+      interfaceName,
+      metric: Number(metric) >>> 0,
+    });
   }
   return byMetric(found);
 }
 
 /**
- * Parses /proc/net/ipv6_route: destination and length, source and length, next hop, metric, references, use, flags,
- * interface. All numbers are hexadecimal.
+ * Parses /proc/net/ipv6_route: destination and length, source and length, next hop, metric,
+ * references, use, flags, interface. All numbers are hexadecimal.
  */
 export function parseIpv6Gateways(table: string): DefaultGateway[] {
   const found: DefaultGateway[] = [];
   for (const line of table.split("\n")) {
-    const [destination, length, , sourceLength, nextHop, metric = "", , , flags, interfaceName] = line.trim().split(/\s+/);
-    if (interfaceName === undefined || !/^0{32}$/.test(destination ?? "") || length !== "00" || sourceLength !== "00") continue;
+    const [destination, length, , sourceLength, nextHop, metric = "", , , flags, interfaceName] =
+      line.trim().split(/\s+/);
+    if (
+      interfaceName === undefined ||
+      !/^0{32}$/.test(destination ?? "") ||
+      length !== "00" ||
+      sourceLength !== "00"
+    ) {
+      continue;
+    }
     const bytes = addressBytes(nextHop, 16);
     if (bytes === undefined || !leadsToGateway(flags) || !/^[0-9a-f]{1,8}$/i.test(metric)) continue;
-    found.push({ address: formatIpAddress(ipAddressFromBytes(bytes)), interfaceName, metric: Number.parseInt(metric, 16) });
+    found.push({
+      address: formatIpAddress(ipAddressFromBytes(bytes)),
+      interfaceName,
+      metric: Number.parseInt(metric, 16),
+    });
   }
   return byMetric(found);
 }
@@ -111,7 +142,13 @@ function leadsToGateway(flags: string | undefined): boolean {
 }
 
 function addressBytes(hexadecimal: string | undefined, length: number): Uint8Array | undefined {
-  if (hexadecimal === undefined || hexadecimal.length !== 2 * length || !/^[0-9a-fA-F]+$/.test(hexadecimal)) return undefined;
+  if (
+    hexadecimal === undefined ||
+    hexadecimal.length !== 2 * length ||
+    !/^[0-9a-fA-F]+$/.test(hexadecimal)
+  ) {
+    return undefined;
+  }
   return Uint8Array.from(hexadecimal.match(/../g) ?? [], (octet) => Number.parseInt(octet, 16));
 }
 

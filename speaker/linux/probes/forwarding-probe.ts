@@ -1,14 +1,16 @@
 /**
- * Finds out whether this node already forwards the traffic of a Service, which is kube-proxy's work. It sends the first packet of a
- * connection to the interface `lo`, and looks whether kube-proxy's rules have replaced the destination by a pod. With iptables and nftables,
- * the packet never leaves the node. IPVS sends it on to a pod. No program receives it, because its checksum is wrong.
+ * Finds out whether this node already forwards the traffic of a Service, which is kube-proxy's
+ * work. It sends the first packet of a connection to the interface `lo`, and looks whether
+ * kube-proxy's rules have replaced the destination by a pod. With iptables and nftables, the packet
+ * never leaves the node. IPVS sends it on to a pod. No program receives it, because its checksum is
+ * wrong.
  */
 
 import { AddressError, ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { ByteWriter } from "../../wire/byte-writer.ts";
-import { checked, close, libc, MSG_DONTWAIT, SOCK_FLAGS, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
-import { sendToIp, setOption } from "../libc-inet.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
+import { ByteWriter } from "../../wire/byte-writer.ts";
+import { sendToIp, setOption } from "../libc-inet.ts";
+import { checked, close, libc, MSG_DONTWAIT, SOCK_FLAGS, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
 import { familyNumber, familyOf } from "../sockets/socket-address.ts";
 import { SysError } from "../sys-error.ts";
 
@@ -28,28 +30,45 @@ const IPPROTO_RAW = 255;
 const IPV6_HDRINCL = 36;
 const SO_BINDTODEVICE = 25;
 const SO_TIMESTAMPING = 37;
-/** Gives the socket a copy of each packet that leaves, as it is after all rules. The copy is in the queue of errors. */
+/**
+ * Gives the socket a copy of each packet that leaves, as it is after all rules. The copy is in the
+ * queue of errors.
+ */
 const SOF_TIMESTAMPING_TX_SCHED = 1 << 8;
 const MSG_ERRQUEUE = 0x2000;
-/** Where the copy has the destination: after 14 bytes of Ethernet, at byte 16 of the IPv4 header or 24 of the IPv6 header. */
+/**
+ * Where the copy has the destination: after 14 bytes of Ethernet, at byte 16 of the IPv4 header or
+ * 24 of the IPv6 header.
+ */
 const COPIED_DESTINATION = { IPv4: 30, IPv6: 38 } as const;
 
 const MAX_PACKET_BYTES = 60;
 const SYN = 0x02;
 const RST = 0x04;
 const WRONG_CHECKSUM = 0x5555;
-/** What the kernel says about an IPv6 packet whose new destination has no route on `lo`, or a route that refuses it. */
-const NO_ROUTE: readonly (string | undefined)[] = ["ENETUNREACH", "EHOSTUNREACH", "EINVAL", "EACCES"];
+/**
+ * What the kernel says about an IPv6 packet whose new destination has no route on `lo`, or a route
+ * that refuses it.
+ */
+const NO_ROUTE: readonly (string | undefined)[] = [
+  "ENETUNREACH",
+  "EHOSTUNREACH",
+  "EINVAL",
+  "EACCES",
+];
 /** A rule dropped the packet, such as that of a NetworkPolicy. Waiting wouldn't change that. */
 const FILTERED = "EPERM";
 
 /**
- * Whether this node forwards such a connection. Takes some microseconds. False if that can't be found out, as on a node without
- * kube-proxy. Needs CAP_NET_RAW.
+ * Whether this node forwards such a connection. Takes some microseconds. False if that can't be
+ * found out, as on a node without kube-proxy. Needs CAP_NET_RAW.
  */
 export function isForwarded(connection: ClientConnection): boolean {
   try {
-    const fd = checked("socket", libc().socket(familyNumber(connection.address), SOCK_RAW | SOCK_FLAGS, IPPROTO_RAW));
+    const fd = checked(
+      "socket",
+      libc().socket(familyNumber(connection.address), SOCK_RAW | SOCK_FLAGS, IPPROTO_RAW),
+    );
     try {
       return ask(fd, connection);
     } finally {
@@ -64,15 +83,28 @@ export function isForwarded(connection: ClientConnection): boolean {
 function ask(fd: number, connection: ClientConnection): boolean {
   const { address, protocol } = connection;
   const isIpv6 = familyOf(address) === "IPv6";
-  setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value: new TextEncoder().encode("lo\0") });
+  setOption(fd, {
+    level: SOL_SOCKET,
+    name: SO_BINDTODEVICE,
+    value: new TextEncoder().encode("lo\0"),
+  });
   if (isIpv6) setOption(fd, { level: IPPROTO_IPV6, name: IPV6_HDRINCL, value: Int32Array.of(1) });
-  setOption(fd, { level: SOL_SOCKET, name: SO_TIMESTAMPING, value: Int32Array.of(SOF_TIMESTAMPING_TX_SCHED) });
-  // IPv6 has no route through `lo` to other addresses. So the packet goes to this node, with another address in its header.
+  setOption(fd, {
+    level: SOL_SOCKET,
+    name: SO_TIMESTAMPING,
+    value: Int32Array.of(SOF_TIMESTAMPING_TX_SCHED),
+  });
+  // IPv6 has no route through `lo` to other addresses. So the packet goes to this node, with
+  // another address in its header.
   const to = isIpv6 ? "::1" : address;
-  // The kernel remembers for a time what it did with a connection. So each question has another port.
+  // The kernel remembers for a time what it did with a connection. So each question has another
+  // port.
   const clientPort = 20_000 + Math.floor(systemRandom.next() * 40_000);
   const failure = trySend(fd, encode(connection, clientPort, SYN), to);
-  const answer = failure === undefined ? hasNewDestination(fd, address) : failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure));
+  const answer =
+    failure === undefined
+      ? hasNewDestination(fd, address)
+      : failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure));
   // This makes the kernel forget the connection.
   if (protocol === "TCP") trySend(fd, encode(connection, clientPort, RST), to);
   return answer;
@@ -91,16 +123,30 @@ function trySend(fd: number, packet: Uint8Array, address: string): string | unde
 
 /** Reads the copy of the packet that was sent last. */
 function hasNewDestination(fd: number, address: string): boolean {
-  const [at, bytes] = [COPIED_DESTINATION[familyOf(address)], ipAddressToBytes(parseIpAddress(address))];
+  const [at, bytes] = [
+    COPIED_DESTINATION[familyOf(address)],
+    ipAddressToBytes(parseIpAddress(address)),
+  ];
   const copy = new Uint8Array(at + bytes.length);
   const length = libc().recv(fd, copy, copy.length, MSG_DONTWAIT | MSG_ERRQUEUE);
   return length === copy.length && bytes.some((byte, index) => byte !== copy[at + index]);
 }
 
-/** An IP packet (RFC 791, RFC 8200) with the first part of a TCP connection (RFC 9293), or an empty UDP datagram (RFC 768). */
-function encode({ protocol, from, address, port }: ClientConnection, clientPort: number, flags: number): Uint8Array {
-  const [source, destination] = [from, address].map((text) => ipAddressToBytes(parseIpAddress(text)));
-  if (source === undefined || source.length !== destination?.length) throw new AddressError(`${from} and ${address} have different families`);
+/**
+ * An IP packet (RFC 791, RFC 8200) with the first part of a TCP connection (RFC 9293), or an empty
+ * UDP datagram (RFC 768).
+ */
+function encode(
+  { protocol, from, address, port }: ClientConnection,
+  clientPort: number,
+  flags: number,
+): Uint8Array {
+  const [source, destination] = [from, address].map((text) =>
+    ipAddressToBytes(parseIpAddress(text)),
+  );
+  if (source === undefined || source.length !== destination?.length) {
+    throw new AddressError(`${from} and ${address} have different families`);
+  }
   const [number, length] = protocol === "TCP" ? [IPPROTO_TCP, 20] : [IPPROTO_UDP, 8];
   const packet = new ByteWriter(MAX_PACKET_BYTES);
   // For IPv4, the kernel fills in the length and the checksum of the header.
@@ -108,5 +154,13 @@ function encode({ protocol, from, address, port }: ClientConnection, clientPort:
   else packet.u32(0x6000_0000).u16(length).u8(number).u8(64);
   packet.bytes(source).bytes(destination).u16(clientPort).u16(port);
   if (protocol === "UDP") return packet.u16(length).u16(WRONG_CHECKSUM).finish();
-  return packet.u32(0).u32(0).u8(5 << 4).u8(flags).u16(0xffff).u16(WRONG_CHECKSUM).u16(0).finish();
+  return packet
+    .u32(0)
+    .u32(0)
+    .u8(5 << 4)
+    .u8(flags)
+    .u16(0xffff)
+    .u16(WRONG_CHECKSUM)
+    .u16(0)
+    .finish();
 }

@@ -1,6 +1,6 @@
+import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 /** TCP connections that only find out whether a host answers. Nothing here waits. */
 import { close } from "../libc.ts";
-import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 import type { IpEndpoint } from "../sockets/socket-address.ts";
 
 export interface TcpProbe {
@@ -13,8 +13,10 @@ export interface TcpProbe {
 }
 
 /**
- * Starts to connect. @throws SysError with errors that the kernel knows at once (ENETUNREACH, EADDRNOTAVAIL, EMFILE), or
- * ECONNREFUSED from this host
+ * Starts to connect.
+ *
+ * @throws SysError with errors that the kernel knows at once (ENETUNREACH, EADDRNOTAVAIL, EMFILE), or
+ *   ECONNREFUSED from this host
  */
 export function connectTcp(to: IpEndpoint): TcpProbe {
   const fd = openIpDescriptor(to.address, "tcp");

@@ -4,8 +4,8 @@ import { connect } from "node:tls";
 const ANSWER_WITHIN_MS = 3_000;
 
 /**
- * Whether the program that serves TLS on this port hangs. Then the kernel accepts the connection for it, and nothing else happens. False if the
- * program answers, or if the port can't be reached.
+ * Whether the program that serves TLS on this port hangs. Then the kernel accepts the connection
+ * for it, and nothing else happens. False if the program answers, or if the port can't be reached.
  */
 export function probeKubelet(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {

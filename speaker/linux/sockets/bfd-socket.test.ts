@@ -1,9 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
-import { makeVethPair, whyNoNamespaces, type VethPair } from "../../../test/netns/veth-pair.ts";
-import { openBfdReceiver, openBfdSender, type BfdReceiver, type ReceivedBfdPacket } from "./bfd-socket.ts";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { makeVethPair, whyNoNamespaces, type VethPair } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
+import {
+  openBfdReceiver,
+  openBfdSender,
+  type BfdReceiver,
+  type ReceivedBfdPacket,
+} from "./bfd-socket.ts";
 import { openUdpSocket } from "./udp-socket.ts";
 
 const PORT = 3784;
@@ -47,13 +51,23 @@ describe.skipIf(why !== undefined)(`BFD sockets${why === undefined ? "" : ` (${w
     const noDad = family === "IPv6" ? ["nodad"] : [];
     pair.ip(pair.client, "address", "add", `${a}/${length}`, "dev", "eth0", ...noDad);
     pair.ip(pair.speaker, "address", "add", `${b}/${length}`, "dev", "eth0", ...noDad);
-    const receiver = open(pair.speaker, () => openBfdReceiver({ family, port: PORT, device: "eth0" }));
-    const sender = open(pair.client, () => openBfdSender({ address: b, port: PORT, sourceAddress: a, device: undefined }));
-    expect(pass(() => sender.send(Uint8Array.of(1, 2, 3)), receiver)).toEqual({ from: a, ttl: 255, bytes: Uint8Array.of(1, 2, 3) });
+    const receiver = open(pair.speaker, () =>
+      openBfdReceiver({ family, port: PORT, device: "eth0" }),
+    );
+    const sender = open(pair.client, () =>
+      openBfdSender({ address: b, port: PORT, sourceAddress: a, device: undefined }),
+    );
+    expect(pass(() => sender.send(Uint8Array.of(1, 2, 3)), receiver)).toEqual({
+      from: a,
+      ttl: 255,
+      bytes: Uint8Array.of(1, 2, 3),
+    });
     while (receiver.receive() !== undefined);
     // An ordinary socket uses the default TTL.
     const ordinary = open(pair.client, () => openUdpSocket({ address: a, port: 0 }));
-    expect(pass(() => ordinary.send(new Uint8Array(100).fill(7), { address: b, port: PORT }), receiver)).toEqual({ from: a, ttl: 64, bytes: new Uint8Array(64).fill(7) });
+    expect(
+      pass(() => ordinary.send(new Uint8Array(100).fill(7), { address: b, port: PORT }), receiver),
+    ).toEqual({ from: a, ttl: 64, bytes: new Uint8Array(64).fill(7) });
   });
 
   test("use a source port of their own, in the range of the standard", () => {
@@ -63,13 +77,26 @@ describe.skipIf(why !== undefined)(`BFD sockets${why === undefined ? "" : ` (${w
     const receiver = open(pair.speaker, () => openUdpSocket(at));
     for (const sender of senders) sender.send(Uint8Array.of(1));
     const buffer = new Uint8Array(10);
-    expect([receiver.receive(buffer)?.port, receiver.receive(buffer)?.port]).toEqual([49_152, 49_153]);
+    expect([receiver.receive(buffer)?.port, receiver.receive(buffer)?.port]).toEqual([
+      49_152, 49_153,
+    ]);
   });
 
   test("refuse a port that another program uses, and an address that isn't on this node", () => {
     pair.ip(pair.speaker, "link", "set", "lo", "up");
     open(pair.speaker, () => openBfdReceiver({ family: "IPv4", port: PORT, device: undefined }));
-    expect(() => open(pair.speaker, () => openBfdReceiver({ family: "IPv4", port: PORT, device: undefined }))).toThrow("bind: EADDRINUSE");
-    expect(() => open(pair.speaker, () => openBfdSender({ address: "10.9.0.1", port: PORT, sourceAddress: "10.9.0.77", device: undefined }))).toThrow("bind: EADDRNOTAVAIL");
+    expect(() =>
+      open(pair.speaker, () => openBfdReceiver({ family: "IPv4", port: PORT, device: undefined })),
+    ).toThrow("bind: EADDRINUSE");
+    expect(() =>
+      open(pair.speaker, () =>
+        openBfdSender({
+          address: "10.9.0.1",
+          port: PORT,
+          sourceAddress: "10.9.0.77",
+          device: undefined,
+        }),
+      ),
+    ).toThrow("bind: EADDRNOTAVAIL");
   });
 });

@@ -1,35 +1,66 @@
 /**
- * UDP sockets for BFD (RFC 5881, RFC 5883): one receives the packets of all peers with their TTL, and each session has one of its own
- * to send.
+ * UDP sockets for BFD (RFC 5881, RFC 5883): one receives the packets of all peers with their TTL,
+ * and each session has one of its own to send.
  */
 
 import { networkInterfaces } from "node:os";
-
+import {
+  parseCidr,
+  parseIpAddress,
+  rangeContains,
+  type IpFamily,
+} from "../../../lib/net/ip-address.ts";
 import { ByteReader } from "../../wire/byte-reader.ts";
-import { parseCidr, parseIpAddress, rangeContains, type IpFamily } from "../../../lib/net/ip-address.ts";
-import { allocateFixed, close, hostByteOrder, lastErrno, libc, MSG_DONTWAIT, SOL_SOCKET } from "../libc.ts";
 import { bindIp, openIpDescriptor, sendToIp, setOption } from "../libc-inet.ts";
-import { decodeSocketAddress, familyOf, SOCKADDR_IN6_LENGTH, type IpEndpoint } from "./socket-address.ts";
+import {
+  allocateFixed,
+  close,
+  hostByteOrder,
+  lastErrno,
+  libc,
+  MSG_DONTWAIT,
+  SOL_SOCKET,
+} from "../libc.ts";
 import { SysError } from "../sys-error.ts";
+import {
+  decodeSocketAddress,
+  familyOf,
+  SOCKADDR_IN6_LENGTH,
+  type IpEndpoint,
+} from "./socket-address.ts";
 
 export interface BfdReceiver {
   /** The file descriptor to wait for. */
   readonly fd: number;
-  /** The next packet, cut to MAX_PACKET_BYTES. Undefined if there is none. @throws SysError */
+  /**
+   * The next packet, cut to MAX_PACKET_BYTES. Undefined if there is none.
+   *
+   * @throws SysError
+   */
   receive(): ReceivedBfdPacket | undefined;
   close(): void;
 }
 
 export interface ReceivedBfdPacket {
-  /** The address of the sender, canonical text. A link-local one has its interface, as in "fe80::1%eth0". */
+  /**
+   * The address of the sender, canonical text. A link-local one has its interface, as in
+   * "fe80::1%eth0".
+   */
   readonly from: string;
-  /** TTL or hop limit: 255 minus the number of routers on the way, if the sender follows the standard. */
+  /**
+   * TTL or hop limit: 255 minus the number of routers on the way, if the sender follows the
+   * standard.
+   */
   readonly ttl: number;
   readonly bytes: Uint8Array;
 }
 
 export interface BfdSender {
-  /** Sends without waiting. @throws SysError (ENETUNREACH, ENOBUFS, EAGAIN, EPERM) */
+  /**
+   * Sends without waiting.
+   *
+   * @throws SysError (ENETUNREACH, ENOBUFS, EAGAIN, EPERM)
+   */
   send(bytes: Uint8Array): void;
   close(): void;
 }
@@ -61,7 +92,10 @@ const SOURCE_PORTS = 16_384;
 
 /** A packet with authentication has at most 52 bytes. */
 const MAX_PACKET_BYTES = 64;
-/** `struct msghdr` on 64-bit machines, then `struct iovec`, the sender's address, the control message with the TTL, and the packet. */
+/**
+ * `struct msghdr` on 64-bit machines, then `struct iovec`, the sender's address, the control
+ * message with the TTL, and the packet.
+ */
 const IOVEC_AT = 56;
 const NAME_AT = 72;
 const CONTROL_AT = 104;
@@ -70,7 +104,10 @@ const DATA_AT = CONTROL_AT + CONTROL_LENGTH;
 /** `struct cmsghdr`: the length (64 bits), the level, and the type. The data follows. */
 const CONTROL_HEADER_LENGTH = 16;
 
-/** The index of the interface in `struct sockaddr_in6`, in host byte order. It's 0 unless the address is link-local. */
+/**
+ * The index of the interface in `struct sockaddr_in6`, in host byte order. It's 0 unless the
+ * address is link-local.
+ */
 const SCOPE_AT = 24;
 /** IFNAMSIZ. */
 const INTERFACE_NAME_LENGTH = 16;
@@ -78,12 +115,25 @@ const INTERFACE_NAME_LENGTH = 16;
 /** Reused by all calls of a thread. */
 let message: { readonly address: bigint; readonly memory: ArrayBuffer } | undefined;
 
-/** Opens a socket for the packets to one port of this node. @throws SysError EADDRINUSE, ENODEV */
-export function openBfdReceiver({ family, port, device }: { readonly family: IpFamily; readonly port: number; readonly device: string | undefined }): BfdReceiver {
+/**
+ * Opens a socket for the packets to one port of this node.
+ *
+ * @throws SysError EADDRINUSE, ENODEV
+ */
+export function openBfdReceiver({
+  family,
+  port,
+  device,
+}: {
+  readonly family: IpFamily;
+  readonly port: number;
+  readonly device: string | undefined;
+}): BfdReceiver {
   const address = family === "IPv4" ? "0.0.0.0" : "::";
   const fd = openIpDescriptor(address, "udp");
   closeOnError(fd, () => {
-    const [level, name] = family === "IPv4" ? [IPPROTO_IP, IP_RECVTTL] : [IPPROTO_IPV6, IPV6_RECVHOPLIMIT];
+    const [level, name] =
+      family === "IPv4" ? [IPPROTO_IP, IP_RECVTTL] : [IPPROTO_IPV6, IPV6_RECVHOPLIMIT];
     setOption(fd, { level, name, value: Int32Array.of(1) });
     bindToDevice(fd, device);
     bindIp(fd, { address, port });
@@ -91,12 +141,24 @@ export function openBfdReceiver({ family, port, device }: { readonly family: IpF
   return { fd, receive: () => receiveWithTtl(fd), close: () => close(fd) };
 }
 
-/** Opens the socket of one session. @throws SysError EADDRNOTAVAIL for a source address that isn't on this node, ENODEV */
-export function openBfdSender({ address: target, port, sourceAddress, device }: BfdTarget): BfdSender {
+/**
+ * Opens the socket of one session.
+ *
+ * @throws SysError EADDRNOTAVAIL for a source address that isn't on this node, ENODEV
+ */
+export function openBfdSender({
+  address: target,
+  port,
+  sourceAddress,
+  device,
+}: BfdTarget): BfdSender {
   const [address = "", interfaceName] = target.split("%");
   const fd = openIpDescriptor(address, "udp");
   closeOnError(fd, () => {
-    const [level, ttl, trafficClass] = familyOf(address) === "IPv4" ? [IPPROTO_IP, IP_TTL, IP_TOS] : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
+    const [level, ttl, trafficClass] =
+      familyOf(address) === "IPv4"
+        ? [IPPROTO_IP, IP_TTL, IP_TOS]
+        : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
     setOption(fd, { level, name: ttl, value: Int32Array.of(MAX_TTL) });
     setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
     bindToDevice(fd, interfaceName ?? device);
@@ -108,7 +170,9 @@ export function openBfdSender({ address: target, port, sourceAddress, device }: 
 /** Whether an address is on a network of this node, so that no router is in between. */
 export function isOnOwnNetwork(address: string): boolean {
   const parsed = parseIpAddress(address);
-  return Object.values(networkInterfaces()).some((all) => all?.some(({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parsed)));
+  return Object.values(networkInterfaces()).some((all) =>
+    all?.some(({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parsed)),
+  );
 }
 
 function closeOnError(fd: number, prepare: () => void): void {
@@ -121,7 +185,13 @@ function closeOnError(fd: number, prepare: () => void): void {
 }
 
 function bindToDevice(fd: number, device: string | undefined): void {
-  if (device !== undefined) setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value: new TextEncoder().encode(`${device}\0`) });
+  if (device !== undefined) {
+    setOption(fd, {
+      level: SOL_SOCKET,
+      name: SO_BINDTODEVICE,
+      value: new TextEncoder().encode(`${device}\0`),
+    });
+  }
 }
 
 /** Binds to the first free port. Each session has its own. */
@@ -130,7 +200,13 @@ function bindToSourcePort(fd: number, address: string): void {
     try {
       return bindIp(fd, { address, port });
     } catch (error) {
-      if (!(error instanceof SysError) || error.code !== "EADDRINUSE" || port === FIRST_SOURCE_PORT + SOURCE_PORTS - 1) throw error;
+      if (
+        !(error instanceof SysError) ||
+        error.code !== "EADDRINUSE" ||
+        port === FIRST_SOURCE_PORT + SOURCE_PORTS - 1
+      ) {
+        throw error;
+      }
     }
   }
 }
@@ -140,7 +216,15 @@ function receiveWithTtl(fd: number): ReceivedBfdPacket | undefined {
   message ??= allocateFixed(DATA_AT + MAX_PACKET_BYTES);
   const { address: start, memory } = message;
   // The kernel overwrites the lengths.
-  new BigUint64Array(memory, 0, 7).set([start + BigInt(NAME_AT), 0n, start + BigInt(IOVEC_AT), 1n, start + BigInt(CONTROL_AT), BigInt(CONTROL_LENGTH), 0n]);
+  new BigUint64Array(memory, 0, 7).set([
+    start + BigInt(NAME_AT),
+    0n,
+    start + BigInt(IOVEC_AT),
+    1n,
+    start + BigInt(CONTROL_AT),
+    BigInt(CONTROL_LENGTH),
+    0n,
+  ]);
   new BigUint64Array(memory, IOVEC_AT, 2).set([start + BigInt(DATA_AT), BigInt(MAX_PACKET_BYTES)]);
   const nameLength = new Uint32Array(memory, 8, 1);
   nameLength[0] = SOCKADDR_IN6_LENGTH;
@@ -152,9 +236,18 @@ function receiveWithTtl(fd: number): ReceivedBfdPacket | undefined {
   }
   const name = new Uint8Array(memory, NAME_AT, nameLength[0]);
   const { address } = decodeSocketAddress(name, hostByteOrder);
-  const scope = name.length === SOCKADDR_IN6_LENGTH ? (new Uint32Array(memory, NAME_AT + SCOPE_AT, 1)[0] ?? 0) : 0;
-  const from = scope === 0 ? address : `${address}%${libc().indexToName(scope, new Uint8Array(INTERFACE_NAME_LENGTH)) ?? scope}`;
-  const control = new ByteReader(new Uint8Array(memory, CONTROL_AT, CONTROL_LENGTH), { clause: "cmsg(3)", order: hostByteOrder });
+  const scope =
+    name.length === SOCKADDR_IN6_LENGTH
+      ? (new Uint32Array(memory, NAME_AT + SCOPE_AT, 1)[0] ?? 0)
+      : 0;
+  const from =
+    scope === 0
+      ? address
+      : `${address}%${libc().indexToName(scope, new Uint8Array(INTERFACE_NAME_LENGTH)) ?? scope}`;
+  const control = new ByteReader(new Uint8Array(memory, CONTROL_AT, CONTROL_LENGTH), {
+    clause: "cmsg(3)",
+    order: hostByteOrder,
+  });
   control.skip(CONTROL_HEADER_LENGTH);
   return { from, ttl: control.u32(), bytes: new Uint8Array(memory, DATA_AT, length).slice() };
 }

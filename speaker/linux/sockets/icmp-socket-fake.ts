@@ -1,8 +1,8 @@
 /** The fake of `icmp-socket.ts`: a network of hosts that reply to echo requests, or don't. */
 
+import { SysError } from "../sys-error.ts";
 import type { IcmpSocket, IcmpSocketOptions } from "./icmp-socket.ts";
 import { familyOf } from "./socket-address.ts";
-import { SysError } from "../sys-error.ts";
 
 /** Number of replies that a fake socket keeps. Further ones are lost, as in the kernel. */
 const MAX_WAITING_REPLIES = 1024;
@@ -30,7 +30,10 @@ export class FakeIcmpNetwork {
     return (this.#waiting.get(fd)?.length ?? 0) > 0;
   }
 
-  /** The fake of `openIcmpSocket`. Each socket receives only its own replies, whatever the identifier. */
+  /**
+   * The fake of `openIcmpSocket`. Each socket receives only its own replies, whatever the
+   * identifier.
+   */
   readonly open = ({ address }: IcmpSocketOptions): IcmpSocket => {
     const fd = nextDescriptor--;
     const family = familyOf(address);
@@ -44,8 +47,12 @@ export class FakeIcmpNetwork {
       fd,
       send: (to) => {
         const queue = queueFor("sendto");
-        if (familyOf(to) !== family) throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
-        if (this.#sendError !== undefined) throw new SysError({ code: this.#sendError, syscall: "sendto" });
+        if (familyOf(to) !== family) {
+          throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+        }
+        if (this.#sendError !== undefined) {
+          throw new SysError({ code: this.#sendError, syscall: "sendto" });
+        }
         if (this.#answering.has(to) && queue.length < MAX_WAITING_REPLIES) queue.push(to);
       },
       receive: () => queueFor("recvfrom").shift(),

@@ -1,11 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
-import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
-import { FakeIcmpNetwork } from "./icmp-socket-fake.ts";
-import { openIcmpSocket } from "./icmp-socket.ts";
-import type { IcmpSocket } from "./icmp-socket.ts";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
+import { FakeIcmpNetwork } from "./icmp-socket-fake.ts";
+import { type IcmpSocket, openIcmpSocket } from "./icmp-socket.ts";
 
 /** Two hosts on one network. One of them receives the requests. */
 interface Subject {
@@ -28,7 +26,10 @@ function next(socket: IcmpSocket): string | undefined {
   return undefined;
 }
 
-/** Sends requests until a reply arrives, because a new link loses the first packets. Reads all replies before it returns. */
+/**
+ * Sends requests until a reply arrives, because a new link loses the first packets. Reads all
+ * replies before it returns.
+ */
 function warmUp(socket: IcmpSocket, address: string): void {
   const end = performance.now() + 10_000;
   do {
@@ -48,7 +49,11 @@ function suite(open: () => Subject, address: string, other: string): void {
   test("a host replies to each request", () => {
     subject.first.send(address);
     subject.first.send(address);
-    expect([next(subject.first), next(subject.first), next(subject.first)]).toEqual([address, address, undefined]);
+    expect([next(subject.first), next(subject.first), next(subject.first)]).toEqual([
+      address,
+      address,
+      undefined,
+    ]);
   });
 
   test("replies to others on this host do not arrive", () => {
@@ -86,7 +91,12 @@ describe.each(families)("ICMP socket, fake, $family", ({ from, to, other }) => {
       const network = new FakeIcmpNetwork();
       network.setAnswering(to, true);
       const open = (identifier: number): IcmpSocket => network.open({ address: from, identifier });
-      return { first: open(1), second: open(2), silence: () => network.setAnswering(to, false), close: () => {} };
+      return {
+        first: open(1),
+        second: open(2),
+        silence: () => network.setAnswering(to, false),
+        close: () => {},
+      };
     },
     to,
     other,
@@ -94,28 +104,44 @@ describe.each(families)("ICMP socket, fake, $family", ({ from, to, other }) => {
 });
 
 const why = whyNoNamespaces();
-describe.skipIf(why !== undefined).each(families)(`ICMP socket, real, $family${why === undefined ? "" : ` (${why})`}`, ({ from, to, length, other }) => {
-  suite(
-    () => {
-      const pair = makeVethPair("icmp");
-      for (const [namespace, address] of [[pair.client, from], [pair.speaker, to]] as const) {
-        pair.ip(namespace, "address", "add", `${address}/${length}`, "dev", "eth0", ...(length === "64" ? ["nodad"] : []));
-      }
-      const open = (identifier: number): IcmpSocket => inNetworkNamespace(pair.client, () => openIcmpSocket({ address: from, identifier }));
-      const [first, second] = [open(0xbeef), open(2)];
-      warmUp(first, to);
-      return {
-        first,
-        second,
-        silence: () => pair.ip(pair.speaker, "address", "delete", `${to}/${length}`, "dev", "eth0"),
-        close() {
-          first.close();
-          second.close();
-          pair.remove();
-        },
-      };
-    },
-    to,
-    other,
-  );
-});
+describe.skipIf(why !== undefined).each(families)(
+  `ICMP socket, real, $family${why === undefined ? "" : ` (${why})`}`,
+  ({ from, to, length, other }) => {
+    suite(
+      () => {
+        const pair = makeVethPair("icmp");
+        for (const [namespace, address] of [
+          [pair.client, from],
+          [pair.speaker, to],
+        ] as const) {
+          pair.ip(
+            namespace,
+            "address",
+            "add",
+            `${address}/${length}`,
+            "dev",
+            "eth0",
+            ...(length === "64" ? ["nodad"] : []),
+          );
+        }
+        const open = (identifier: number): IcmpSocket =>
+          inNetworkNamespace(pair.client, () => openIcmpSocket({ address: from, identifier }));
+        const [first, second] = [open(0xbeef), open(2)];
+        warmUp(first, to);
+        return {
+          first,
+          second,
+          silence: () =>
+            pair.ip(pair.speaker, "address", "delete", `${to}/${length}`, "dev", "eth0"),
+          close() {
+            first.close();
+            second.close();
+            pair.remove();
+          },
+        };
+      },
+      to,
+      other,
+    );
+  },
+);

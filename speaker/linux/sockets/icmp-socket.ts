@@ -1,22 +1,29 @@
 /**
- * Sends ICMP echo requests to other hosts (RFC 792, RFC 4443 §4). The fake for tests is `icmp-socket-fake.ts`.
- * `icmp-socket.test.ts` runs the same tests on both.
+ * Sends ICMP echo requests to other hosts (RFC 792, RFC 4443 §4). The fake for tests is
+ * `icmp-socket-fake.ts`. `icmp-socket.test.ts` runs the same tests on both.
  */
 
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import { JUMP_IF_EQUAL, RETURN } from "./bpf.ts";
-import { attachFilter, close } from "../libc.ts";
-import type { BpfInstruction } from "../libc.ts";
 import { bindIp, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
-import { familyOf } from "./socket-address.ts";
+import { attachFilter, type BpfInstruction, close } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
+import { JUMP_IF_EQUAL, RETURN } from "./bpf.ts";
+import { familyOf } from "./socket-address.ts";
 
 export interface IcmpSocket {
   /** The file descriptor to wait for. */
   readonly fd: number;
-  /** Sends one echo request to the address. Never waits. @throws SysError (EAGAIN, ENOBUFS, ENETUNREACH, EHOSTUNREACH, EAFNOSUPPORT) */
+  /**
+   * Sends one echo request to the address. Never waits.
+   *
+   * @throws SysError (EAGAIN, ENOBUFS, ENETUNREACH, EHOSTUNREACH, EAFNOSUPPORT)
+   */
   send(address: string): void;
-  /** The next host that replied, as canonical text. Undefined when no reply waits. @throws SysError */
+  /**
+   * The next host that replied, as canonical text. Undefined when no reply waits.
+   *
+   * @throws SysError
+   */
   receive(): string | undefined;
   /** Closes the socket. Calling it again has no effect. */
   close(): void;
@@ -38,11 +45,17 @@ const LOAD_HALF_AT_X = 0x48;
 const LOAD_X_HEADER_LENGTH = 0xb1;
 const LOAD_X = 0x01;
 
-/** Accepts echo replies with this identifier. Every raw socket receives the replies to all requests of the host. */
+/**
+ * Accepts echo replies with this identifier. Every raw socket receives the replies to all requests
+ * of the host.
+ */
 function replyFilter(family: IpFamily, identifier: number): readonly BpfInstruction[] {
   return [
-    // A raw IPv4 socket receives the IP header, whose length is in its first byte. A raw IPv6 socket doesn't.
-    family === "IPv4" ? { code: LOAD_X_HEADER_LENGTH, jt: 0, jf: 0, k: 0 } : { code: LOAD_X, jt: 0, jf: 0, k: 0 },
+    // A raw IPv4 socket receives the IP header, whose length is in its first byte. A raw IPv6
+    // socket doesn't.
+    family === "IPv4"
+      ? { code: LOAD_X_HEADER_LENGTH, jt: 0, jf: 0, k: 0 }
+      : { code: LOAD_X, jt: 0, jf: 0, k: 0 },
     { code: LOAD_BYTE_AT_X, jt: 0, jf: 0, k: 0 },
     { code: JUMP_IF_EQUAL, jt: 0, jf: 3, k: ECHO_TYPES[family].reply },
     { code: LOAD_HALF_AT_X, jt: 0, jf: 0, k: 4 },
@@ -52,16 +65,33 @@ function replyFilter(family: IpFamily, identifier: number): readonly BpfInstruct
   ];
 }
 
-/** A request without data. All requests have the sequence number 0, because one reply is as good as another. */
+/**
+ * A request without data. All requests have the sequence number 0, because one reply is as good as
+ * another.
+ */
 function echoRequest(family: IpFamily, identifier: number): Uint8Array {
   const type = ECHO_TYPES[family].request;
-  // The kernel fills in the checksum of ICMPv6, which covers addresses that it chooses (RFC 3542 §3.1).
+  // The kernel fills in the checksum of ICMPv6, which covers addresses that it chooses (RFC 3542
+  // §3.1).
   const sum = (type << 8) + identifier;
   const checksum = family === "IPv6" ? 0 : ~((sum & 0xffff) + (sum >> 16)) & 0xffff;
-  return Uint8Array.of(type, 0, checksum >> 8, checksum & 0xff, identifier >> 8, identifier & 0xff, 0, 0);
+  return Uint8Array.of(
+    type,
+    0,
+    checksum >> 8,
+    checksum & 0xff,
+    identifier >> 8,
+    identifier & 0xff,
+    0,
+    0,
+  );
 }
 
-/** Opens a raw ICMP or ICMPv6 socket. Needs CAP_NET_RAW. @throws SysError EPERM without it, EADDRNOTAVAIL */
+/**
+ * Opens a raw ICMP or ICMPv6 socket. Needs CAP_NET_RAW.
+ *
+ * @throws SysError EPERM without it, EADDRNOTAVAIL
+ */
 export function openIcmpSocket({ address, identifier }: IcmpSocketOptions): IcmpSocket {
   const family = familyOf(address);
   const fd = openIpDescriptor(address, "icmp");

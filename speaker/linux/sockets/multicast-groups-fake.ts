@@ -1,8 +1,8 @@
 /** The fake of `multicast-groups.ts`: tests read the memberships, and set the interfaces. */
 
 import { formatIpAddress } from "../../../lib/net/ip-address.ts";
-import type { GroupMembership, MulticastGroups } from "./multicast-groups.ts";
 import { SysError } from "../sys-error.ts";
+import type { GroupMembership, MulticastGroups } from "./multicast-groups.ts";
 
 export class FakeMulticastGroups implements MulticastGroups {
   readonly #members = new Set<string>();
@@ -23,7 +23,9 @@ export class FakeMulticastGroups implements MulticastGroups {
       return;
     }
     this.#interfaces.delete(interfaceIndex);
-    for (const key of this.#members) if (key.startsWith(`${interfaceIndex} `)) this.#members.delete(key);
+    for (const key of this.#members) {
+      if (key.startsWith(`${interfaceIndex} `)) this.#members.delete(key);
+    }
   }
 
   /** "interface group" of each membership, sorted. */
@@ -33,7 +35,9 @@ export class FakeMulticastGroups implements MulticastGroups {
 
   join(membership: GroupMembership): void {
     this.#mustBeOpen();
-    if (!this.#interfaces.has(membership.interfaceIndex)) throw new SysError({ code: "ENODEV", syscall: "setsockopt" });
+    if (!this.#interfaces.has(membership.interfaceIndex)) {
+      throw new SysError({ code: "ENODEV", syscall: "setsockopt" });
+    }
     this.joins += 1;
     this.#members.add(keyOf(membership));
   }

@@ -1,16 +1,15 @@
 /**
- * Joins IPv6 multicast groups without receiving anything here. The interface then accepts frames for the group, and MLD
- * reports tell switches to forward them. The fake for tests is `multicast-groups-fake.ts`. `multicast-groups.test.ts` runs
- * the same tests on both.
+ * Joins IPv6 multicast groups without receiving anything here. The interface then accepts frames
+ * for the group, and MLD reports tell switches to forward them. The fake for tests is
+ * `multicast-groups-fake.ts`. `multicast-groups.test.ts` runs the same tests on both.
  *
- * Every call needs the kernel's lock on its interfaces, which other programs can hold for long. Don't call it from a thread
- * that must not wait.
+ * Every call needs the kernel's lock on its interfaces, which other programs can hold for long.
+ * Don't call it from a thread that must not wait.
  */
 
-import { formatIpAddress, ipAddressToBytes } from "../../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../../lib/net/ip-address.ts";
-import { close } from "../libc.ts";
+import { formatIpAddress, type IpAddress, ipAddressToBytes } from "../../../lib/net/ip-address.ts";
 import { changeIpv6Group, openIpDescriptor } from "../libc-inet.ts";
+import { close } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 
 /** A group on an interface. */
@@ -21,7 +20,9 @@ export interface GroupMembership {
 
 export interface MulticastGroups {
   /**
-   * Joins the group. Has no effect if it has joined already. @throws SysError (ENODEV without the interface or IPv6 on it,
+   * Joins the group. Has no effect if it has joined already.
+   *
+   * @throws SysError (ENODEV without the interface or IPv6 on it,
    * ENOBUFS, EMFILE)
    */
   join(membership: GroupMembership): void;
@@ -32,8 +33,8 @@ export interface MulticastGroups {
 }
 
 /**
- * The kernel limits the memberships of one socket (net.core.optmem_max, 20 KiB on older kernels). We open another socket
- * when one is full.
+ * The kernel limits the memberships of one socket (net.core.optmem_max, 20 KiB on older kernels).
+ * We open another socket when one is full.
  */
 export const MAX_GROUPS_PER_SOCKET = 256;
 
@@ -79,7 +80,9 @@ class SocketGroups implements MulticastGroups {
       changeIpv6Group(joiner.fd, "leave", { interfaceIndex, group: ipAddressToBytes(group) });
     } catch (error) {
       // The kernel removed the membership together with the interface, or never had it.
-      if (!(error instanceof SysError) || !["ENODEV", "EADDRNOTAVAIL"].includes(error.code)) throw error;
+      if (!(error instanceof SysError) || !["ENODEV", "EADDRNOTAVAIL"].includes(error.code)) {
+        throw error;
+      }
     }
     joiner.count -= 1;
     this.#closeIfEmpty(joiner);

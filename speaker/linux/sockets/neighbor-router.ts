@@ -1,13 +1,14 @@
 /**
- * Finds the router on the other end of a link, for BGP sessions without a configured address ("unnumbered"). Both ends learn the
- * link-local address of the other one from router advertisements. RFC 4861 sections 4.1, 4.2 and 6.
+ * Finds the router on the other end of a link, for BGP sessions without a configured address
+ * ("unnumbered"). Both ends learn the link-local address of the other one from router
+ * advertisements. RFC 4861 sections 4.1, 4.2 and 6.
  */
 
-import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { JUMP_IF_EQUAL, LOAD_BYTE, RETURN } from "./bpf.ts";
-import { attachFilter, close, SOL_SOCKET } from "../libc.ts";
+import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { openIpDescriptor, receiveFromIp, sendToIp, setOption } from "../libc-inet.ts";
+import { attachFilter, close, SOL_SOCKET } from "../libc.ts";
+import { JUMP_IF_EQUAL, LOAD_BYTE, RETURN } from "./bpf.ts";
 
 const IPPROTO_IPV6 = 41;
 const IPV6_MULTICAST_HOPS = 18;
@@ -34,10 +35,18 @@ export interface NeighborSearch {
 }
 
 /**
- * Calls `onFound` with the router's address, such as "fe80::1%eth0", or `onFailed` with a reason. Also tells the router our own address.
+ * Calls `onFound` with the router's address, such as "fe80::1%eth0", or `onFailed` with a reason.
+ * Also tells the router our own address.
+ *
  * @throws SysError ENODEV without the interface, EPERM without CAP_NET_RAW
  */
-export function findNeighborRouter(interfaceName: string, { onFound, onFailed }: { readonly onFound: (address: string) => void; readonly onFailed: (reason: string) => void }): NeighborSearch {
+export function findNeighborRouter(
+  interfaceName: string,
+  {
+    onFound,
+    onFailed,
+  }: { readonly onFound: (address: string) => void; readonly onFailed: (reason: string) => void },
+): NeighborSearch {
   const fd = openIpDescriptor("::", "icmp");
   const buffer = new Uint8Array(ADVERTISEMENT_LENGTH);
   try {
@@ -47,13 +56,28 @@ export function findNeighborRouter(interfaceName: string, { onFound, onFailed }:
       { code: RETURN, jt: 0, jf: 0, k: 0xffff },
       { code: RETURN, jt: 0, jf: 0, k: 0 },
     ]);
-    setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value: new TextEncoder().encode(`${interfaceName}\0`) });
-    setOption(fd, { level: IPPROTO_IPV6, name: IPV6_MULTICAST_HOPS, value: Int32Array.of(MAX_HOPS) });
+    setOption(fd, {
+      level: SOL_SOCKET,
+      name: SO_BINDTODEVICE,
+      value: new TextEncoder().encode(`${interfaceName}\0`),
+    });
+    setOption(fd, {
+      level: IPPROTO_IPV6,
+      name: IPV6_MULTICAST_HOPS,
+      value: Int32Array.of(MAX_HOPS),
+    });
     // Otherwise we would find ourselves.
     setOption(fd, { level: IPPROTO_IPV6, name: IPV6_MULTICAST_LOOP, value: Int32Array.of(0) });
-    // With a lifetime of 0, no host uses this node as its default router. The kernel writes the checksum.
-    sendToIp(fd, Uint8Array.of(ROUTER_ADVERTISEMENT, ...new Uint8Array(ADVERTISEMENT_LENGTH - 1)), { address: ALL_NODES, port: 0 });
-    sendToIp(fd, Uint8Array.of(ROUTER_SOLICITATION, ...new Uint8Array(SOLICITATION_LENGTH - 1)), { address: ALL_ROUTERS, port: 0 });
+    // With a lifetime of 0, no host uses this node as its default router. The kernel writes the
+    // checksum.
+    sendToIp(fd, Uint8Array.of(ROUTER_ADVERTISEMENT, ...new Uint8Array(ADVERTISEMENT_LENGTH - 1)), {
+      address: ALL_NODES,
+      port: 0,
+    });
+    sendToIp(fd, Uint8Array.of(ROUTER_SOLICITATION, ...new Uint8Array(SOLICITATION_LENGTH - 1)), {
+      address: ALL_ROUTERS,
+      port: 0,
+    });
   } catch (error) {
     close(fd);
     throw error;
@@ -67,9 +91,20 @@ export function findNeighborRouter(interfaceName: string, { onFound, onFailed }:
   };
   const timer = setInterval(() => {
     try {
-      for (let received = receiveFromIp(fd, buffer); received !== undefined; received = receiveFromIp(fd, buffer)) {
-        // Other nodes that look for their router send only zeros after the header, as this one does.
-        if (buffer[0] !== ROUTER_ADVERTISEMENT || buffer.subarray(HEADER_LENGTH).every((byte) => byte === 0) || !isLinkLocal(parseIpAddress(received.address))) continue;
+      for (
+        let received = receiveFromIp(fd, buffer);
+        received !== undefined;
+        received = receiveFromIp(fd, buffer)
+      ) {
+        // Other nodes that look for their router send only zeros after the header, as this one
+        // does.
+        if (
+          buffer[0] !== ROUTER_ADVERTISEMENT ||
+          buffer.subarray(HEADER_LENGTH).every((byte) => byte === 0) ||
+          !isLinkLocal(parseIpAddress(received.address))
+        ) {
+          continue;
+        }
         cancel();
         return onFound(`${received.address}%${interfaceName}`);
       }

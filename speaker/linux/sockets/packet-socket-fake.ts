@@ -1,8 +1,11 @@
-/** The fake of `packet-socket.ts`: a network of fake sockets. All others receive what one sends, filtered only by EtherType. */
+/**
+ * The fake of `packet-socket.ts`: a network of fake sockets. All others receive what one sends,
+ * filtered only by EtherType.
+ */
 
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import type { PacketSocket } from "./packet-socket.ts";
 import { SysError } from "../sys-error.ts";
+import type { PacketSocket } from "./packet-socket.ts";
 
 const ETHER_TYPES: Readonly<Record<IpFamily, number>> = { IPv4: 0x0806, IPv6: 0x86dd };
 /** Number of frames that a fake socket keeps. Further ones are lost, as in the kernel. */

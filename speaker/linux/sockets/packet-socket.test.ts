@@ -1,11 +1,14 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
-import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
-import { acceptAllFilter, openArpSocket, openNdpSocket } from "./packet-socket.ts";
-import type { PacketSocket } from "./packet-socket.ts";
-import { FakeSegment } from "./packet-socket-fake.ts";
+import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
+import { FakeSegment } from "./packet-socket-fake.ts";
+import {
+  acceptAllFilter,
+  openArpSocket,
+  openNdpSocket,
+  type PacketSocket,
+} from "./packet-socket.ts";
 
 /** A broadcast ARP request of 42 bytes. `tag` identifies it. */
 function frame(mark: number, etherType = 0x0806): Uint8Array {
@@ -20,11 +23,29 @@ function frame(mark: number, etherType = 0x0806): Uint8Array {
 /** With the 802.1Q tag of a VLAN. */
 function tagged(vlan: number, mark: number): Uint8Array {
   const plain = frame(mark);
-  return Uint8Array.of(...plain.subarray(0, 12), 0x81, 0, vlan >> 8, vlan & 0xff, ...plain.subarray(12));
+  return Uint8Array.of(
+    ...plain.subarray(0, 12),
+    0x81,
+    0,
+    vlan >> 8,
+    vlan & 0xff,
+    ...plain.subarray(12),
+  );
 }
 
-/** An IPv6 frame with a neighbor solicitation, up to the last field that the filters read. `tag` identifies it. */
-function solicitation(mark: number, change: { readonly type?: number; readonly nextHeader?: number; readonly hopLimit?: number; readonly to?: readonly number[] } = {}): Uint8Array {
+/**
+ * An IPv6 frame with a neighbor solicitation, up to the last field that the filters read. `tag`
+ * identifies it.
+ */
+function solicitation(
+  mark: number,
+  change: {
+    readonly type?: number;
+    readonly nextHeader?: number;
+    readonly hopLimit?: number;
+    readonly to?: readonly number[];
+  } = {},
+): Uint8Array {
   const { type = 135, nextHeader = 58, hopLimit = 255, to = [0x33, 0x33, 0xff, 0, 0, 1] } = change;
   const bytes = new Uint8Array(86);
   bytes.set(to);
@@ -54,8 +75,19 @@ function next(socket: PacketSocket, length = 100): Uint8Array | undefined {
   return undefined;
 }
 
-/** Runs the same tests for ARP and IPv6: `make` creates a frame of the family, and `foreign` one of the other. */
-function suite({ open, make, foreign }: { readonly open: () => Pair; readonly make: (mark: number) => Uint8Array; readonly foreign: (mark: number) => Uint8Array }): void {
+/**
+ * Runs the same tests for ARP and IPv6: `make` creates a frame of the family, and `foreign` one of
+ * the other.
+ */
+function suite({
+  open,
+  make,
+  foreign,
+}: {
+  readonly open: () => Pair;
+  readonly make: (mark: number) => Uint8Array;
+  readonly foreign: (mark: number) => Uint8Array;
+}): void {
   const frame = make;
   let pair: Pair;
   beforeEach(() => {
@@ -98,8 +130,18 @@ function suite({ open, make, foreign }: { readonly open: () => Pair; readonly ma
 }
 
 const families = [
-  { family: "IPv4", make: (mark: number) => frame(mark), foreign: (mark: number) => frame(mark, 0x88b5), open: openArpSocket },
-  { family: "IPv6", make: (mark: number) => solicitation(mark), foreign: (mark: number) => frame(mark), open: openNdpSocket },
+  {
+    family: "IPv4",
+    make: (mark: number) => frame(mark),
+    foreign: (mark: number) => frame(mark, 0x88b5),
+    open: openArpSocket,
+  },
+  {
+    family: "IPv6",
+    make: (mark: number) => solicitation(mark),
+    foreign: (mark: number) => frame(mark),
+    open: openNdpSocket,
+  },
 ] as const;
 
 describe.each(families)("packet socket for $family, fake", ({ family, make, foreign }) => {
@@ -115,107 +157,138 @@ describe.each(families)("packet socket for $family, fake", ({ family, make, fore
 });
 
 const why = whyNoNamespaces();
-describe.skipIf(why !== undefined)(`packet socket, real${why === undefined ? "" : ` (${why})`}`, () => {
-  describe.each(families)("for $family, as any", ({ make, foreign, open }) => suite({
-    make,
-    foreign,
-    open: () => {
-      const pair = makeVethPair("socket");
-      // Otherwise, the kernels send probes for their own link-local addresses.
-      for (const namespace of [pair.speaker, pair.client]) {
-        pair.ip(namespace, "link", "set", "eth0", "addrgenmode", "none");
-        pair.ip(namespace, "-6", "address", "flush", "dev", "eth0");
-      }
-      const [near, far] = [openClient(pair.client), openClient(pair.speaker)];
-      for (const { socket } of [near, far]) socket.close();
-      const a = inNetworkNamespace(pair.client, () => open(near.index));
-      const b = inNetworkNamespace(pair.speaker, () => open(far.index));
-      return {
-        a,
-        b,
-        close() {
-          a.close();
-          b.close();
-          pair.remove();
+describe.skipIf(why !== undefined)(
+  `packet socket, real${why === undefined ? "" : ` (${why})`}`,
+  () => {
+    describe.each(families)("for $family, as any", ({ make, foreign, open }) =>
+      suite({
+        make,
+        foreign,
+        open: () => {
+          const pair = makeVethPair("socket");
+          // Otherwise, the kernels send probes for their own link-local addresses.
+          for (const namespace of [pair.speaker, pair.client]) {
+            pair.ip(namespace, "link", "set", "eth0", "addrgenmode", "none");
+            pair.ip(namespace, "-6", "address", "flush", "dev", "eth0");
+          }
+          const [near, far] = [openClient(pair.client), openClient(pair.speaker)];
+          for (const { socket } of [near, far]) socket.close();
+          const a = inNetworkNamespace(pair.client, () => open(near.index));
+          const b = inNetworkNamespace(pair.speaker, () => open(far.index));
+          return {
+            a,
+            b,
+            close() {
+              a.close();
+              b.close();
+              pair.remove();
+            },
+          };
         },
-      };
-    },
-  }));
+      }),
+    );
 
-  test("of IPv6 the filter lets solicitations and advertisements of this segment for this host or a group pass", () => {
-    const pair = makeVethPair("ndp");
-    try {
-      const { index, mac } = openClient(pair.speaker);
-      const [asker, filtered] = [
-        inNetworkNamespace(pair.client, () => openNdpSocket(openClient(pair.client).index, acceptAllFilter)),
-        inNetworkNamespace(pair.speaker, () => openNdpSocket(index)),
-      ] as const;
-      const own = mac.split(":").map((octet) => Number.parseInt(octet, 16));
-      const frames = [
-        solicitation(1, { type: 134 }),
-        solicitation(2, { type: 137 }),
-        solicitation(3, { nextHeader: 17 }),
-        solicitation(4, { hopLimit: 254 }),
-        solicitation(5, { to: [2, 0, 0, 0, 0, 0x77] }),
-        solicitation(6, { to: own }),
-        solicitation(7, { type: 136, to: own }),
-        solicitation(8),
-      ];
-      const [vlan5, vlan0] = [5, 0].map((vlan) => Uint8Array.of(...solicitation(9 + vlan).subarray(0, 12), 0x81, 0, 0, vlan, ...solicitation(9 + vlan).subarray(12)));
-      for (const sent of [...frames, vlan5 ?? frames[0], vlan0 ?? frames[0]]) asker.send(sent ?? new Uint8Array(0));
-      // Ignores the kernel's own probes for its link-local address.
-      const marks = (socket: PacketSocket): (number | undefined)[] => {
-        const found: (number | undefined)[] = [];
-        for (let bytes = next(socket); bytes !== undefined; bytes = next(socket)) if (bytes[11] === 1) found.push(bytes[85]);
-        return found;
-      };
-      expect(marks(filtered)).toEqual([6, 7, 8, 9]);
-      for (const socket of [asker, filtered]) socket.close();
-    } finally {
-      pair.remove();
-    }
-  });
+    test("of IPv6 the filter lets solicitations and advertisements of this segment for this host or a group pass", () => {
+      const pair = makeVethPair("ndp");
+      try {
+        const { index, mac } = openClient(pair.speaker);
+        const [asker, filtered] = [
+          inNetworkNamespace(pair.client, () =>
+            openNdpSocket(openClient(pair.client).index, acceptAllFilter),
+          ),
+          inNetworkNamespace(pair.speaker, () => openNdpSocket(index)),
+        ] as const;
+        const own = mac.split(":").map((octet) => Number.parseInt(octet, 16));
+        const frames = [
+          solicitation(1, { type: 134 }),
+          solicitation(2, { type: 137 }),
+          solicitation(3, { nextHeader: 17 }),
+          solicitation(4, { hopLimit: 254 }),
+          solicitation(5, { to: [2, 0, 0, 0, 0, 0x77] }),
+          solicitation(6, { to: own }),
+          solicitation(7, { type: 136, to: own }),
+          solicitation(8),
+        ];
+        const [vlan5, vlan0] = [5, 0].map((vlan) =>
+          Uint8Array.of(
+            ...solicitation(9 + vlan).subarray(0, 12),
+            0x81,
+            0,
+            0,
+            vlan,
+            ...solicitation(9 + vlan).subarray(12),
+          ),
+        );
+        for (const sent of [...frames, vlan5 ?? frames[0], vlan0 ?? frames[0]]) {
+          asker.send(sent ?? new Uint8Array(0));
+        }
+        // Ignores the kernel's own probes for its link-local address.
+        const marks = (socket: PacketSocket): (number | undefined)[] => {
+          const found: (number | undefined)[] = [];
+          for (let bytes = next(socket); bytes !== undefined; bytes = next(socket)) {
+            if (bytes[11] === 1) found.push(bytes[85]);
+          }
+          return found;
+        };
+        expect(marks(filtered)).toEqual([6, 7, 8, 9]);
+        for (const socket of [asker, filtered]) socket.close();
+      } finally {
+        pair.remove();
+      }
+    });
 
-  test("the kernel's filter keeps back foreign VLANs, and lets priority tags pass", () => {
-    const pair = makeVethPair("vlan");
-    try {
-      const { socket: a } = openClient(pair.client);
-      const { index } = openClient(pair.speaker);
-      const [filtered, all] = inNetworkNamespace(pair.speaker, () => [openArpSocket(index), openArpSocket(index, acceptAllFilter)] as const);
-      for (const sent of [tagged(5, 1), tagged(0, 2), frame(3)]) a.send(sent);
-      // Without the filter, the tagged request looks like any other.
-      expect([1, 2, 3].map(() => next(all)?.[41])).toEqual([1, 2, 3]);
-      expect([1, 2].map(() => next(filtered)?.[41])).toEqual([2, 3]);
-      expect(next(filtered)).toBeUndefined();
-      for (const socket of [a, filtered, all]) socket.close();
-    } finally {
-      pair.remove();
-    }
-  });
+    test("the kernel's filter keeps back foreign VLANs, and lets priority tags pass", () => {
+      const pair = makeVethPair("vlan");
+      try {
+        const { socket: a } = openClient(pair.client);
+        const { index } = openClient(pair.speaker);
+        const [filtered, all] = inNetworkNamespace(
+          pair.speaker,
+          () => [openArpSocket(index), openArpSocket(index, acceptAllFilter)] as const,
+        );
+        for (const sent of [tagged(5, 1), tagged(0, 2), frame(3)]) a.send(sent);
+        // Without the filter, the tagged request looks like any other.
+        expect([1, 2, 3].map(() => next(all)?.[41])).toEqual([1, 2, 3]);
+        expect([1, 2].map(() => next(filtered)?.[41])).toEqual([2, 3]);
+        expect(next(filtered)).toBeUndefined();
+        for (const socket of [a, filtered, all]) socket.close();
+      } finally {
+        pair.remove();
+      }
+    });
 
-  test("the filter lets requests and replies pass, and nothing else", () => {
-    const pair = makeVethPair("both");
-    try {
-      const { socket: a } = openClient(pair.client);
-      const { index } = openClient(pair.speaker);
-      const both = inNetworkNamespace(pair.speaker, () => openArpSocket(index));
-      const withOperation = (operation: number, mark: number): Uint8Array => {
-        const bytes = frame(mark);
-        bytes[21] = operation;
-        return bytes;
-      };
-      const toAnother = withOperation(2, 4);
-      toAnother.set([2, 0, 0, 0, 0, 0x77], 0);
-      for (const sent of [tagged(5, 1), withOperation(2, 2), withOperation(3, 3), toAnother, withOperation(1, 5)]) a.send(sent);
-      expect([1, 2].map(() => next(both)?.[41])).toEqual([2, 5]);
-      expect(next(both)).toBeUndefined();
-      for (const socket of [a, both]) socket.close();
-    } finally {
-      pair.remove();
-    }
-  });
+    test("the filter lets requests and replies pass, and nothing else", () => {
+      const pair = makeVethPair("both");
+      try {
+        const { socket: a } = openClient(pair.client);
+        const { index } = openClient(pair.speaker);
+        const both = inNetworkNamespace(pair.speaker, () => openArpSocket(index));
+        const withOperation = (operation: number, mark: number): Uint8Array => {
+          const bytes = frame(mark);
+          bytes[21] = operation;
+          return bytes;
+        };
+        const toAnother = withOperation(2, 4);
+        toAnother.set([2, 0, 0, 0, 0, 0x77], 0);
+        for (const sent of [
+          tagged(5, 1),
+          withOperation(2, 2),
+          withOperation(3, 3),
+          toAnother,
+          withOperation(1, 5),
+        ]) {
+          a.send(sent);
+        }
+        expect([1, 2].map(() => next(both)?.[41])).toEqual([2, 5]);
+        expect(next(both)).toBeUndefined();
+        for (const socket of [a, both]) socket.close();
+      } finally {
+        pair.remove();
+      }
+    });
 
-  test("an interface that does not exist is ENODEV", () => {
-    expect(() => openArpSocket(999_999)).toThrow("ENODEV");
-  });
-});
+    test("an interface that does not exist is ENODEV", () => {
+      expect(() => openArpSocket(999_999)).toThrow("ENODEV");
+    });
+  },
+);

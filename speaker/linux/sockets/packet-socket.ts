@@ -1,24 +1,37 @@
 /**
- * Sends and receives frames of one EtherType on one interface. The fake for tests is `packet-socket-fake.ts`.
- * `packet-socket.test.ts` runs the same tests on both.
+ * Sends and receives frames of one EtherType on one interface. The fake for tests is
+ * `packet-socket-fake.ts`. `packet-socket.test.ts` runs the same tests on both.
  */
 
 import type { IpAddress } from "../../../lib/net/ip-address.ts";
-import { JUMP_IF_EQUAL, LOAD_BYTE, LOAD_HALF, LOAD_WORD, RETURN } from "./bpf.ts";
-import { attachFilter, bindPacket, close, openPacketDescriptor, receive, send } from "../libc.ts";
-import type { BpfInstruction } from "../libc.ts";
+import {
+  attachFilter,
+  bindPacket,
+  type BpfInstruction,
+  close,
+  openPacketDescriptor,
+  receive,
+  send,
+} from "../libc.ts";
 import { SysError } from "../sys-error.ts";
+import { JUMP_IF_EQUAL, LOAD_BYTE, LOAD_HALF, LOAD_WORD, RETURN } from "./bpf.ts";
 
 /** Whole Ethernet frames, with the header and without the checksum. */
 export interface PacketSocket {
   /** The file descriptor to wait for. */
   readonly fd: number;
   /**
-   * Copies the next frame into `buffer`, cut to its length, and returns the length. Undefined if there is none. @throws
-   * SysError (ENETDOWN after the link went down)
+   * Copies the next frame into `buffer`, cut to its length, and returns the length. Undefined if
+   * there is none.
+   *
+   * @throws SysError (ENETDOWN after the link went down)
    */
   receive(buffer: Uint8Array): number | undefined;
-  /** Sends a frame without waiting. @throws SysError (ENETDOWN, ENXIO, ENOBUFS, EAGAIN) */
+  /**
+   * Sends a frame without waiting.
+   *
+   * @throws SysError (ENETDOWN, ENXIO, ENOBUFS, EAGAIN)
+   */
   send(frame: Uint8Array): void;
   /** Closes the socket. Calling it again has no effect. */
   close(): void;
@@ -34,10 +47,11 @@ const PACKET_OTHERHOST = 3;
 const WHOLE_FRAME = 0xffff;
 
 /**
- * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own questions, and show that the network
- * works. The kernel removes VLAN tags before a packet socket receives the frame, so a request from another VLAN would look like
- * a normal one. But without a device for this VLAN, the kernel marks the frame as one for another host, which the filter checks.
- * Frames with priority tags (VLAN ID 0) pass.
+ * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own questions,
+ * and show that the network works. The kernel removes VLAN tags before a packet socket receives the
+ * frame, so a request from another VLAN would look like a normal one. But without a device for this
+ * VLAN, the kernel marks the frame as one for another host, which the filter checks. Frames with
+ * priority tags (VLAN ID 0) pass.
  */
 const arpFilter: readonly BpfInstruction[] = [
   { code: LOAD_BYTE, jt: 0, jf: 0, k: PACKET_TYPE },
@@ -60,8 +74,8 @@ const NEIGHBOR_SOLICITATION = 135;
 const NEIGHBOR_ADVERTISEMENT = 136;
 
 /**
- * Accepts neighbor solicitations and advertisements from the local network (hop limit 255) for this host or for a multicast
- * group. VLANs are handled as in `arpFilter`. RFC 4861 §7.1.1.
+ * Accepts neighbor solicitations and advertisements from the local network (hop limit 255) for this
+ * host or for a multicast group. VLANs are handled as in `arpFilter`. RFC 4861 §7.1.1.
  */
 const neighborFilter: readonly BpfInstruction[] = [
   { code: LOAD_BYTE, jt: 0, jf: 0, k: NEXT_HEADER_OFFSET },
@@ -78,33 +92,51 @@ const neighborFilter: readonly BpfInstruction[] = [
 ];
 
 /** Accepts every frame of the socket's EtherType: for clients in tests and benchmarks. */
-export const acceptAllFilter: readonly BpfInstruction[] = [{ code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME }];
+export const acceptAllFilter: readonly BpfInstruction[] = [
+  { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
+];
 
 /**
  * Opens a packet socket for ARP on an interface, with a filter in the kernel. Needs CAP_NET_RAW.
+ *
  * @throws SysError EPERM without the capability, ENODEV or ENXIO when the interface is gone.
  */
-export function openArpSocket(interfaceIndex: number, filter: readonly BpfInstruction[] = arpFilter): PacketSocket {
+export function openArpSocket(
+  interfaceIndex: number,
+  filter: readonly BpfInstruction[] = arpFilter,
+): PacketSocket {
   return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_ARP, filter });
 }
 
 /**
- * Opens a packet socket for neighbor discovery on an interface, with a filter in the kernel. `multicast-groups.ts` joins the
- * groups. Needs CAP_NET_RAW.
+ * Opens a packet socket for neighbor discovery on an interface, with a filter in the kernel.
+ * `multicast-groups.ts` joins the groups. Needs CAP_NET_RAW.
+ *
  * @throws SysError EPERM without the capability, ENODEV or ENXIO when the interface is gone.
  */
-export function openNdpSocket(interfaceIndex: number, filter: readonly BpfInstruction[] = neighborFilter): PacketSocket {
+export function openNdpSocket(
+  interfaceIndex: number,
+  filter: readonly BpfInstruction[] = neighborFilter,
+): PacketSocket {
   return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_IPV6, filter });
 }
 
 /** Where a frame has its protocol, and the last 32 bits of its sender's address. */
-const IP_OFFSETS = { IPv4: { protocol: 23, sender: 26, icmp: 1 }, IPv6: { protocol: 20, sender: 34, icmp: 58 } } as const;
+const IP_OFFSETS = {
+  IPv4: { protocol: 23, sender: 26, icmp: 1 },
+  IPv6: { protocol: 20, sender: 34, icmp: 58 },
+} as const;
 
 /**
- * Opens a packet socket for IP packets from this address, and for ICMP messages from any. Needs CAP_NET_RAW.
+ * Opens a packet socket for IP packets from this address, and for ICMP messages from any. Needs
+ * CAP_NET_RAW.
+ *
  * @throws SysError as `openArpSocket`
  */
-export function openAnswerSocket(interfaceIndex: number, { family, value }: IpAddress): PacketSocket {
+export function openAnswerSocket(
+  interfaceIndex: number,
+  { family, value }: IpAddress,
+): PacketSocket {
   const { protocol, sender, icmp } = IP_OFFSETS[family];
   return openPacketSocket({
     interfaceIndex,
@@ -120,7 +152,15 @@ export function openAnswerSocket(interfaceIndex: number, { family, value }: IpAd
   });
 }
 
-function openPacketSocket({ interfaceIndex, etherType, filter }: { readonly interfaceIndex: number; readonly etherType: number; readonly filter: readonly BpfInstruction[] }): PacketSocket {
+function openPacketSocket({
+  interfaceIndex,
+  etherType,
+  filter,
+}: {
+  readonly interfaceIndex: number;
+  readonly etherType: number;
+  readonly filter: readonly BpfInstruction[];
+}): PacketSocket {
   const fd = openPacketDescriptor();
   try {
     // The filter is set before the socket is bound, so that no unwanted frame arrives.

@@ -2,7 +2,12 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
-import { connectToRouter, type ConnectionEvents, type RouterConnection, type RouterTarget } from "./router-connection.ts";
+import {
+  connectToRouter,
+  type ConnectionEvents,
+  type RouterConnection,
+  type RouterTarget,
+} from "./router-connection.ts";
 
 let router: Server | undefined;
 
@@ -10,11 +15,23 @@ let router: Server | undefined;
 async function listen(onConnection: (socket: Socket) => void): Promise<RouterTarget> {
   router = createServer({ allowHalfOpen: true }, onConnection).listen(0, "127.0.0.1");
   await once(router, "listening");
-  return { address: "127.0.0.1", port: (router.address() as AddressInfo).port, sourceAddress: undefined, device: undefined, password: undefined, maxSilenceMs: 0 };
+  return {
+    address: "127.0.0.1",
+    port: (router.address() as AddressInfo).port,
+    sourceAddress: undefined,
+    device: undefined,
+    password: undefined,
+    maxSilenceMs: 0,
+  };
 }
 
 function connect(target: RouterTarget, events: Partial<ConnectionEvents>): RouterConnection {
-  return connectToRouter(target, { onConnected: () => {}, onReceived: () => {}, onEnd: () => {}, ...events });
+  return connectToRouter(target, {
+    onConnected: () => {},
+    onReceived: () => {},
+    onEnd: () => {},
+    ...events,
+  });
 }
 
 afterEach(() => router?.close());
@@ -23,11 +40,17 @@ describe("a connection to a router", () => {
   it("reports its own end, and what the router sends", async () => {
     const target = await listen((socket) => socket.end("hello"));
     const seen: unknown[] = [];
-    await new Promise<void>((resolve) => connect({ ...target, sourceAddress: "127.0.0.2" }, {
-      onConnected: ({ family, addresses }, address) => seen.push([family, addresses.IPv4?.value, address]),
-      onReceived: (bytes) => seen.push(new TextDecoder().decode(bytes)),
-      onEnd: (reason) => (seen.push(reason), resolve()),
-    }));
+    await new Promise<void>((resolve) =>
+      connect(
+        { ...target, sourceAddress: "127.0.0.2" },
+        {
+          onConnected: ({ family, addresses }, address) =>
+            seen.push([family, addresses.IPv4?.value, address]),
+          onReceived: (bytes) => seen.push(new TextDecoder().decode(bytes)),
+          onEnd: (reason) => (seen.push(reason), resolve()),
+        },
+      ),
+    );
     expect(seen).toEqual([["IPv4", 0x7f000002n, "127.0.0.1"], "hello", "no reason given"]);
   });
 
@@ -42,12 +65,21 @@ describe("a connection to a router", () => {
 
   it("is closed when the router has closed its end too", async () => {
     let isClosedByRouter = false;
-    const target = await listen((socket) => socket.resume().on("end", () => void sleep(50).then(() => {
-      isClosedByRouter = true;
-      socket.end();
-    })));
+    const target = await listen((socket) =>
+      socket.resume().on(
+        "end",
+        () =>
+          void sleep(50).then(() => {
+            isClosedByRouter = true;
+            socket.end();
+          }),
+      ),
+    );
     const connection = await new Promise<RouterConnection>((resolve) => {
-      const opened = connect(target, { onConnected: () => resolve(opened), onEnd: () => expect.unreachable() });
+      const opened = connect(target, {
+        onConnected: () => resolve(opened),
+        onEnd: () => expect.unreachable(),
+      });
     });
     await connection.close();
     expect(isClosedByRouter).toBe(true);
@@ -57,7 +89,10 @@ describe("a connection to a router", () => {
     const sockets: Socket[] = [];
     const target = await listen((socket) => sockets.push(socket.pause()));
     const reason = await new Promise((onEnd) => {
-      const connection = connect({ ...target, maxSilenceMs: 500 }, { onConnected: () => connection.send(new Uint8Array(32 << 20)), onEnd });
+      const connection = connect(
+        { ...target, maxSilenceMs: 500 },
+        { onConnected: () => connection.send(new Uint8Array(32 << 20)), onEnd },
+      );
     });
     expect(reason).toBe("no answer");
     for (const socket of sockets) socket.destroy();

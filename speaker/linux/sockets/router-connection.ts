@@ -1,20 +1,23 @@
 /**
- * TCP connections to routers, for BGP. libc opens the socket and sets the options that Node doesn't know: the password (RFC 2385),
- * the source address and the interface. Node does the rest. The fake for tests is `router-connection-fake.ts`.
+ * TCP connections to routers, for BGP. libc opens the socket and sets the options that Node doesn't
+ * know: the password (RFC 2385), the source address and the interface. Node does the rest. The fake
+ * for tests is `router-connection-fake.ts`.
  */
 
 import { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
-
 import { ByteWriter } from "../../wire/byte-writer.ts";
-import { close, hostByteOrder, SOL_SOCKET } from "../libc.ts";
 import { bindIp, openIpDescriptor, setOption } from "../libc-inet.ts";
+import { close, hostByteOrder, SOL_SOCKET } from "../libc.ts";
 import { findLocalEnd, type LocalEnd, onlyAddress } from "../network/local-end.ts";
 import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
 import { encodeSocketAddress, familyOf } from "./socket-address.ts";
 
 export interface RouterTarget {
-  /** Canonical text. If undefined, the target is the router on the other end of the link of `device`. */
+  /**
+   * Canonical text. If undefined, the target is the router on the other end of the link of
+   * `device`.
+   */
   readonly address: string | undefined;
   readonly port: number;
   /** Must be an address of this node. If undefined, the kernel chooses one. */
@@ -23,7 +26,10 @@ export interface RouterTarget {
   readonly device: string | undefined;
   /** At most 80 bytes. */
   readonly password: string | undefined;
-  /** The connection ends if the router accepts nothing for so long (milliseconds). RFC 9687. 0: it never ends. */
+  /**
+   * The connection ends if the router accepts nothing for so long (milliseconds). RFC 9687. 0: it
+   * never ends.
+   */
   readonly maxSilenceMs: number;
 }
 
@@ -31,15 +37,24 @@ export interface ConnectionEvents {
   /** `router` is the address that answered, with its interface if it's link-local. */
   readonly onConnected: (local: LocalEnd, router: string) => void;
   readonly onReceived: (bytes: Uint8Array) => void;
-  /** Comes once, unless `close` was called before. `reason` is a phrase such as "connection refused". */
+  /**
+   * Comes once, unless `close` was called before. `reason` is a phrase such as "connection
+   * refused".
+   */
   readonly onEnd: (reason: string) => void;
 }
 
 export interface RouterConnection {
   send(bytes: Uint8Array): void;
-  /** The present addresses of this node. Undefined without a connection, and while its interface is down. */
+  /**
+   * The present addresses of this node. Undefined without a connection, and while its interface is
+   * down.
+   */
   localEnd(): LocalEnd | undefined;
-  /** Sends what is left, and closes. No event follows. Resolves when the router has closed its end too, or after LAST_BYTES_MS. */
+  /**
+   * Sends what is left, and closes. No event follows. Resolves when the router has closed its end
+   * too, or after LAST_BYTES_MS.
+   */
   close(): Promise<void>;
 }
 
@@ -55,7 +70,10 @@ const IPV6_TCLASS = 67;
 const SO_BINDTODEVICE = 25;
 const TCP_MD5SIG = 14;
 const TCP_USER_TIMEOUT = 18;
-/** `struct tcp_md5sig`: the peer's address (128 bytes), flags and prefix length, length of the key, interface, key. tcp(7). */
+/**
+ * `struct tcp_md5sig`: the peer's address (128 bytes), flags and prefix length, length of the key,
+ * interface, key. tcp(7).
+ */
 const MD5SIG_LENGTH = 216;
 const SOCKADDR_STORAGE_LENGTH = 128;
 /** A router with TTL security accepts nothing else (RFC 5082), and any other router accepts it too. */
@@ -91,19 +109,27 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     search = undefined;
     router = address;
     socket = new Socket({ fd: openDescriptor({ ...target, address }) });
-    socket.on("connect", () => attempt(() => {
-      const own = isOpen ? socket?.localAddress : undefined;
-      // Without an address, the connection has ended already. The reason follows.
-      if (own !== undefined) events.onConnected(localEnd() ?? onlyAddress(own), address);
-    }));
+    socket.on("connect", () =>
+      attempt(() => {
+        const own = isOpen ? socket?.localAddress : undefined;
+        // Without an address, the connection has ended already. The reason follows.
+        if (own !== undefined) events.onConnected(localEnd() ?? onlyAddress(own), address);
+      }),
+    );
     socket.on("data", (bytes) => isOpen && events.onReceived(bytes));
     // Without a configured address, the user needs to know who refuses.
-    socket.on("error", (error) => end(`${reasonOf(error, target)}${target.address === undefined ? ` (${address})` : ""}`));
+    socket.on("error", (error) =>
+      end(`${reasonOf(error, target)}${target.address === undefined ? ` (${address})` : ""}`),
+    );
     socket.on("close", () => end("no reason given"));
     socket.connect({ host: address, port: target.port });
   };
   let known: LocalEnd | undefined;
-  const localEnd = (): LocalEnd | undefined => (known = socket?.localAddress === undefined ? undefined : findLocalEnd(socket.localAddress, router, networkInterfaces(), known));
+  const localEnd = (): LocalEnd | undefined =>
+    (known =
+      socket?.localAddress === undefined
+        ? undefined
+        : findLocalEnd(socket.localAddress, router, networkInterfaces(), known));
   /** Any error only ends this connection. */
   const attempt = (action: () => void): void => {
     try {
@@ -114,8 +140,14 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     }
   };
   attempt(() => {
-    if (target.address !== undefined) connect(target.address);
-    else search = findNeighborRouter(target.device ?? "", { onFound: (address) => attempt(() => connect(address)), onFailed: end });
+    if (target.address !== undefined) {
+      connect(target.address);
+    } else {
+      search = findNeighborRouter(target.device ?? "", {
+        onFound: (address) => attempt(() => connect(address)),
+        onFailed: end,
+      });
+    }
   });
   return {
     send: (bytes) => void socket?.write(bytes),
@@ -141,16 +173,41 @@ function closeBothEnds(socket: Socket | undefined): Promise<void> {
   });
 }
 
-function openDescriptor({ address, sourceAddress, device, password, maxSilenceMs }: RouterTarget & { readonly address: string }): number {
+function openDescriptor({
+  address,
+  sourceAddress,
+  device,
+  password,
+  maxSilenceMs,
+}: RouterTarget & { readonly address: string }): number {
   const [plain = ""] = address.split("%");
   const fd = openIpDescriptor(plain, "tcp");
   try {
-    const [level, hops, trafficClass] = familyOf(plain) === "IPv4" ? [IPPROTO_IP, IP_TTL, IP_TOS] : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
+    const [level, hops, trafficClass] =
+      familyOf(plain) === "IPv4"
+        ? [IPPROTO_IP, IP_TTL, IP_TOS]
+        : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
     setOption(fd, { level, name: hops, value: Int32Array.of(MAX_HOPS) });
     setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
-    setOption(fd, { level: IPPROTO_TCP, name: TCP_USER_TIMEOUT, value: Int32Array.of(maxSilenceMs) });
-    if (device !== undefined) setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value: new TextEncoder().encode(`${device}\0`) });
-    if (password !== undefined) setOption(fd, { level: IPPROTO_TCP, name: TCP_MD5SIG, value: encodePassword(plain, password) });
+    setOption(fd, {
+      level: IPPROTO_TCP,
+      name: TCP_USER_TIMEOUT,
+      value: Int32Array.of(maxSilenceMs),
+    });
+    if (device !== undefined) {
+      setOption(fd, {
+        level: SOL_SOCKET,
+        name: SO_BINDTODEVICE,
+        value: new TextEncoder().encode(`${device}\0`),
+      });
+    }
+    if (password !== undefined) {
+      setOption(fd, {
+        level: IPPROTO_TCP,
+        name: TCP_MD5SIG,
+        value: encodePassword(plain, password),
+      });
+    }
     if (sourceAddress !== undefined) bindIp(fd, { address: sourceAddress, port: 0 });
   } catch (error) {
     close(fd);
@@ -162,13 +219,17 @@ function openDescriptor({ address, sourceAddress, device, password, maxSilenceMs
 function encodePassword(address: string, password: string): Uint8Array {
   const key = new TextEncoder().encode(password);
   const writer = new ByteWriter(MD5SIG_LENGTH, hostByteOrder);
-  writer.bytes(encodeSocketAddress({ address, port: 0 }, hostByteOrder)).align(SOCKADDR_STORAGE_LENGTH);
+  writer
+    .bytes(encodeSocketAddress({ address, port: 0 }, hostByteOrder))
+    .align(SOCKADDR_STORAGE_LENGTH);
   return writer.u16(0).u16(key.length).u32(0).bytes(key).align(MD5SIG_LENGTH).finish();
 }
 
 function reasonOf(error: unknown, { address }: RouterTarget): string {
   if (!(error instanceof Error)) return String(error);
   const code: unknown = Reflect.get(error, "code");
-  if (code === "EADDRNOTAVAIL" && address === undefined) return "the interface has no IPv6 link-local address";
+  if (code === "EADDRNOTAVAIL" && address === undefined) {
+    return "the interface has no IPv6 link-local address";
+  }
   return REASONS[String(code)] ?? error.message;
 }

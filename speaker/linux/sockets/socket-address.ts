@@ -1,13 +1,21 @@
 /** IPv4 and IPv6 socket addresses, as text and in the kernel's format. ip(7), ipv6(7). */
 
-import { AddressError, formatIpAddress, ipAddressFromBytes, ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import { ByteReader } from "../../wire/byte-reader.ts";
-import type { ByteOrder } from "../../wire/byte-reader.ts";
+import {
+  AddressError,
+  formatIpAddress,
+  ipAddressFromBytes,
+  ipAddressToBytes,
+  type IpFamily,
+  parseIpAddress,
+} from "../../../lib/net/ip-address.ts";
+import { type ByteOrder, ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { SysError } from "../sys-error.ts";
 
-/** Address and port of a socket. `address` is canonical text (RFC 5952). With `port` 0, the kernel chooses one. */
+/**
+ * Address and port of a socket. `address` is canonical text (RFC 5952). With `port` 0, the kernel
+ * chooses one.
+ */
 export interface IpEndpoint {
   readonly address: string;
   readonly port: number;
@@ -30,21 +38,31 @@ export function familyNumber(address: string): number {
 }
 
 /**
- * Encodes an endpoint. Shape: 16 bytes for IPv4, 28 for IPv6. Flow label and scope are 0, so link-local addresses don't
- * work. The family is in host byte order, everything else in network byte order.
+ * Encodes an endpoint. Shape: 16 bytes for IPv4, 28 for IPv6. Flow label and scope are 0, so
+ * link-local addresses don't work. The family is in host byte order, everything else in network
+ * byte order.
+ *
  * @throws SysError EINVAL when the address or the port is invalid. Both can come from a peer.
  */
 export function encodeSocketAddress(endpoint: IpEndpoint, order: ByteOrder): Uint8Array {
   const { family, bytes } = addressBytes(endpoint);
-  const writer = new ByteWriter(family === "IPv4" ? SOCKADDR_IN_LENGTH : SOCKADDR_IN6_LENGTH, "big");
+  const writer = new ByteWriter(
+    family === "IPv4" ? SOCKADDR_IN_LENGTH : SOCKADDR_IN6_LENGTH,
+    "big",
+  );
   const number = family === "IPv4" ? AF_INET : AF_INET6;
   writer.u16(order === "little" ? number << 8 : number).u16(endpoint.port);
   if (family === "IPv4") return writer.bytes(bytes).align(SOCKADDR_IN_LENGTH).finish();
   return writer.u32(0).bytes(bytes).u32(0).finish();
 }
 
-function addressBytes({ address, port }: IpEndpoint): { readonly family: IpFamily; readonly bytes: Uint8Array } {
-  if (!Number.isInteger(port) || port < 0 || port > 0xffff) throw new SysError({ code: "EINVAL", syscall: "sockaddr", detail: `port ${port}` });
+function addressBytes({ address, port }: IpEndpoint): {
+  readonly family: IpFamily;
+  readonly bytes: Uint8Array;
+} {
+  if (!Number.isInteger(port) || port < 0 || port > 0xffff) {
+    throw new SysError({ code: "EINVAL", syscall: "sockaddr", detail: `port ${port}` });
+  }
   try {
     const parsed = parseIpAddress(address);
     return { family: parsed.family, bytes: ipAddressToBytes(parsed) };
@@ -54,7 +72,11 @@ function addressBytes({ address, port }: IpEndpoint): { readonly family: IpFamil
   }
 }
 
-/** Decodes an endpoint from the kernel. @throws DecodeError when it's too short, or of another family. */
+/**
+ * Decodes an endpoint from the kernel.
+ *
+ * @throws DecodeError when it's too short, or of another family.
+ */
 export function decodeSocketAddress(bytes: Uint8Array, order: ByteOrder): IpEndpoint {
   const reader = new ByteReader(bytes, { clause: "ip(7)" });
   const raw = reader.u16();
@@ -62,5 +84,8 @@ export function decodeSocketAddress(bytes: Uint8Array, order: ByteOrder): IpEndp
   const port = reader.u16();
   if (family !== AF_INET && family !== AF_INET6) throw reader.error(`address family ${family}`);
   if (family === AF_INET6) reader.skip(4);
-  return { address: formatIpAddress(ipAddressFromBytes(reader.bytes(family === AF_INET ? 4 : 16))), port };
+  return {
+    address: formatIpAddress(ipAddressFromBytes(reader.bytes(family === AF_INET ? 4 : 16))),
+    port,
+  };
 }

@@ -1,8 +1,10 @@
-/** The fake of `udp-socket.ts`: a network of fake sockets. A datagram is lost only if there is no socket for it, or no room. */
+/**
+ * The fake of `udp-socket.ts`: a network of fake sockets. A datagram is lost only if there is no
+ * socket for it, or no room.
+ */
 
-import { familyOf } from "./socket-address.ts";
-import type { IpEndpoint } from "./socket-address.ts";
 import { SysError } from "../sys-error.ts";
+import { familyOf, type IpEndpoint } from "./socket-address.ts";
 import type { UdpSocket } from "./udp-socket.ts";
 
 /** Number of datagrams that a fake socket keeps. Further ones are lost, as in the kernel. */
@@ -34,8 +36,13 @@ export class FakeUdpNetwork {
 
   /** The fake of `openUdpSocket`. */
   readonly open = (at: IpEndpoint): UdpSocket => {
-    const endpoint = at.port === 0 ? { address: at.address, port: this.#nextPort++ } : { address: at.address, port: at.port };
-    if (this.#bound.has(keyOf(endpoint))) throw new SysError({ code: "EADDRINUSE", syscall: "bind" });
+    const endpoint =
+      at.port === 0
+        ? { address: at.address, port: this.#nextPort++ }
+        : { address: at.address, port: at.port };
+    if (this.#bound.has(keyOf(endpoint))) {
+      throw new SysError({ code: "EADDRINUSE", syscall: "bind" });
+    }
     const queue: Waiting[] = [];
     const socket: UdpSocket = {
       fd: nextDescriptor--,
@@ -76,12 +83,21 @@ export class FakeUdpNetwork {
     if (!this.#byFd.has(socket.fd)) throw new SysError({ code: "EBADF", syscall });
   }
 
-  #send(from: IpEndpoint, { to, bytes }: { readonly to: IpEndpoint; readonly bytes: Uint8Array }): void {
-    if (familyOf(from.address) !== familyOf(to.address)) throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+  #send(
+    from: IpEndpoint,
+    { to, bytes }: { readonly to: IpEndpoint; readonly bytes: Uint8Array },
+  ): void {
+    if (familyOf(from.address) !== familyOf(to.address)) {
+      throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+    }
     if (bytes.length > MAX_PAYLOAD) throw new SysError({ code: "EMSGSIZE", syscall: "sendto" });
     if (to.port === 0) throw new SysError({ code: "EINVAL", syscall: "sendto" });
-    if (this.#sendError !== undefined) throw new SysError({ code: this.#sendError, syscall: "sendto" });
+    if (this.#sendError !== undefined) {
+      throw new SysError({ code: this.#sendError, syscall: "sendto" });
+    }
     const queue = this.#bound.get(keyOf(to))?.queue;
-    if (queue !== undefined && queue.length < MAX_WAITING_DATAGRAMS) queue.push({ from, bytes: bytes.slice() });
+    if (queue !== undefined && queue.length < MAX_WAITING_DATAGRAMS) {
+      queue.push({ from, bytes: bytes.slice() });
+    }
   }
 }

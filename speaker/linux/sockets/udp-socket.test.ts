@@ -1,11 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-
-import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
 import { FakeUdpNetwork } from "./udp-socket-fake.ts";
-import { openUdpSocket } from "./udp-socket.ts";
-import type { UdpSocket } from "./udp-socket.ts";
+import { openUdpSocket, type UdpSocket } from "./udp-socket.ts";
 
 /** Two hosts of one family on one network. */
 interface Subject {
@@ -17,11 +15,19 @@ interface Subject {
 }
 
 /** The next datagram. A real socket may have to wait for it. */
-function next(socket: UdpSocket, length = 2048): { readonly text: string; readonly from: string } | undefined {
+function next(
+  socket: UdpSocket,
+  length = 2048,
+): { readonly text: string; readonly from: string } | undefined {
   const buffer = new Uint8Array(length);
   for (let tries = 0; tries < 40; tries++) {
     const received = socket.receive(buffer);
-    if (received !== undefined) return { text: new TextDecoder().decode(buffer.subarray(0, received.length)), from: `${received.address} ${received.port}` };
+    if (received !== undefined) {
+      return {
+        text: new TextDecoder().decode(buffer.subarray(0, received.length)),
+        from: `${received.address} ${received.port}`,
+      };
+    }
     if (socket.fd < 0) return undefined;
     const poller = createPoller();
     poller.add(socket.fd);
@@ -32,13 +38,18 @@ function next(socket: UdpSocket, length = 2048): { readonly text: string; readon
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** Sends until something arrives, because a new link loses the first packets. Reads everything before it returns. */
+/**
+ * Sends until something arrives, because a new link loses the first packets. Reads everything
+ * before it returns.
+ */
 function warmUp(a: UdpSocket, b: UdpSocket): void {
   const end = performance.now() + 10_000;
   do a.send(bytes("anybody there?"), b.endpoint);
   while (next(b) === undefined && performance.now() < end);
   a.send(bytes("warm"), b.endpoint);
-  while (next(b)?.text !== "warm") if (performance.now() > end) throw new Error("the cable stays dead");
+  while (next(b)?.text !== "warm") {
+    if (performance.now() > end) throw new Error("the cable stays dead");
+  }
 }
 
 function suite(open: () => Subject, other: string): void {
@@ -60,7 +71,11 @@ function suite(open: () => Subject, other: string): void {
     a.send(bytes(""), b.endpoint);
     a.send(bytes("three"), b.endpoint);
     const from = `${a.endpoint.address} ${a.endpoint.port}`;
-    expect([next(b), next(b), next(b)]).toEqual([{ text: "one", from }, { text: "", from }, { text: "three", from }]);
+    expect([next(b), next(b), next(b)]).toEqual([
+      { text: "one", from },
+      { text: "", from },
+      { text: "three", from },
+    ]);
     expect(next(b)).toBeUndefined();
     b.send(bytes("back"), a.endpoint);
     expect(next(a)?.text).toBe("back");
@@ -100,38 +115,64 @@ const families = [
 describe.each(families)("UDP socket, fake, $family", ({ a, b, other }) => {
   suite(() => {
     const network = new FakeUdpNetwork();
-    return { a: network.open({ address: a, port: 0 }), b: network.open({ address: b, port: 0 }), openAtA: (port) => network.open({ address: a, port }), close: () => {} };
+    return {
+      a: network.open({ address: a, port: 0 }),
+      b: network.open({ address: b, port: 0 }),
+      openAtA: (port) => network.open({ address: a, port }),
+      close: () => {},
+    };
   }, other);
 });
 
 const why = whyNoNamespaces();
-describe.skipIf(why !== undefined)(`UDP socket, real${why === undefined ? "" : ` (${why})`}`, () => {
-  describe.each(families)("$family", ({ a: addressA, b: addressB, length, other }) => {
-    suite(() => {
-      const pair = makeVethPair("udp");
-      pair.ip(pair.client, "address", "add", `${addressA}/${length}`, "dev", "eth0", ...(length === "64" ? ["nodad"] : []));
-      pair.ip(pair.speaker, "address", "add", `${addressB}/${length}`, "dev", "eth0", ...(length === "64" ? ["nodad"] : []));
-      const opened: UdpSocket[] = [];
-      const openAt = (namespace: string, address: string, port: number): UdpSocket => {
-        const socket = inNetworkNamespace(namespace, () => openUdpSocket({ address, port }));
-        opened.push(socket);
-        return socket;
-      };
-      const [a, b] = [openAt(pair.client, addressA, 0), openAt(pair.speaker, addressB, 0)];
-      warmUp(a, b);
-      return {
-        a,
-        b,
-        openAtA: (port) => openAt(pair.client, addressA, port),
-        close() {
-          for (const socket of opened) socket.close();
-          pair.remove();
-        },
-      };
-    }, other);
-  });
+describe.skipIf(why !== undefined)(
+  `UDP socket, real${why === undefined ? "" : ` (${why})`}`,
+  () => {
+    describe.each(families)("$family", ({ a: addressA, b: addressB, length, other }) => {
+      suite(() => {
+        const pair = makeVethPair("udp");
+        pair.ip(
+          pair.client,
+          "address",
+          "add",
+          `${addressA}/${length}`,
+          "dev",
+          "eth0",
+          ...(length === "64" ? ["nodad"] : []),
+        );
+        pair.ip(
+          pair.speaker,
+          "address",
+          "add",
+          `${addressB}/${length}`,
+          "dev",
+          "eth0",
+          ...(length === "64" ? ["nodad"] : []),
+        );
+        const opened: UdpSocket[] = [];
+        const openAt = (namespace: string, address: string, port: number): UdpSocket => {
+          const socket = inNetworkNamespace(namespace, () => openUdpSocket({ address, port }));
+          opened.push(socket);
+          return socket;
+        };
+        const [a, b] = [openAt(pair.client, addressA, 0), openAt(pair.speaker, addressB, 0)];
+        warmUp(a, b);
+        return {
+          a,
+          b,
+          openAtA: (port) => openAt(pair.client, addressA, port),
+          close() {
+            for (const socket of opened) socket.close();
+            pair.remove();
+          },
+        };
+      }, other);
+    });
 
-  test("an address that this host does not have is EADDRNOTAVAIL", () => {
-    expect(() => openUdpSocket({ address: "192.0.2.77", port: 0 })).toThrow("bind: EADDRNOTAVAIL");
-  });
-});
+    test("an address that this host does not have is EADDRNOTAVAIL", () => {
+      expect(() => openUdpSocket({ address: "192.0.2.77", port: 0 })).toThrow(
+        "bind: EADDRNOTAVAIL",
+      );
+    });
+  },
+);

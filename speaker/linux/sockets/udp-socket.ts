@@ -1,12 +1,12 @@
 /**
- * Sends and receives datagrams. The fake for tests is `udp-socket-fake.ts`. `udp-socket.test.ts` runs the same tests on
- * both.
+ * Sends and receives datagrams. The fake for tests is `udp-socket-fake.ts`. `udp-socket.test.ts`
+ * runs the same tests on both.
  */
 
-import { close, setReceiveBuffer } from "../libc.ts";
 import { bindIp, localEndpoint, openIpDescriptor, receiveFromIp, sendToIp } from "../libc-inet.ts";
-import type { IpEndpoint } from "./socket-address.ts";
+import { close, setReceiveBuffer } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
+import type { IpEndpoint } from "./socket-address.ts";
 
 /** Number of copied bytes, and the sender. */
 export interface ReceivedDatagram extends IpEndpoint {
@@ -18,11 +18,17 @@ export interface UdpSocket {
   readonly fd: number;
   /** The address and port that it's bound to. */
   readonly endpoint: IpEndpoint;
-  /** Copies the next datagram into `buffer`, cut to its length. Undefined if there is none. @throws SysError */
+  /**
+   * Copies the next datagram into `buffer`, cut to its length. Undefined if there is none.
+   *
+   * @throws SysError
+   */
   receive(buffer: Uint8Array): ReceivedDatagram | undefined;
   /**
-   * Sends one datagram without waiting. @throws SysError (EAGAIN, ENOBUFS, ENETUNREACH, EMSGSIZE, EAFNOSUPPORT, EINVAL for
-   * an invalid address)
+   * Sends one datagram without waiting.
+   *
+   * @throws SysError (EAGAIN, ENOBUFS, ENETUNREACH, EMSGSIZE, EAFNOSUPPORT, EINVAL for
+   *   an invalid address)
    */
   send(bytes: Uint8Array, to: IpEndpoint): void;
   /** Closes the socket. Calling it again has no effect. */
@@ -30,8 +36,8 @@ export interface UdpSocket {
 }
 
 /**
- * Size of the receive buffer in the kernel. It has room for the heartbeats of some hundred peers in one second, while the
- * thread or the machine is busy.
+ * Size of the receive buffer in the kernel. It has room for the heartbeats of some hundred peers in
+ * one second, while the thread or the machine is busy.
  */
 const RECEIVE_BUFFER_BYTES = 1024 * 1024;
 /** Maximum size of a UDP payload. */
@@ -39,6 +45,7 @@ export const MAX_DATAGRAM_BYTES = 65_535;
 
 /**
  * Opens a socket of the address's family. An IPv6 socket is for IPv6 only.
+ *
  * @throws SysError EADDRINUSE, EADDRNOTAVAIL
  */
 export function openUdpSocket(at: IpEndpoint): UdpSocket {
@@ -65,7 +72,9 @@ export function openUdpSocket(at: IpEndpoint): UdpSocket {
     },
     send(bytes, to) {
       mustBeOpen("sendto");
-      if (to.address.includes(":") !== at.address.includes(":")) throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+      if (to.address.includes(":") !== at.address.includes(":")) {
+        throw new SysError({ code: "EAFNOSUPPORT", syscall: "sendto" });
+      }
       sendToIp(fd, bytes, to);
     },
     close() {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../../lib/runtime/random.ts";
 import { ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { macAddressToBytes, parseMacAddress } from "../../wire/mac-address.ts";
-import { subnetOf } from "../../layer2/neighbor-frames.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
+import { subnetOf } from "../../layer2/neighbor-frames.ts";
 import { answerArp } from "../../layer2/responder.ts";
+import { macAddressToBytes, parseMacAddress } from "../../wire/mac-address.ts";
 import { ConnectionTest } from "./connection-test.ts";
 
 const LEADER = "02:00:00:00:00:01";
@@ -16,7 +16,10 @@ const SYN_ACK = 0x12;
 
 interface Host {
   readonly mac: string;
-  /** The flags of its TCP answer, or the address that reports "destination unreachable" after 3 seconds. */
+  /**
+   * The flags of its TCP answer, or the address that reports "destination unreachable" after 3
+   * seconds.
+   */
   readonly says?: number | string;
   /** The packet was forwarded too often. */
   readonly expired?: true;
@@ -24,14 +27,48 @@ interface Host {
   readonly loses?: number;
 }
 
-const IPV4 = { target: "10.0.0.80", own: "10.0.0.2", ipHeader: 20, source: 26, unreachable: [3, 1], expired: [11, 0] } as const;
-const IPV6 = { target: "2001:db8::80", own: "2001:db8::2", ipHeader: 40, source: 22, unreachable: [1, 3], expired: [3, 0] } as const;
+const IPV4 = {
+  target: "10.0.0.80",
+  own: "10.0.0.2",
+  ipHeader: 20,
+  source: 26,
+  unreachable: [3, 1],
+  expired: [11, 0],
+} as const;
+const IPV6 = {
+  target: "2001:db8::80",
+  own: "2001:db8::2",
+  ipHeader: 40,
+  source: 22,
+  unreachable: [1, 3],
+  expired: [3, 0],
+} as const;
 
-/** Tests the address on a network with these hosts. Returns the result, the time, and the number of connections that were ended. */
-function run(hosts: readonly Host[], { target, own, ipHeader, source, ...icmpTypes }: typeof IPV4 | typeof IPV6 = IPV4, router?: string): { readonly result: unknown; readonly ms: number; readonly resets: number } {
+/**
+ * Tests the address on a network with these hosts. Returns the result, the time, and the number of
+ * connections that were ended.
+ */
+function run(
+  hosts: readonly Host[],
+  { target, own, ipHeader, source, ...icmpTypes }: typeof IPV4 | typeof IPV6 = IPV4,
+  router?: string,
+): { readonly result: unknown; readonly ms: number; readonly resets: number } {
   const isIpv6 = target.includes(":");
-  const via = { own: parseIpAddress(own), mac: TESTER, subnets: [subnetOf(parseIpAddress(own), isIpv6 ? 64 : 24)] };
-  const test = new ConnectionTest({ target: parseIpAddress(target), port: 80, router: router === undefined || router === "none" ? router : parseIpAddress(router), leader: LEADER }, via, seededRandom(1));
+  const via = {
+    own: parseIpAddress(own),
+    mac: TESTER,
+    subnets: [subnetOf(parseIpAddress(own), isIpv6 ? 64 : 24)],
+  };
+  const test = new ConnectionTest(
+    {
+      target: parseIpAddress(target),
+      port: 80,
+      router: router === undefined || router === "none" ? router : parseIpAddress(router),
+      leader: LEADER,
+    },
+    via,
+    seededRandom(1),
+  );
   const waiting: { readonly at: number; readonly bytes: Uint8Array }[] = [];
   const lost = new Map<string, number>();
   const tcp = 14 + ipHeader;
@@ -41,7 +78,10 @@ function run(hosts: readonly Host[], { target, own, ipHeader, source, ...icmpTyp
       const own = parseMacAddress(mac);
       const isQuestion = frame.length <= 42 || frame[20] === 58;
       if (isQuestion) {
-        const reply = (isIpv6 ? answerNeighbor : answerArp)(frame, { mac: own, macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined) });
+        const reply = (isIpv6 ? answerNeighbor : answerArp)(frame, {
+          mac: own,
+          macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined),
+        });
         if (reply.kind === "frame") waiting.push({ at: now + 1, bytes: reply.bytes });
         continue;
       }
@@ -73,21 +113,52 @@ function run(hosts: readonly Host[], { target, own, ipHeader, source, ...icmpTyp
   let now = 0;
   for (; test.outcome === undefined; now += 1) {
     const arrived = waiting.filter(({ at }) => at === now);
-    for (const frame of [...arrived.flatMap(({ bytes }) => test.handle({ kind: "frame", bytes }, now)), ...test.handle({ kind: "timeout" }, now)]) deliver(frame, now);
+    for (const frame of [
+      ...arrived.flatMap(({ bytes }) => test.handle({ kind: "frame", bytes }, now)),
+      ...test.handle({ kind: "timeout" }, now),
+    ]) {
+      deliver(frame, now);
+    }
     expect(now, "the test ends").toBeLessThan(10_000);
   }
   return { result: test.outcome, ms: now, resets };
 }
 
-describe.each([["IPv4", IPV4], ["IPv6", IPV6]])("a connection test over %s", (_family, network) => {
+describe.each([
+  ["IPv4", IPV4],
+  ["IPv6", IPV6],
+])("a connection test over %s", (_family, network) => {
   it.each<[string, Host[], unknown]>([
-    ["the leader answers", [{ mac: LEADER, says: SYN_ACK }], { result: "Connected", durationMs: 1 }],
-    ["the first packet is lost", [{ mac: LEADER, says: SYN_ACK, loses: 1 }], { result: "Connected", durationMs: 1_001 }],
+    [
+      "the leader answers",
+      [{ mac: LEADER, says: SYN_ACK }],
+      { result: "Connected", durationMs: 1 },
+    ],
+    [
+      "the first packet is lost",
+      [{ mac: LEADER, says: SYN_ACK, loses: 1 }],
+      { result: "Connected", durationMs: 1_001 },
+    ],
     ["the pods refuse", [{ mac: LEADER, says: RST }], { result: "Refused" }],
-    ["the leader has no rule for the address", [{ mac: LEADER, says: network.own.replace(/2$/, "1") }], { result: "NotForwarded" }],
-    ["a NetworkPolicy rejects the connection", [{ mac: LEADER, says: network.target }], { result: "Silence" }],
+    [
+      "the leader has no rule for the address",
+      [{ mac: LEADER, says: network.own.replace(/2$/, "1") }],
+      { result: "NotForwarded" },
+    ],
+    [
+      "a NetworkPolicy rejects the connection",
+      [{ mac: LEADER, says: network.target }],
+      { result: "Silence" },
+    ],
     ["a NetworkPolicy drops the connection", [{ mac: LEADER }], { result: "Silence" }],
-    ["another machine answers too", [{ mac: LEADER, says: SYN_ACK }, { mac: STRANGER, says: RST }], { result: "OtherHost", mac: STRANGER }],
+    [
+      "another machine answers too",
+      [
+        { mac: LEADER, says: SYN_ACK },
+        { mac: STRANGER, says: RST },
+      ],
+      { result: "OtherHost", mac: STRANGER },
+    ],
     ["no machine answers", [], { result: "NoHost" }],
   ])("%s", (_name, hosts, expected) => {
     expect(run(hosts, network).result).toEqual(expected);
@@ -95,8 +166,14 @@ describe.each([["IPv4", IPV4], ["IPv6", IPV6]])("a connection test over %s", (_f
 
   it("finds packets that return to this network", () => {
     const router = network.own.replace(/2$/, "254");
-    expect(run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router).result).toEqual({ result: "Circle" });
-    expect(run([{ mac: ROUTER, says: router.replace(/^\d+/, "99"), expired: true }], network, router).result).toEqual({ result: "Silence" });
+    expect(
+      run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router)
+        .result,
+    ).toEqual({ result: "Circle" });
+    expect(
+      run([{ mac: ROUTER, says: router.replace(/^\d+/, "99"), expired: true }], network, router)
+        .result,
+    ).toEqual({ result: "Silence" });
   });
 });
 
@@ -107,14 +184,22 @@ describe("a connection test", () => {
 
   it("connects through the router to an address of another network", () => {
     const leader = { mac: LEADER, says: SYN_ACK };
-    expect(run([leader, { mac: ROUTER, says: SYN_ACK }], IPV4, "10.0.0.254").result).toMatchObject({ result: "Connected" });
-    expect(run([leader, { mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({ result: "NoRoute" });
+    expect(run([leader, { mac: ROUTER, says: SYN_ACK }], IPV4, "10.0.0.254").result).toMatchObject({
+      result: "Connected",
+    });
+    expect(run([leader, { mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({
+      result: "NoRoute",
+    });
     expect(run([leader], IPV4, "none").result).toEqual({ result: "NoRoute" });
-    expect(run([leader, { mac: ROUTER }], IPV4, "10.0.0.254").result).toEqual({ result: "Silence" });
+    expect(run([leader, { mac: ROUTER }], IPV4, "10.0.0.254").result).toEqual({
+      result: "Silence",
+    });
   });
 
   it("proves nothing on a node that isn't in the network of the leader", () => {
-    expect(run([{ mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({ result: "OtherNetwork" });
+    expect(run([{ mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({
+      result: "OtherNetwork",
+    });
     expect(run([], IPV4, "none").result).toEqual({ result: "OtherNetwork" });
   });
 });

@@ -1,7 +1,7 @@
 /**
- * Connects to the address of a Service as a client would. It asks the local network who has the address. Every machine that answers gets
- * the first packet of a TCP connection. No application notices the test, because it never completes the connection. RFC 826, RFC 4861,
- * and RFC 9293.
+ * Connects to the address of a Service as a client would. It asks the local network who has the
+ * address. Every machine that answers gets the first packet of a TCP connection. No application
+ * notices the test, because it never completes the connection. RFC 826, RFC 4861, and RFC 9293.
  *
  *     ask (up to 3 times) --(no answer)--> NoHost
  *         |
@@ -9,12 +9,24 @@
  *         |
  *     Connected, Refused, NotForwarded, or OtherHost
  */
-import type { IpAddress } from "../../../lib/net/ip-address.ts";
-import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
-import { CONTROL_ADDRESS, decodeAnswer, encodeQuestion, ownAddressFor, type Subnet } from "../../layer2/neighbor-frames.ts";
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import {
+  CONTROL_ADDRESS,
+  decodeAnswer,
+  encodeQuestion,
+  ownAddressFor,
+  type Subnet,
+} from "../../layer2/neighbor-frames.ts";
 import type { Instant, Machine, Random } from "../../machine.ts";
-import { type Attempt, decodeTcpAnswer, encodeTcpFrame, RST, SYN, type TcpAnswer } from "./tcp-frame.ts";
+import type { MacAddress } from "../../wire/mac-address.ts";
+import {
+  type Attempt,
+  decodeTcpAnswer,
+  encodeTcpFrame,
+  RST,
+  SYN,
+  type TcpAnswer,
+} from "./tcp-frame.ts";
 
 export interface TestedAddress {
   readonly target: IpAddress;
@@ -35,12 +47,22 @@ export interface TestingInterface {
 }
 
 /**
- * `NoHost`: no machine has the address. `OtherHost`: another machine than the leader has it. `NotForwarded`: the leader says that it
- * can't reach a pod. `NoRoute`: the leader answers on this network, to which the address doesn't belong, and no router leads to it.
- * `Circle`: the packet came back into this network, and could have circled. `OtherNetwork`: this node isn't in the network of the
- * address, and no router connects it. This and `Silence` prove nothing.
+ * `NoHost`: no machine has the address. `OtherHost`: another machine than the leader has it.
+ * `NotForwarded`: the leader says that it can't reach a pod. `NoRoute`: the leader answers on this
+ * network, to which the address doesn't belong, and no router leads to it. `Circle`: the packet
+ * came back into this network, and could have circled. `OtherNetwork`: this node isn't in the
+ * network of the address, and no router connects it. This and `Silence` prove nothing.
  */
-export type TestResult = "Connected" | "Refused" | "NotForwarded" | "NoHost" | "NoRoute" | "OtherHost" | "Circle" | "OtherNetwork" | "Silence";
+export type TestResult =
+  | "Connected"
+  | "Refused"
+  | "NotForwarded"
+  | "NoHost"
+  | "NoRoute"
+  | "OtherHost"
+  | "Circle"
+  | "OtherNetwork"
+  | "Silence";
 
 export interface TestOutcome {
   readonly result: TestResult;
@@ -50,15 +72,26 @@ export interface TestOutcome {
   readonly durationMs?: number;
 }
 
-export type TestInput = { readonly kind: "frame"; readonly bytes: Uint8Array } | { readonly kind: "timeout" };
+export type TestInput =
+  | { readonly kind: "frame"; readonly bytes: Uint8Array }
+  | { readonly kind: "timeout" };
 
-/** When to ask who has the address while no machine answers, and until when answers of further machines count. */
+/**
+ * When to ask who has the address while no machine answers, and until when answers of further
+ * machines count.
+ */
 const QUESTIONS_AT_MS: readonly number[] = [0, 200, 500];
 const LISTEN_MS = 400;
 const NO_HOST_AFTER_MS = 1_000;
-/** When to connect to a machine that has answered. Each attempt has a new port, because a firewall can remember the former one. */
+/**
+ * When to connect to a machine that has answered. Each attempt has a new port, because a firewall
+ * can remember the former one.
+ */
 const ATTEMPTS_AT_MS: readonly number[] = [0, 1_000, 2_000];
-/** A node without a rule for the Service looks for its address on the network for 3 seconds, and then reports that it's unreachable. */
+/**
+ * A node without a rule for the Service looks for its address on the network for 3 seconds, and
+ * then reports that it's unreachable.
+ */
 const SILENCE_AFTER_MS = 3_300;
 /** Most machines to connect to. */
 const MAX_HOSTS = 4;
@@ -102,7 +135,12 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const frames = input.kind === "frame" ? this.#read(input.bytes, now) : [];
     if (now >= this.#nextQuestion(this.#began)) frames.push(...this.#ask());
     for (const host of this.#hosts.values()) {
-      if (host.answer === undefined && now >= host.since + (ATTEMPTS_AT_MS[host.attempts] ?? Infinity)) frames.push(this.#connect(host));
+      if (
+        host.answer === undefined &&
+        now >= host.since + (ATTEMPTS_AT_MS[host.attempts] ?? Infinity)
+      ) {
+        frames.push(this.#connect(host));
+      }
     }
     if (now >= this.#endsAt()) this.outcome ??= this.#conclude();
     return frames;
@@ -111,7 +149,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   nextTimeout(): Instant | undefined {
     if (this.outcome !== undefined) return undefined;
     if (this.#began === undefined) return -Infinity;
-    const attempts = [...this.#hosts.values()].filter(({ answer }) => answer === undefined).map(({ since, attempts: count }) => since + (ATTEMPTS_AT_MS[count] ?? Infinity));
+    const attempts = [...this.#hosts.values()]
+      .filter(({ answer }) => answer === undefined)
+      .map(({ since, attempts: count }) => since + (ATTEMPTS_AT_MS[count] ?? Infinity));
     return Math.min(this.#endsAt(), this.#nextQuestion(this.#began), ...attempts);
   }
 
@@ -123,22 +163,40 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const began = this.#began ?? Infinity;
     const hosts = [...this.#hosts.values()];
     if (hosts.length === 0) return began + NO_HOST_AFTER_MS;
-    return Math.max(began + LISTEN_MS, ...hosts.map(({ answer, answeredAt, since }) => (answer === undefined ? since + SILENCE_AFTER_MS : answeredAt)));
+    return Math.max(
+      began + LISTEN_MS,
+      ...hosts.map(({ answer, answeredAt, since }) =>
+        answer === undefined ? since + SILENCE_AFTER_MS : answeredAt,
+      ),
+    );
   }
 
   #ask(): Uint8Array[] {
     this.#questions += 1;
     const { target, router } = this.#address;
     const { mac, subnets } = this.#via;
-    const wanted = [target, ...(typeof router === "object" ? [router] : []), ...(target.family === "IPv4" ? [parseIpAddress(CONTROL_ADDRESS)] : [])];
-    return wanted.flatMap((address) => encodeQuestion({ target: address, mac, subnets, to: undefined }) ?? []);
+    const wanted = [
+      target,
+      ...(typeof router === "object" ? [router] : []),
+      ...(target.family === "IPv4" ? [parseIpAddress(CONTROL_ADDRESS)] : []),
+    ];
+    return wanted.flatMap(
+      (address) => encodeQuestion({ target: address, mac, subnets, to: undefined }) ?? [],
+    );
   }
 
   #connect(host: Host): Uint8Array {
     host.attempts += 1;
     this.#port += 1;
     const { target, port, hops } = this.#address;
-    const attempt = { source: this.#via.own, target, port, hops, sourcePort: this.#port, sequence: Math.floor(this.#random.next() * 2 ** 32) };
+    const attempt = {
+      source: this.#via.own,
+      target,
+      port,
+      hops,
+      sourcePort: this.#port,
+      sequence: Math.floor(this.#random.next() * 2 ** 32),
+    };
     this.#attempts.set(this.#port, attempt);
     this.#hostOf.set(this.#port, host);
     return encodeTcpFrame(attempt, SYN, { from: this.#via.mac, to: host.mac });
@@ -155,7 +213,14 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     host.answeredAt = host.answer === undefined ? now : host.answeredAt;
     host.answer ??= answer;
     // The kernel also ends the connection, unless a firewall prevents that.
-    return answer.kind === "connected" ? [encodeTcpFrame({ ...attempt, sequence: (attempt.sequence + 1) >>> 0 }, RST, { from: this.#via.mac, to: host.mac })] : [];
+    return answer.kind === "connected"
+      ? [
+          encodeTcpFrame({ ...attempt, sequence: (attempt.sequence + 1) >>> 0 }, RST, {
+            from: this.#via.mac,
+            to: host.mac,
+          }),
+        ]
+      : [];
   }
 
   /** A machine may say that it has the address. */
@@ -165,25 +230,55 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (found === undefined || found.ethernetDestination !== this.#via.mac) return;
     const address = formatIpAddress(found.target);
     if (address === CONTROL_ADDRESS) this.#proxies.add(found.mac);
-    if (address === formatIpAddress(target) && found.mac === this.#address.leader) this.#isLeaderHere = true;
-    if (router === "none" || address !== formatIpAddress(router ?? target) || this.#hosts.has(found.mac) || this.#hosts.size >= MAX_HOSTS) return;
-    this.#hosts.set(found.mac, { mac: found.mac, since: now, attempts: 0, answer: undefined, answeredAt: now });
+    if (address === formatIpAddress(target) && found.mac === this.#address.leader) {
+      this.#isLeaderHere = true;
+    }
+    if (
+      router === "none" ||
+      address !== formatIpAddress(router ?? target) ||
+      this.#hosts.has(found.mac) ||
+      this.#hosts.size >= MAX_HOSTS
+    ) {
+      return;
+    }
+    this.#hosts.set(found.mac, {
+      mac: found.mac,
+      since: now,
+      attempts: 0,
+      answer: undefined,
+      answeredAt: now,
+    });
   }
 
   #conclude(): TestOutcome {
     const { leader, router, target } = this.#address;
     const isDirect = router === undefined;
-    const hosts = [...this.#hosts.values()].filter(({ mac }) => !isDirect || mac === leader || !this.#proxies.has(mac));
-    const stranger = isDirect ? hosts.find(({ mac }) => leader !== undefined && mac !== leader) : undefined;
+    const hosts = [...this.#hosts.values()].filter(
+      ({ mac }) => !isDirect || mac === leader || !this.#proxies.has(mac),
+    );
+    const stranger = isDirect
+      ? hosts.find(({ mac }) => leader !== undefined && mac !== leader)
+      : undefined;
     if (stranger !== undefined) return { result: "OtherHost", mac: stranger.mac };
     const [host] = hosts;
     if (isDirect && host === undefined) return { result: "NoHost" };
-    if (host?.answer?.kind === "connected") return { result: "Connected", durationMs: host.answeredAt - host.since };
+    if (host?.answer?.kind === "connected") {
+      return { result: "Connected", durationMs: host.answeredAt - host.since };
+    }
     if (host?.answer?.kind === "refused") return { result: "Refused" };
-    if (host?.answer?.kind === "expired") return { result: ownAddressFor(this.#via.subnets, parseIpAddress(host.answer.from)) === undefined ? "Silence" : "Circle" };
+    if (host?.answer?.kind === "expired") {
+      return {
+        result:
+          ownAddressFor(this.#via.subnets, parseIpAddress(host.answer.from)) === undefined
+            ? "Silence"
+            : "Circle",
+      };
+    }
     if (!isDirect && !this.#isLeaderHere) return { result: "OtherNetwork" };
     // A NetworkPolicy that rejects connections answers with the address of the Service.
-    const isUnreachable = router === "none" || (host?.answer !== undefined && host.answer.from !== formatIpAddress(target));
+    const isUnreachable =
+      router === "none" ||
+      (host?.answer !== undefined && host.answer.from !== formatIpAddress(target));
     return { result: !isUnreachable ? "Silence" : isDirect ? "NotForwarded" : "NoRoute" };
   }
 }

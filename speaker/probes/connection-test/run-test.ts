@@ -1,22 +1,33 @@
-/** Tests an address with real packets, from the interface that a client on this node would use. */
-import type { Clock } from "../../../lib/runtime/clock.ts";
-import { sleep } from "../../../lib/runtime/clock.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
-import type { DefaultGateway } from "../../linux/network/routes.ts";
 import { type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+/** Tests an address with real packets, from the interface that a client on this node would use. */
+import { type Clock, sleep } from "../../../lib/runtime/clock.ts";
+import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import type { DefaultGateway } from "../../linux/network/routes.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import type { Random } from "../../machine.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
-import type { NetworkInterface } from "../../layer2/network-interface.ts";
-import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
-import type { Random } from "../../machine.ts";
-import { ConnectionTest, type TestedAddress, type TestingInterface, type TestOutcome } from "./connection-test.ts";
+import {
+  ConnectionTest,
+  type TestedAddress,
+  type TestingInterface,
+  type TestOutcome,
+} from "./connection-test.ts";
 
 export interface TestSystem {
   readonly clock: Clock;
   readonly random: Random;
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
-  /** One for the questions to the local network, and one for the answers of the address. @throws SysError */
-  readonly openTestSockets: (interfaceIndex: number, target: IpAddress) => readonly [questions: PacketSocket, answers: PacketSocket];
+  /**
+   * One for the questions to the local network, and one for the answers of the address.
+   *
+   * @throws SysError
+   */
+  readonly openTestSockets: (
+    interfaceIndex: number,
+    target: IpAddress,
+  ) => readonly [questions: PacketSocket, answers: PacketSocket];
 }
 
 /** First and longest time between two looks for an answer, which usually comes within a millisecond. */
@@ -25,24 +36,48 @@ const LOOK_MS = { first: 1, longest: 25 } as const;
 const MAX_FRAMES = 64;
 const FRAME_BYTES = 2048;
 
-/** @param address without the router, which follows from the routes of this node. Undefined if this node has no address of the family. @throws SysError */
-export async function runTest({ target, ...address }: Omit<TestedAddress, "router">, interfaces: readonly NetworkInterface[], system: TestSystem): Promise<TestOutcome | undefined> {
+/**
+ * @param address without the router, which follows from the routes of this node. Undefined if this
+ *   node has no address of the family.
+ * @throws SysError
+ */
+export async function runTest(
+  { target, ...address }: Omit<TestedAddress, "router">,
+  interfaces: readonly NetworkInterface[],
+  system: TestSystem,
+): Promise<TestOutcome | undefined> {
   const { clock, random, openTestSockets } = system;
   const ways = waysOut(interfaces, target.family);
   const direct = ways.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
   // The best of several gateways can be behind a tunnel.
-  const gateway = direct === undefined ? system.defaultGateways(target.family).find(({ interfaceName }) => ways.some(({ name }) => name === interfaceName)) : undefined;
+  const gateway =
+    direct === undefined
+      ? system
+          .defaultGateways(target.family)
+          .find(({ interfaceName }) => ways.some(({ name }) => name === interfaceName))
+      : undefined;
   const throughRouter = ways.find(({ name }) => name === gateway?.interfaceName);
   const via = direct ?? throughRouter ?? ways[0];
   if (via === undefined) return undefined;
-  const router = direct !== undefined ? undefined : throughRouter === undefined || gateway === undefined ? "none" : parseIpAddress(gateway.address);
-  const test = new ConnectionTest({ ...address, target, router }, { ...via, own: ownAddressFor(via.subnets, target) ?? via.own }, random);
+  const router =
+    direct !== undefined
+      ? undefined
+      : throughRouter === undefined || gateway === undefined
+        ? "none"
+        : parseIpAddress(gateway.address);
+  const test = new ConnectionTest(
+    { ...address, target, router },
+    { ...via, own: ownAddressFor(via.subnets, target) ?? via.own },
+    random,
+  );
   const sockets = openTestSockets(via.index, target);
   const buffer = new Uint8Array(FRAME_BYTES);
   try {
     for (let lookMs: number = LOOK_MS.first; ; lookMs = Math.min(2 * lookMs, LOOK_MS.longest)) {
       // After a pause of this process, the answers come before the timeouts.
-      const frames = sockets.flatMap((socket) => readAll(socket, buffer)).flatMap((bytes) => test.handle({ kind: "frame", bytes }, clock.now()));
+      const frames = sockets
+        .flatMap((socket) => readAll(socket, buffer))
+        .flatMap((bytes) => test.handle({ kind: "frame", bytes }, clock.now()));
       frames.push(...test.handle({ kind: "timeout" }, clock.now()));
       for (const frame of frames) sockets[isIpv4(frame) ? 1 : 0].send(frame);
       if (test.outcome !== undefined) return test.outcome;
@@ -55,12 +90,21 @@ export async function runTest({ target, ...address }: Omit<TestedAddress, "route
 }
 
 /** The interfaces of this node that have an address of the family, other than a link-local one. */
-function waysOut(interfaces: readonly NetworkInterface[], family: IpFamily): (TestingInterface & Pick<NetworkInterface, "index" | "name">)[] {
-  return interfaces.filter(({ usable, isSecondary }) => usable && isSecondary !== true).flatMap(({ index, name, mac, addresses = [] }) => {
-    const subnets = addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength));
-    const own = subnets.find((subnet) => subnet.own.family === family && !isLinkLocal(subnet.own))?.own;
-    return own === undefined ? [] : [{ index, name, mac: parseMacAddress(mac), subnets, own }];
-  });
+function waysOut(
+  interfaces: readonly NetworkInterface[],
+  family: IpFamily,
+): (TestingInterface & Pick<NetworkInterface, "index" | "name">)[] {
+  return interfaces
+    .filter(({ usable, isSecondary }) => usable && isSecondary !== true)
+    .flatMap(({ index, name, mac, addresses = [] }) => {
+      const subnets = addresses.map(({ address, prefixLength }) =>
+        subnetOf(parseIpAddress(address), prefixLength),
+      );
+      const own = subnets.find(
+        (subnet) => subnet.own.family === family && !isLinkLocal(subnet.own),
+      )?.own;
+      return own === undefined ? [] : [{ index, name, mac: parseMacAddress(mac), subnets, own }];
+    });
 }
 
 /** A socket sends only frames of its own EtherType. Those for IPv6 have the same. */
@@ -70,6 +114,12 @@ function isIpv4(frame: Uint8Array): boolean {
 
 function readAll(socket: PacketSocket, buffer: Uint8Array): Uint8Array[] {
   const frames: Uint8Array[] = [];
-  for (let length = socket.receive(buffer); length !== undefined && frames.length < MAX_FRAMES; length = socket.receive(buffer)) frames.push(buffer.slice(0, length));
+  for (
+    let length = socket.receive(buffer);
+    length !== undefined && frames.length < MAX_FRAMES;
+    length = socket.receive(buffer)
+  ) {
+    frames.push(buffer.slice(0, length));
+  }
   return frames;
 }

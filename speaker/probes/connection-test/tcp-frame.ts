@@ -1,16 +1,20 @@
 /**
- * Encodes the first packet of a TCP connection, and decodes the answers, with the Ethernet header. RFC 9293 §3.1 for TCP, RFC 791
- * and RFC 8200 for IP, RFC 792 and RFC 4443 §3 for "destination unreachable" and "time exceeded".
+ * Encodes the first packet of a TCP connection, and decodes the answers, with the Ethernet header.
+ * RFC 9293 §3.1 for TCP, RFC 791 and RFC 8200 for IP, RFC 792 and RFC 4443 §3 for "destination
+ * unreachable" and "time exceeded".
  */
 
+import {
+  formatIpAddress,
+  type IpAddress,
+  ipAddressFromBytes,
+  ipAddressToBytes,
+} from "../../../lib/net/ip-address.ts";
 import { ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { DecodeError } from "../../wire/decode-error.ts";
 import { internetChecksum } from "../../wire/internet-checksum.ts";
-import { formatIpAddress, ipAddressFromBytes, ipAddressToBytes } from "../../../lib/net/ip-address.ts";
-import type { IpAddress } from "../../../lib/net/ip-address.ts";
-import { macAddressToBytes } from "../../wire/mac-address.ts";
-import type { MacAddress } from "../../wire/mac-address.ts";
+import { type MacAddress, macAddressToBytes } from "../../wire/mac-address.ts";
 
 /** One attempt to connect. */
 export interface Attempt {
@@ -24,17 +28,26 @@ export interface Attempt {
 }
 
 /**
- * `unreachable`: a host on the way says so. `expired`: too many hosts forwarded the packet, and this is the last one. `from` is its
- * address as canonical text.
+ * `unreachable`: a host on the way says so. `expired`: too many hosts forwarded the packet, and
+ * this is the last one. `from` is its address as canonical text.
  */
-export type TcpAnswer = { readonly sourcePort: number } & ({ readonly kind: "connected" } | { readonly kind: "refused" } | { readonly kind: "unreachable" | "expired"; readonly from: string });
+export type TcpAnswer = { readonly sourcePort: number } & (
+  | { readonly kind: "connected" }
+  | { readonly kind: "refused" }
+  | { readonly kind: "unreachable" | "expired"; readonly from: string }
+);
 
 export const SYN = 0x02;
 export const RST = 0x04;
 const ACK = 0x10;
 const PROTOCOL = { tcp: 6 } as const;
 /** By protocol and type. */
-const ICMP_ERRORS: Readonly<Record<string, "unreachable" | "expired">> = { "1 3": "unreachable", "1 11": "expired", "58 1": "unreachable", "58 3": "expired" };
+const ICMP_ERRORS: Readonly<Record<string, "unreachable" | "expired">> = {
+  "1 3": "unreachable",
+  "1 11": "expired",
+  "58 1": "unreachable",
+  "58 3": "expired",
+};
 const ETHER_TYPE = { IPv4: 0x0800, IPv6: 0x86dd } as const;
 const ETHERNET_HEADER_LENGTH = 14;
 const IPV4_HEADER_LENGTH = 20;
@@ -44,34 +57,79 @@ const MAX_FRAME_BYTES = 74;
 const HOPS = 64;
 
 /** A packet without data. `flags`: SYN to connect, RST to end a connection. */
-export function encodeTcpFrame({ source, target, sourcePort, port, sequence, hops = HOPS }: Attempt, flags: number, link: { readonly from: MacAddress; readonly to: MacAddress }): Uint8Array {
+export function encodeTcpFrame(
+  { source, target, sourcePort, port, sequence, hops = HOPS }: Attempt,
+  flags: number,
+  link: { readonly from: MacAddress; readonly to: MacAddress },
+): Uint8Array {
   const addresses = [ipAddressToBytes(source), ipAddressToBytes(target)] as const;
-  const tcp = new ByteWriter(TCP_HEADER_LENGTH).u16(sourcePort).u16(port).u32(sequence).u32(0).u8((TCP_HEADER_LENGTH / 4) << 4).u8(flags).u16(0xffff).u32(0).finish();
+  const tcp = new ByteWriter(TCP_HEADER_LENGTH)
+    .u16(sourcePort)
+    .u16(port)
+    .u32(sequence)
+    .u32(0)
+    .u8((TCP_HEADER_LENGTH / 4) << 4)
+    .u8(flags)
+    .u16(0xffff)
+    .u32(0)
+    .finish();
   setChecksum(tcp, 16, internetChecksum(TCP_HEADER_LENGTH + PROTOCOL.tcp, ...addresses, tcp));
   return new ByteWriter(MAX_FRAME_BYTES)
-    .bytes(macAddressToBytes(link.to)).bytes(macAddressToBytes(link.from)).u16(ETHER_TYPE[target.family])
-    .bytes(target.family === "IPv4" ? ipv4Header(hops, ...addresses) : ipv6Header(hops, ...addresses)).bytes(tcp).finish();
+    .bytes(macAddressToBytes(link.to))
+    .bytes(macAddressToBytes(link.from))
+    .u16(ETHER_TYPE[target.family])
+    .bytes(
+      target.family === "IPv4" ? ipv4Header(hops, ...addresses) : ipv6Header(hops, ...addresses),
+    )
+    .bytes(tcp)
+    .finish();
 }
 
 function ipv4Header(hops: number, source: Uint8Array, target: Uint8Array): Uint8Array {
-  const header = new ByteWriter(IPV4_HEADER_LENGTH).u16(0x4500).u16(IPV4_HEADER_LENGTH + TCP_HEADER_LENGTH).u32(0).u8(hops).u8(PROTOCOL.tcp).u16(0).bytes(source).bytes(target).finish();
+  const header = new ByteWriter(IPV4_HEADER_LENGTH)
+    .u16(0x4500)
+    .u16(IPV4_HEADER_LENGTH + TCP_HEADER_LENGTH)
+    .u32(0)
+    .u8(hops)
+    .u8(PROTOCOL.tcp)
+    .u16(0)
+    .bytes(source)
+    .bytes(target)
+    .finish();
   setChecksum(header, 10, internetChecksum(0, header));
   return header;
 }
 
 function ipv6Header(hops: number, source: Uint8Array, target: Uint8Array): Uint8Array {
-  return new ByteWriter(40).u32(0x6000_0000).u16(TCP_HEADER_LENGTH).u8(PROTOCOL.tcp).u8(hops).bytes(source).bytes(target).finish();
+  return new ByteWriter(40)
+    .u32(0x6000_0000)
+    .u16(TCP_HEADER_LENGTH)
+    .u8(PROTOCOL.tcp)
+    .u8(hops)
+    .bytes(source)
+    .bytes(target)
+    .finish();
 }
 
 function setChecksum(bytes: Uint8Array, at: number, checksum: number): void {
   bytes.set([checksum >> 8, checksum & 0xff], at);
 }
 
-/** What the frame answers to one of the attempts, which all have the same target. Undefined for all other frames, which can contain anything. */
-export function decodeTcpAnswer(frame: Uint8Array, attempts: ReadonlyMap<number, Attempt>): TcpAnswer | undefined {
+/**
+ * What the frame answers to one of the attempts, which all have the same target. Undefined for all
+ * other frames, which can contain anything.
+ */
+export function decodeTcpAnswer(
+  frame: Uint8Array,
+  attempts: ReadonlyMap<number, Attempt>,
+): TcpAnswer | undefined {
   try {
-    const packet = readIpHeader(new ByteReader(frame.subarray(ETHERNET_HEADER_LENGTH), { clause: "RFC 9293 3.1" }));
-    return packet.protocol === PROTOCOL.tcp ? readTcp(packet, attempts) : readIcmpError(packet, attempts);
+    const packet = readIpHeader(
+      new ByteReader(frame.subarray(ETHERNET_HEADER_LENGTH), { clause: "RFC 9293 3.1" }),
+    );
+    return packet.protocol === PROTOCOL.tcp
+      ? readTcp(packet, attempts)
+      : readIcmpError(packet, attempts);
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
@@ -91,7 +149,12 @@ function readIpHeader(reader: ByteReader): IpPacket {
     reader.bytes(5);
     const protocol = reader.u8();
     reader.u8();
-    return { protocol, source: readAddress(reader, 16), target: readAddress(reader, 16), rest: reader };
+    return {
+      protocol,
+      source: readAddress(reader, 16),
+      target: readAddress(reader, 16),
+      rest: reader,
+    };
   }
   if (first >> 4 !== 4) throw reader.error("neither IPv4 nor IPv6");
   reader.bytes(8);
@@ -106,27 +169,47 @@ function readAddress(reader: ByteReader, length: number): string {
   return formatIpAddress(ipAddressFromBytes(reader.bytes(length)));
 }
 
-function readTcp({ source, target, rest }: IpPacket, attempts: ReadonlyMap<number, Attempt>): TcpAnswer | undefined {
+function readTcp(
+  { source, target, rest }: IpPacket,
+  attempts: ReadonlyMap<number, Attempt>,
+): TcpAnswer | undefined {
   const [port, sourcePort] = [rest.u16(), rest.u16()];
   rest.u32();
   const acknowledged = rest.u32();
   rest.u8();
   const flags = rest.u8();
   const attempt = attempts.get(sourcePort);
-  if (attempt === undefined || port !== attempt.port || acknowledged !== (attempt.sequence + 1) >>> 0) return undefined;
-  if (source !== formatIpAddress(attempt.target) || target !== formatIpAddress(attempt.source)) return undefined;
+  if (
+    attempt === undefined ||
+    port !== attempt.port ||
+    acknowledged !== (attempt.sequence + 1) >>> 0
+  ) {
+    return undefined;
+  }
+  if (source !== formatIpAddress(attempt.target) || target !== formatIpAddress(attempt.source)) {
+    return undefined;
+  }
   if ((flags & RST) !== 0) return { sourcePort, kind: "refused" };
   return (flags & (SYN | ACK)) === (SYN | ACK) ? { sourcePort, kind: "connected" } : undefined;
 }
 
 /** The message contains the beginning of the packet that it answers. */
-function readIcmpError({ protocol, source, rest }: IpPacket, attempts: ReadonlyMap<number, Attempt>): TcpAnswer | undefined {
+function readIcmpError(
+  { protocol, source, rest }: IpPacket,
+  attempts: ReadonlyMap<number, Attempt>,
+): TcpAnswer | undefined {
   const kind = ICMP_ERRORS[`${protocol} ${rest.u8()}`];
   if (kind === undefined) return undefined;
   rest.bytes(7);
   const sent = readIpHeader(rest);
   const sourcePort = sent.rest.u16();
   const attempt = attempts.get(sourcePort);
-  if (attempt === undefined || sent.target !== formatIpAddress(attempt.target) || sent.rest.u16() !== attempt.port) return undefined;
+  if (
+    attempt === undefined ||
+    sent.target !== formatIpAddress(attempt.target) ||
+    sent.rest.u16() !== attempt.port
+  ) {
+    return undefined;
+  }
   return { sourcePort, kind, from: source };
 }

@@ -1,13 +1,14 @@
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 /**
- * Asks the local network of this node which hosts have these addresses: `node who-has.mjs ADDRESS...`. Prints a list of
- * `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the pod of a speaker.
+ * Asks the local network of this node which hosts have these addresses: `node who-has.mjs
+ * ADDRESS...`. Prints a list of `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the
+ * pod of a speaker.
  */
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";
-import { watchInterfaces } from "../../linux/network/interfaces.ts";
-import { openArpSocket, openNdpSocket } from "../../linux/sockets/packet-socket.ts";
-import { createPoller } from "../../linux/poll.ts";
 import { commandLineArguments, exit, printError, printOut } from "../../../lib/runtime/process.ts";
-import { parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { watchInterfaces } from "../../linux/network/interfaces.ts";
+import { createPoller } from "../../linux/poll.ts";
+import { openArpSocket, openNdpSocket } from "../../linux/sockets/packet-socket.ts";
 import { whoHas } from "./who-has.ts";
 
 try {
@@ -15,7 +16,8 @@ try {
   const answers = whoHas(commandLineArguments().map(parseIpAddress), interfaces.links(), {
     clock,
     poller: createPoller(),
-    openSocket: (index, family) => (family === "IPv4" ? openArpSocket(index) : openNdpSocket(index)),
+    openSocket: (index, family) =>
+      family === "IPv4" ? openArpSocket(index) : openNdpSocket(index),
   });
   interfaces.close();
   printOut(`${JSON.stringify(answers)}\n`);

@@ -1,12 +1,30 @@
-/** Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a second. */
+import {
+  formatIpAddress,
+  type IpAddress,
+  type IpFamily,
+  parseIpAddress,
+} from "../../../lib/net/ip-address.ts";
+/**
+ * Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a
+ * second.
+ */
 import type { Clock } from "../../../lib/runtime/clock.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import {
+  decodeAnswer,
+  encodeQuestion,
+  ownAddressFor,
+  type Subnet,
+  subnetOf,
+} from "../../layer2/neighbor-frames.ts";
+import {
+  type NetworkInterface,
+  networkInterfaces,
+  type LinkState,
+} from "../../layer2/network-interface.ts";
 import type { Poller } from "../../linux/poll.ts";
-import { formatIpAddress, type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
-import { type NetworkInterface, networkInterfaces, type LinkState } from "../../layer2/network-interface.ts";
-import { decodeAnswer, encodeQuestion, ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
 
 /** The host with this MAC address says that it has the address. */
 export interface HostAnswer {
@@ -18,7 +36,11 @@ export interface HostAnswer {
 export interface WhoHasSystem {
   readonly clock: Clock;
   readonly poller: Poller;
-  /** A socket for ARP, or for NDP. @throws SysError */
+  /**
+   * A socket for ARP, or for NDP.
+   *
+   * @throws SysError
+   */
   readonly openSocket: (interfaceIndex: number, family: IpFamily) => PacketSocket;
 }
 
@@ -40,24 +62,40 @@ interface Segment {
  * @param targets the first one decides on which interfaces to ask
  * @throws SysError
  */
-export function whoHas(targets: readonly IpAddress[], links: readonly LinkState[], { clock, poller, openSocket }: WhoHasSystem): HostAnswer[] {
+export function whoHas(
+  targets: readonly IpAddress[],
+  links: readonly LinkState[],
+  { clock, poller, openSocket }: WhoHasSystem,
+): HostAnswer[] {
   const wanted = new Set(targets.map(formatIpAddress));
   const answers = new Map<string, HostAnswer>();
   const sockets = segmentsFor(targets[0], networkInterfaces(links, [])).flatMap((segment) =>
-    [...new Set(targets.map(({ family }) => family))].map((family) => ({ segment, family, socket: openSocket(segment.index, family) })));
+    [...new Set(targets.map(({ family }) => family))].map((family) => ({
+      segment,
+      family,
+      socket: openSocket(segment.index, family),
+    })),
+  );
   const buffer = new Uint8Array(FRAME_BYTES);
   const read = ({ segment, family, socket }: (typeof sockets)[number]): void => {
     const length = socket.receive(buffer);
-    const answer = length === undefined ? undefined : decodeAnswer(buffer.subarray(0, length), family === "IPv6");
+    const answer =
+      length === undefined
+        ? undefined
+        : decodeAnswer(buffer.subarray(0, length), family === "IPv6");
     if (answer === undefined || answer.ethernetDestination !== segment.mac) return;
     const address = formatIpAddress(answer.target);
-    if (wanted.has(address) && answers.size < MAX_ANSWERS) answers.set(`${address} ${answer.mac}`, { address, mac: answer.mac });
+    if (wanted.has(address) && answers.size < MAX_ANSWERS) {
+      answers.set(`${address} ${answer.mac}`, { address, mac: answer.mac });
+    }
   };
   for (const { socket } of sockets) poller.add(socket.fd);
   const end = clock.now() + LISTEN_FOR_MS;
-  for (let askAt = clock.now(); clock.now() < end; ) {
+  for (let askAt = clock.now(); clock.now() < end;) {
     if (clock.now() >= askAt) {
-      for (const { segment, family, socket } of sockets) for (const frame of questions(targets, family, segment)) socket.send(frame);
+      for (const { segment, family, socket } of sockets) {
+        for (const frame of questions(targets, family, segment)) socket.send(frame);
+      }
       askAt += ASK_EVERY_MS;
     }
     const ready = new Set(poller.wait(Math.max(0, Math.ceil(Math.min(askAt, end) - clock.now()))));
@@ -67,17 +105,33 @@ export function whoHas(targets: readonly IpAddress[], links: readonly LinkState[
   return [...answers.values()];
 }
 
-function questions(targets: readonly IpAddress[], family: IpFamily, { mac, subnets }: Segment): Uint8Array[] {
-  return targets.filter((target) => target.family === family).flatMap((target) => encodeQuestion({ target, mac, subnets, to: undefined }) ?? []);
+function questions(
+  targets: readonly IpAddress[],
+  family: IpFamily,
+  { mac, subnets }: Segment,
+): Uint8Array[] {
+  return targets
+    .filter((target) => target.family === family)
+    .flatMap((target) => encodeQuestion({ target, mac, subnets, to: undefined }) ?? []);
 }
 
 /** The interfaces in the subnet of the address. If there are none, all that have an address. */
 function segmentsFor(target: IpAddress | undefined, facts: readonly NetworkInterface[]): Segment[] {
-  const segments = facts.filter(({ usable }) => usable).map(({ index, mac, addresses = [] }) => ({
-    index,
-    mac: parseMacAddress(mac),
-    subnets: addresses.map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength)),
-  }));
-  const near = segments.filter(({ subnets }) => target !== undefined && ownAddressFor(subnets, target) !== undefined);
-  return (near.length > 0 ? near : segments.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))).slice(0, MAX_INTERFACES);
+  const segments = facts
+    .filter(({ usable }) => usable)
+    .map(({ index, mac, addresses = [] }) => ({
+      index,
+      mac: parseMacAddress(mac),
+      subnets: addresses.map(({ address, prefixLength }) =>
+        subnetOf(parseIpAddress(address), prefixLength),
+      ),
+    }));
+  const near = segments.filter(
+    ({ subnets }) => target !== undefined && ownAddressFor(subnets, target) !== undefined,
+  );
+  return (
+    near.length > 0
+      ? near
+      : segments.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))
+  ).slice(0, MAX_INTERFACES);
 }

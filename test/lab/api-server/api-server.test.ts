@@ -5,7 +5,15 @@ import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
 import { expectAnswersAsTold } from "../leaders.ts";
-import { WITHIN, addressesOfAll, answeringLeader, expectAddress, expectLeader, expectSilence, l2StatusesOf } from "../observe.ts";
+import {
+  WITHIN,
+  addressesOfAll,
+  answeringLeader,
+  expectAddress,
+  expectLeader,
+  expectSilence,
+  l2StatusesOf,
+} from "../observe.ts";
 import { pause } from "../poll.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";
@@ -15,88 +23,139 @@ const CONFIGURATION = `${pool("main", ["172.20.250.10-172.20.250.60"])}${adverti
 /** Duration of the outage: longer than the timeouts of watches and leases. */
 const OUTAGE_MS = 18_000;
 
-describeOnLab("the API server goes away and comes back", { name: "outage", nodes: 3, herald: { controllers: 2 } }, (lab) => {
-  afterEach(async () => {
-    await lab().startApiServer();
-    await clear(lab());
-  });
+describeOnLab(
+  "the API server goes away and comes back",
+  { name: "outage", nodes: 3, herald: { controllers: 2 } },
+  (lab) => {
+    afterEach(async () => {
+      await lab().startApiServer();
+      await clear(lab());
+    });
 
-  test("ARP is answered all the time; afterwards nothing has moved, and new Services are served", async () => {
-    const names = ["one", "two", "three", "four", "five", "six"];
-    await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
-    await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
-    const heartbeats = await Heartbeats.start(lab());
-    const leaders = await expectAnswersAsTold(lab(), names);
-    const before = await statusesByService(lab());
-    const addresses = await addressesOfAll(lab());
-    const watches = await Promise.all(names.map((name) => AnswerWatch.start(lab(), addresses.get(name) ?? "")));
+    test("ARP is answered all the time; afterwards nothing has moved, and new Services are served", async () => {
+      const names = ["one", "two", "three", "four", "five", "six"];
+      await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
+      await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
+      const heartbeats = await Heartbeats.start(lab());
+      const leaders = await expectAnswersAsTold(lab(), names);
+      const before = await statusesByService(lab());
+      const addresses = await addressesOfAll(lab());
+      const watches = await Promise.all(
+        names.map((name) => AnswerWatch.start(lab(), addresses.get(name) ?? "")),
+      );
 
-    await lab().stopApiServer();
-    await assert.rejects(lab().kubectl(["get", "nodes", "--request-timeout=2s"]), "the API server is gone");
-    await pause(OUTAGE_MS);
-    await lab().startApiServer();
-    await lab().apply(service({ name: "new", backend: "shared" }));
-    const address = await expectAddress(lab(), "new");
-    await answeringLeader(lab(), "new", address);
+      await lab().stopApiServer();
+      await assert.rejects(
+        lab().kubectl(["get", "nodes", "--request-timeout=2s"]),
+        "the API server is gone",
+      );
+      await pause(OUTAGE_MS);
+      await lab().startApiServer();
+      await lab().apply(service({ name: "new", backend: "shared" }));
+      const address = await expectAddress(lab(), "new");
+      await answeringLeader(lab(), "new", address);
 
-    for (const [index, name] of names.entries()) {
-      const seen = await watches[index]?.stop();
-      await expectSteady(seen, await lab().nodeMac(leaders.get(name)?.node ?? ""), name, heartbeats);
-    }
-    const after = await addressesOfAll(lab());
-    for (const [name, held] of addresses) assert.equal(after.get(name), held, name);
-    assert.ok(![...addresses.values()].includes(address), `the new one has an address of its own, not ${address} of ${[...addresses.values()].join()}`);
-    const told = (statuses: ReadonlyMap<string, string[]>): string => names.map((name) => statuses.get(name)?.join(" and ") ?? "none").join(", ");
-    await heartbeats.hold(() => eventually(async () => assert.equal(told(await statusesByService(lab())), told(before)), { ...WITHIN, what: "the same objects, one each" }));
-    await heartbeats.stop();
-  });
+      for (const [index, name] of names.entries()) {
+        const seen = await watches[index]?.stop();
+        await expectSteady(
+          seen,
+          await lab().nodeMac(leaders.get(name)?.node ?? ""),
+          name,
+          heartbeats,
+        );
+      }
+      const after = await addressesOfAll(lab());
+      for (const [name, held] of addresses) assert.equal(after.get(name), held, name);
+      assert.ok(
+        ![...addresses.values()].includes(address),
+        `the new one has an address of its own, not ${address} of ${[...addresses.values()].join()}`,
+      );
+      const told = (statuses: ReadonlyMap<string, string[]>): string =>
+        names.map((name) => statuses.get(name)?.join(" and ") ?? "none").join(", ");
+      await heartbeats.hold(() =>
+        eventually(async () => assert.equal(told(await statusesByService(lab())), told(before)), {
+          ...WITHIN,
+          what: "the same objects, one each",
+        }),
+      );
+      await heartbeats.stop();
+    });
 
-  test("changes during the outage are noticed: after it, no node answers for a Service that was deleted at the last moment", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "stays" }) + "---\n" + app({ name: "goes" }));
-    const heartbeats = await Heartbeats.start(lab());
-    const leaders = await expectAnswersAsTold(lab(), ["stays", "goes"]);
-    const [stays, goes] = [await expectAddress(lab(), "stays"), await expectAddress(lab(), "goes")];
-    await lab().kubectl(["delete", "service", "goes", "-n", "default", "--wait=false"]);
-    await lab().stopApiServer();
-    await lab().startApiServer();
-    await expectSilence(lab(), goes);
-    await heartbeats.hold(() => expectLeader(lab(), "stays", stays, leaders.get("stays")?.node ?? ""));
-    await heartbeats.stop();
-    await eventually(async () => assert.deepEqual([...(await statusesByService(lab())).keys()], ["stays"]), { ...WITHIN, what: "the status of the deleted Service is gone" });
-  });
+    test("changes during the outage are noticed: after it, no node answers for a Service that was deleted at the last moment", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "stays" }) + "---\n" + app({ name: "goes" }));
+      const heartbeats = await Heartbeats.start(lab());
+      const leaders = await expectAnswersAsTold(lab(), ["stays", "goes"]);
+      const [stays, goes] = [
+        await expectAddress(lab(), "stays"),
+        await expectAddress(lab(), "goes"),
+      ];
+      await lab().kubectl(["delete", "service", "goes", "-n", "default", "--wait=false"]);
+      await lab().stopApiServer();
+      await lab().startApiServer();
+      await expectSilence(lab(), goes);
+      await heartbeats.hold(() =>
+        expectLeader(lab(), "stays", stays, leaders.get("stays")?.node ?? ""),
+      );
+      await heartbeats.stop();
+      await eventually(
+        async () => assert.deepEqual([...(await statusesByService(lab())).keys()], ["stays"]),
+        { ...WITHIN, what: "the status of the deleted Service is gone" },
+      );
+    });
 
-  test("restarted while 20 Services are being created: each gets one address of its own and one node that answers", async () => {
-    const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
-    await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
-    const creation = createOneByOne(lab(), names);
-    // If this test fails earlier, nothing else handles an error here.
-    creation.catch(() => undefined);
-    await eventually(async () => assert.ok((await addressesOfAll(lab())).size >= 5), { ...WITHIN, intervalMs: 20, what: "the first few are there" });
-    await lab().stopApiServer();
-    await lab().startApiServer();
-    await creation;
-    await eventually(async () => {
-      const found = await addressesOfAll(lab());
-      const given = [...found.values()].filter((address) => address !== undefined);
-      assert.equal(new Set(given).size, names.length, `20 addresses, none twice: ${given.join(" ")}`);
-    }, { timeoutMs: 120_000, what: "every Service has its address" });
-    await expectAnswersAsTold(lab(), names);
-    await eventually(async () => {
-      const statuses = (await l2StatusesOf(lab())).map(({ status }) => status?.serviceName);
-      assert.deepEqual(statuses.toSorted(), names.toSorted());
-    }, { ...WITHIN, what: "one ServiceL2Status each" });
-  });
-});
+    test("restarted while 20 Services are being created: each gets one address of its own and one node that answers", async () => {
+      const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
+      await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
+      const creation = createOneByOne(lab(), names);
+      // If this test fails earlier, nothing else handles an error here.
+      creation.catch(() => undefined);
+      await eventually(async () => assert.ok((await addressesOfAll(lab())).size >= 5), {
+        ...WITHIN,
+        intervalMs: 20,
+        what: "the first few are there",
+      });
+      await lab().stopApiServer();
+      await lab().startApiServer();
+      await creation;
+      await eventually(
+        async () => {
+          const found = await addressesOfAll(lab());
+          const given = [...found.values()].filter((address) => address !== undefined);
+          assert.equal(
+            new Set(given).size,
+            names.length,
+            `20 addresses, none twice: ${given.join(" ")}`,
+          );
+        },
+        { timeoutMs: 120_000, what: "every Service has its address" },
+      );
+      await expectAnswersAsTold(lab(), names);
+      await eventually(
+        async () => {
+          const statuses = (await l2StatusesOf(lab())).map(({ status }) => status?.serviceName);
+          assert.deepEqual(statuses.toSorted(), names.toSorted());
+        },
+        { ...WITHIN, what: "one ServiceL2Status each" },
+      );
+    });
+  },
+);
 
 /** The same node answered all the time. */
-async function expectSteady(seen: AnswersSeen | undefined, mac: string, name: string, heartbeats: Heartbeats): Promise<void> {
+async function expectSteady(
+  seen: AnswersSeen | undefined,
+  mac: string,
+  name: string,
+  heartbeats: Heartbeats,
+): Promise<void> {
   assert.ok(seen !== undefined);
   const stalledMs = longestOf(await heartbeats.silences());
   const told = `${name}: ${seen.answers} answers by ${seen.macs.join(" and ")}, longest gap ${seen.longestGapMs.toFixed(0)} ms, longest silence of a speaker ${stalledMs.toFixed(0)} ms`;
   console.log(told);
   await heartbeats.hold(() => assert.deepEqual(seen.macs, [mac], `not ${mac} alone: ${told}`));
-  // The client should send ten requests a second. On a busy machine, it sends fewer while an API server starts.
-  assert.ok(seen.answers > OUTAGE_MS / 1000 * 2, told);
+  // The client should send ten requests a second. On a busy machine, it sends fewer while an API
+  // server starts.
+  assert.ok(seen.answers > (OUTAGE_MS / 1000) * 2, told);
   assert.ok(seen.longestGapMs < 2000 + stalledMs, told);
 }
 
@@ -113,6 +172,9 @@ async function statusesByService(lab: Lab): Promise<Map<string, string[]>> {
 /** Creates Services one after another, and continues after an outage of the API server. */
 async function createOneByOne(lab: Lab, names: readonly string[]): Promise<void> {
   for (const name of names) {
-    await eventually(() => lab.apply(service({ name, backend: "shared" })), { timeoutMs: 120_000, what: `${name} is created` });
+    await eventually(() => lab.apply(service({ name, backend: "shared" })), {
+      timeoutMs: 120_000,
+      what: `${name} is created`,
+    });
   }
 }

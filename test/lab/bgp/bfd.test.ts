@@ -1,4 +1,7 @@
-/** Speakers and routers watch each other with BFD, with the configurations of the guide "Configure BGP". */
+/**
+ * Speakers and routers watch each other with BFD, with the configurations of the guide "Configure
+ * BGP".
+ */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { describeOnLab } from "../describe-on-lab.ts";
@@ -26,60 +29,129 @@ interface FrrSession {
 }
 
 const reason = whyNoRouters();
-describe.skipIf(reason !== undefined)(`with routers${reason === undefined ? "" : ` (${reason})`}`, () => {
-  const speakerOverrides = { node1: { env: { NODE_OPTIONS: BUSY_MAIN_THREAD } } };
-  describeOnLab("BFD", { name: "bfd", nodes: 3, herald: { controllers: 1, speakerOverrides } }, (lab) => {
-    let frr: Frr;
-    let bird: Bird;
+describe.skipIf(reason !== undefined)(
+  `with routers${reason === undefined ? "" : ` (${reason})`}`,
+  () => {
+    const speakerOverrides = { node1: { env: { NODE_OPTIONS: BUSY_MAIN_THREAD } } };
+    describeOnLab(
+      "BFD",
+      { name: "bfd", nodes: 3, herald: { controllers: 1, speakerOverrides } },
+      (lab) => {
+        let frr: Frr;
+        let bird: Bird;
 
-    beforeAll(async () => {
-      frr = new Frr(lab(), CLIENT);
-      bird = new Bird(lab(), BACKEND_HOST);
-      await frr.start(fileOfGuide("frr.conf") + fileOfGuide("frr-bfd.conf"));
-      await bird.start(fileOfGuide("bird.conf").replace("dynamic name", "bfd on;\n  dynamic name") + fileOfGuide("bird-bfd.conf"));
-      const second = { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name: "bird", namespace: "metallb-system" }, spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.200", bfdProfile: "fast" } };
-      await lab().apply([fileOfGuide("bgp.yaml"), fileOfGuide("bfd.yaml"), JSON.stringify(second), app({ name: "web", replicas: 1 })].join("\n---\n"));
-    });
-    afterAll(async () => {
-      await bird?.stop();
-      await frr?.stop();
-    });
+        beforeAll(async () => {
+          frr = new Frr(lab(), CLIENT);
+          bird = new Bird(lab(), BACKEND_HOST);
+          await frr.start(fileOfGuide("frr.conf") + fileOfGuide("frr-bfd.conf"));
+          await bird.start(
+            fileOfGuide("bird.conf").replace("dynamic name", "bfd on;\n  dynamic name") +
+              fileOfGuide("bird-bfd.conf"),
+          );
+          const second = {
+            apiVersion: "metallb.io/v1beta2",
+            kind: "BGPPeer",
+            metadata: { name: "bird", namespace: "metallb-system" },
+            spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.200", bfdProfile: "fast" },
+          };
+          await lab().apply(
+            [
+              fileOfGuide("bgp.yaml"),
+              fileOfGuide("bfd.yaml"),
+              JSON.stringify(second),
+              app({ name: "web", replicas: 1 }),
+            ].join("\n---\n"),
+          );
+        });
+        afterAll(async () => {
+          await bird?.stop();
+          await frr?.stop();
+        });
 
-    test("sessions with FRR and BIRD come up", async () => {
-      await eventually(async () => assert.deepEqual(await bfdStates(lab()), Array.from({ length: 6 }, () => "Up")), { ...WITHIN, what: "six BFD sessions" });
-      await eventually(async () => assert.deepEqual((await nextHops(lab(), CLIENT, SERVICE)).length, 3), { ...WITHIN, what: "a route over three nodes" });
-    });
+        test("sessions with FRR and BIRD come up", async () => {
+          await eventually(
+            async () =>
+              assert.deepEqual(
+                await bfdStates(lab()),
+                Array.from({ length: 6 }, () => "Up"),
+              ),
+            { ...WITHIN, what: "six BFD sessions" },
+          );
+          await eventually(
+            async () => assert.deepEqual((await nextHops(lab(), CLIENT, SERVICE)).length, 3),
+            { ...WITHIN, what: "a route over three nodes" },
+          );
+        });
 
-    test("a busy main thread doesn't look like a failure", async () => {
-      // FRR now reports a failure after a silence of 3 seconds. A shorter time would also measure how busy this machine is.
-      await lab().kubectl(["patch", "bfdprofile", "fast", "-n", "metallb-system", "--type=merge", "-p", '{"spec":{"transmitInterval":1000}}']);
-      await eventually(async () => assert.equal((await frrSession("peers"))["remote-transmit-interval"], 1000), { ...WITHIN, what: "the new interval" });
-      const before = await frrSession("peers counters");
-      // 20 packets take longer than 5 seconds.
-      await eventually(async () => assert.ok((await frrSession("peers counters"))["control-packet-input"] > before["control-packet-input"] + 20), { ...WITHIN, what: "20 more packets of node1" });
-      assert.equal((await frrSession("peers counters"))["session-down"], before["session-down"]);
-    });
+        test("a busy main thread doesn't look like a failure", async () => {
+          // FRR now reports a failure after a silence of 3 seconds. A shorter time would also
+          // measure how busy this machine is.
+          await lab().kubectl([
+            "patch",
+            "bfdprofile",
+            "fast",
+            "-n",
+            "metallb-system",
+            "--type=merge",
+            "-p",
+            '{"spec":{"transmitInterval":1000}}',
+          ]);
+          await eventually(
+            async () => assert.equal((await frrSession("peers"))["remote-transmit-interval"], 1000),
+            { ...WITHIN, what: "the new interval" },
+          );
+          const before = await frrSession("peers counters");
+          // 20 packets take longer than 5 seconds.
+          await eventually(
+            async () =>
+              assert.ok(
+                (await frrSession("peers counters"))["control-packet-input"] >
+                  before["control-packet-input"] + 20,
+              ),
+            { ...WITHIN, what: "20 more packets of node1" },
+          );
+          assert.equal(
+            (await frrSession("peers counters"))["session-down"],
+            before["session-down"],
+          );
+        });
 
-    test("routers stop using a node that loses power long before the hold time ends", async () => {
-      await lab().restore("node2");
-      for (const router of [CLIENT, BACKEND_HOST]) await eventually(async () => assert.equal((await nextHops(lab(), router, SERVICE)).length, 3), { ...WITHIN, what: `a route over three nodes on ${router}` });
-      await lab().powerOff("node2");
-      for (const router of [CLIENT, BACKEND_HOST]) {
-        await eventually(async () => assert.deepEqual(await nextHops(lab(), router, SERVICE), ["172.20.0.11", "172.20.0.13"]), { ...BEFORE_HOLD_TIME, what: `no route over node2 on ${router}` });
-      }
-    });
+        test("routers stop using a node that loses power long before the hold time ends", async () => {
+          await lab().restore("node2");
+          for (const router of [CLIENT, BACKEND_HOST]) {
+            await eventually(
+              async () => assert.equal((await nextHops(lab(), router, SERVICE)).length, 3),
+              { ...WITHIN, what: `a route over three nodes on ${router}` },
+            );
+          }
+          await lab().powerOff("node2");
+          for (const router of [CLIENT, BACKEND_HOST]) {
+            await eventually(
+              async () =>
+                assert.deepEqual(await nextHops(lab(), router, SERVICE), [
+                  "172.20.0.11",
+                  "172.20.0.13",
+                ]),
+              { ...BEFORE_HOLD_TIME, what: `no route over node2 on ${router}` },
+            );
+          }
+        });
 
-    /** What FRR says about the session with node1. */
-    async function frrSession(what: "peers" | "peers counters"): Promise<FrrSession> {
-      const all = JSON.parse(await frr.show(`bfd ${what} json`)) as FrrSession[];
-      const session = all.find(({ peer }) => peer === "172.20.0.11");
-      assert.ok(session !== undefined, "FRR has a BFD session with node1");
-      return session;
-    }
-  });
-});
+        /** What FRR says about the session with node1. */
+        async function frrSession(what: "peers" | "peers counters"): Promise<FrrSession> {
+          const all = JSON.parse(await frr.show(`bfd ${what} json`)) as FrrSession[];
+          const session = all.find(({ peer }) => peer === "172.20.0.11");
+          assert.ok(session !== undefined, "FRR has a BFD session with node1");
+          return session;
+        }
+      },
+    );
+  },
+);
 
 async function bfdStates(lab: Lab): Promise<string[]> {
-  const { items } = JSON.parse(await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"])) as { items: { status: { bfdStatus: string } }[] };
+  const { items } = JSON.parse(
+    await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"]),
+  ) as { items: { status: { bfdStatus: string } }[] };
   return items.map(({ status }) => status.bfdStatus);
 }

@@ -1,6 +1,6 @@
 /**
- * Speakers announce Services to real routers, with the configurations of the guide "Configure BGP". The dashboard and the live
- * page are tested here too, because they also show routers.
+ * Speakers announce Services to real routers, with the configurations of the guide "Configure BGP".
+ * The dashboard and the live page are tested here too, because they also show routers.
  */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, test } from "vitest";
@@ -23,234 +23,511 @@ const SERVICE = "192.168.10.0";
 const [REQUESTS, SOCKETS] = [10_000, 25];
 
 interface SessionState {
-  readonly status: { readonly node: string; readonly peer: string; readonly bgpStatus: string; readonly since: string; readonly prefixesSent: number; readonly lastError: string };
+  readonly status: {
+    readonly node: string;
+    readonly peer: string;
+    readonly bgpStatus: string;
+    readonly since: string;
+    readonly prefixesSent: number;
+    readonly lastError: string;
+  };
 }
 
 /** Nodes that answer for the Service "web" on the local network. */
 async function leaders(lab: Lab): Promise<string[]> {
-  return (await lab.kubectl(["get", "servicel2statuses", "-n", "metallb-system", "-l", "metallb.io/service-name=web", "-o", "jsonpath={.items[*].status.node}"])).split(" ").filter((name) => name !== "");
+  return (
+    await lab.kubectl([
+      "get",
+      "servicel2statuses",
+      "-n",
+      "metallb-system",
+      "-l",
+      "metallb.io/service-name=web",
+      "-o",
+      "jsonpath={.items[*].status.node}",
+    ])
+  )
+    .split(" ")
+    .filter((name) => name !== "");
 }
 
 async function sessions(lab: Lab): Promise<SessionState["status"][]> {
-  const { items } = JSON.parse(await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"])) as { items: SessionState[] };
+  const { items } = JSON.parse(
+    await lab.kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"]),
+  ) as { items: SessionState[] };
   return items.map(({ status }) => status);
 }
 
 const reason = whyNoRouters();
-describe.skipIf(reason !== undefined)(`with routers${reason === undefined ? "" : ` (${reason})`}`, () => {
-  describeOnLab("BGP", { name: "bgp", nodes: 3, herald: { controllers: 1 } }, (lab) => {
-    let frr: Frr;
-    let bird: Bird;
+describe.skipIf(reason !== undefined)(
+  `with routers${reason === undefined ? "" : ` (${reason})`}`,
+  () => {
+    describeOnLab("BGP", { name: "bgp", nodes: 3, herald: { controllers: 1 } }, (lab) => {
+      let frr: Frr;
+      let bird: Bird;
 
-    beforeAll(async () => {
-      frr = new Frr(lab(), CLIENT);
-      bird = new Bird(lab(), BACKEND_HOST);
-      await frr.start(fileOfGuide("frr.conf"));
-      await bird.start(fileOfGuide("bird.conf"));
-      await lab().apply(`${fileOfGuide("bgp.yaml")}---\n${app({ name: "web", replicas: 3, udp: true })}`);
-      // Otherwise, Linux sends everything from one address over the same node.
-      const { code, stderr } = await lab().exec(CLIENT, ["sysctl", "-w", "net.ipv4.fib_multipath_hash_policy=1"]);
-      assert.equal(code, 0, stderr);
-    });
-    afterAll(async () => {
-      await bird?.stop();
-      await frr?.stop();
-    });
+      beforeAll(async () => {
+        frr = new Frr(lab(), CLIENT);
+        bird = new Bird(lab(), BACKEND_HOST);
+        await frr.start(fileOfGuide("frr.conf"));
+        await bird.start(fileOfGuide("bird.conf"));
+        await lab().apply(
+          `${fileOfGuide("bgp.yaml")}---\n${app({ name: "web", replicas: 3, udp: true })}`,
+        );
+        // Otherwise, Linux sends everything from one address over the same node.
+        const { code, stderr } = await lab().exec(CLIENT, [
+          "sysctl",
+          "-w",
+          "net.ipv4.fib_multipath_hash_policy=1",
+        ]);
+        assert.equal(code, 0, stderr);
+      });
+      afterAll(async () => {
+        await bird?.stop();
+        await frr?.stop();
+      });
 
-    test("FRR spreads the traffic of a Service over all nodes", async () => {
-      await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
-      await expectAnswer(CLIENT);
-      await eventually(async () => assert.deepEqual((await sessions(lab())).map(({ bgpStatus, prefixesSent, lastError }) => [bgpStatus, prefixesSent, lastError]), Array.from({ length: 3 }, () => ["Established", 1, ""])),
-        { ...WITHIN, what: "three established sessions" });
-    });
+      test("FRR spreads the traffic of a Service over all nodes", async () => {
+        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
+        await expectAnswer(CLIENT);
+        await eventually(
+          async () =>
+            assert.deepEqual(
+              (await sessions(lab())).map(({ bgpStatus, prefixesSent, lastError }) => [
+                bgpStatus,
+                prefixesSent,
+                lastError,
+              ]),
+              Array.from({ length: 3 }, () => ["Established", 1, ""]),
+            ),
+          { ...WITHIN, what: "three established sessions" },
+        );
+      });
 
-    test("a second router gets the same routes, and the first session stays", async () => {
-      const before = await frr.show("bgp summary");
-      const peer = { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name: "bird", namespace: "metallb-system" }, spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.200" } };
-      await lab().apply(JSON.stringify(peer));
-      await expectNextHops(BACKEND_HOST, NODE_ADDRESSES, "BIRD's route with three next hops");
-      assert.equal(before.match(/\*172\.20\.0\.1[123]/g)?.length, 3);
-      await expectAnswer(BACKEND_HOST);
-    });
+      test("a second router gets the same routes, and the first session stays", async () => {
+        const before = await frr.show("bgp summary");
+        const peer = {
+          apiVersion: "metallb.io/v1beta2",
+          kind: "BGPPeer",
+          metadata: { name: "bird", namespace: "metallb-system" },
+          spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.200" },
+        };
+        await lab().apply(JSON.stringify(peer));
+        await expectNextHops(BACKEND_HOST, NODE_ADDRESSES, "BIRD's route with three next hops");
+        assert.equal(before.match(/\*172\.20\.0\.1[123]/g)?.length, 3);
+        await expectAnswer(BACKEND_HOST);
+      });
 
-    test("a node that may not take traffic withdraws its route", async () => {
-      const label = "node.kubernetes.io/exclude-from-external-load-balancers";
-      await lab().kubectl(["label", "node", "node1", `${label}=`]);
-      await expectNextHops(CLIENT, NODE_ADDRESSES.slice(1), "a route without node1");
-      await lab().kubectl(["label", "node", "node1", `${label}-`]);
-      await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with node1");
-    });
+      test("a node that may not take traffic withdraws its route", async () => {
+        const label = "node.kubernetes.io/exclude-from-external-load-balancers";
+        await lab().kubectl(["label", "node", "node1", `${label}=`]);
+        await expectNextHops(CLIENT, NODE_ADDRESSES.slice(1), "a route without node1");
+        await lab().kubectl(["label", "node", "node1", `${label}-`]);
+        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with node1");
+      });
 
-    test("changes of a BGPPeer and a session that fails lose no request", async () => {
-      await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
-      await expectAnswer(CLIENT);
-      const prober = await Prober.start({ lab: lab(), address: SERVICE, tcpPort: 80, udpPort: 81, udpSockets: SOCKETS });
-      const before = await sessions(lab());
-      // No router answers on this interface, only other nodes.
-      await lab().apply(JSON.stringify({ apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name: "alone", namespace: "metallb-system" }, spec: { myASN: 64512, dynamicASN: "external", interface: "eth0" } }));
-      await patch("bgppeer", "router", { keepaliveTime: "1s", holdTime: "60s", connectTime: "2s" });
-      await eventually(async () => {
-        const errors = (await sessions(lab())).filter(({ peer }) => peer === "eth0").map(({ lastError }) => lastError);
-        assert.deepEqual(errors, Array.from({ length: 3 }, () => "Can't connect: no router on eth0 sends router advertisements."));
-      }, { ...WITHIN, what: "the error of the session without a router" });
-      await lab().kubectl(["delete", "bgppeer", "alone", "-n", "metallb-system"]);
-      await eventually(async () => assert.deepEqual(await sessions(lab()), before), { ...WITHIN, what: "the same sessions as before" });
+      test("changes of a BGPPeer and a session that fails lose no request", async () => {
+        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
+        await expectAnswer(CLIENT);
+        const prober = await Prober.start({
+          lab: lab(),
+          address: SERVICE,
+          tcpPort: 80,
+          udpPort: 81,
+          udpSockets: SOCKETS,
+        });
+        const before = await sessions(lab());
+        // No router answers on this interface, only other nodes.
+        await lab().apply(
+          JSON.stringify({
+            apiVersion: "metallb.io/v1beta2",
+            kind: "BGPPeer",
+            metadata: { name: "alone", namespace: "metallb-system" },
+            spec: { myASN: 64512, dynamicASN: "external", interface: "eth0" },
+          }),
+        );
+        await patch("bgppeer", "router", {
+          keepaliveTime: "1s",
+          holdTime: "60s",
+          connectTime: "2s",
+        });
+        await eventually(
+          async () => {
+            const errors = (await sessions(lab()))
+              .filter(({ peer }) => peer === "eth0")
+              .map(({ lastError }) => lastError);
+            assert.deepEqual(
+              errors,
+              Array.from(
+                { length: 3 },
+                () => "Can't connect: no router on eth0 sends router advertisements.",
+              ),
+            );
+          },
+          { ...WITHIN, what: "the error of the session without a router" },
+        );
+        await lab().kubectl(["delete", "bgppeer", "alone", "-n", "metallb-system"]);
+        await eventually(async () => assert.deepEqual(await sessions(lab()), before), {
+          ...WITHIN,
+          what: "the same sessions as before",
+        });
 
-      // This needs other sessions.
-      await patch("bgppeer", "router", { enableGracefulRestart: true });
-      for (const node of NODE_ADDRESSES) await eventually(async () => assert.match(await frr.show(`bgp neighbors ${node}`), /Graceful Restart Capability: advertised and received/), { ...WITHIN, what: `graceful restart with ${node}` });
-      const attempts = await prober.stop();
-      console.log(`changes of a BGPPeer: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`);
-      assert.equal(attempts.failed("udp"), 0);
-    });
+        // This needs other sessions.
+        await patch("bgppeer", "router", { enableGracefulRestart: true });
+        for (const node of NODE_ADDRESSES) {
+          await eventually(
+            async () =>
+              assert.match(
+                await frr.show(`bgp neighbors ${node}`),
+                /Graceful Restart Capability: advertised and received/,
+              ),
+            { ...WITHIN, what: `graceful restart with ${node}` },
+          );
+        }
+        const attempts = await prober.stop();
+        console.log(
+          `changes of a BGPPeer: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+        );
+        assert.equal(attempts.failed("udp"), 0);
+      });
 
-    test("a pod of a Service with externalTrafficPolicy Local moves at least ten times, and no request is lost", async () => {
-      // All nodes announce the aggregate, because of the other Service.
-      await patch("bgpadvertisement", "routed", { aggregationLength: 24 });
-      await lab().apply(app({ name: "mover", replicas: 1, udp: true, externalTrafficPolicy: "Local", preStopSeconds: 3 }));
-      const address = await expectAddress(lab(), "mover");
-      const oneHop = async (): Promise<string> => {
-        const hops = await nextHops(lab(), CLIENT, address);
-        assert.equal(hops.length, 1);
-        return hops.join();
-      };
-      let node = await eventually(oneHop, { ...WITHIN, what: "a route to the pod" });
-      const prober = await Prober.start({ lab: lab(), address, tcpPort: 80, udpPort: 81, udpSockets: SOCKETS, udpHundreds: 4 });
-      for (let moves = 0; moves < 10 || prober.attempts().count("udp") < REQUESTS; moves++) {
-        await lab().kubectl(["delete", "pods", "-n", "default", "-l", "app=mover"]);
-        const left = node;
-        node = await eventually(async () => {
-          const hop = await oneHop();
-          assert.notEqual(hop, left);
-          return hop;
-        }, { ...WITHIN, what: "a route to the new pod alone" });
+      test("a pod of a Service with externalTrafficPolicy Local moves at least ten times, and no request is lost", async () => {
+        // All nodes announce the aggregate, because of the other Service.
+        await patch("bgpadvertisement", "routed", { aggregationLength: 24 });
+        await lab().apply(
+          app({
+            name: "mover",
+            replicas: 1,
+            udp: true,
+            externalTrafficPolicy: "Local",
+            preStopSeconds: 3,
+          }),
+        );
+        const address = await expectAddress(lab(), "mover");
+        const oneHop = async (): Promise<string> => {
+          const hops = await nextHops(lab(), CLIENT, address);
+          assert.equal(hops.length, 1);
+          return hops.join();
+        };
+        let node = await eventually(oneHop, { ...WITHIN, what: "a route to the pod" });
+        const prober = await Prober.start({
+          lab: lab(),
+          address,
+          tcpPort: 80,
+          udpPort: 81,
+          udpSockets: SOCKETS,
+          udpHundreds: 4,
+        });
+        for (let moves = 0; moves < 10 || prober.attempts().count("udp") < REQUESTS; moves++) {
+          await lab().kubectl(["delete", "pods", "-n", "default", "-l", "app=mover"]);
+          const left = node;
+          node = await eventually(
+            async () => {
+              const hop = await oneHop();
+              assert.notEqual(hop, left);
+              return hop;
+            },
+            { ...WITHIN, what: "a route to the new pod alone" },
+          );
+        }
+        const attempts = await prober.stop();
+        console.log(
+          `pod moves: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+        );
+        assert.equal(attempts.failed("udp"), 0);
+      });
+
+      test("each node gets traffic in proportion to its pods", async () => {
+        await patch("bgpadvertisement", "routed", { aggregationLength: 32, weightByPods: true });
+        await lab().kubectl(["scale", "deployment/mover", "-n", "default", "--replicas=4"]);
+        const address = await expectAddress(lab(), "mover");
+        await eventually(
+          async () => {
+            const [route] = JSON.parse(
+              (await lab().exec(CLIENT, ["ip", "-json", "route", "show", address])).stdout,
+            ) as { nexthops?: { weight: number }[] }[];
+            assert.deepEqual(route?.nexthops?.map(({ weight }) => weight).sort(), [25, 25, 50]);
+          },
+          { ...WITHIN, what: "weights of 50, 25, and 25" },
+        );
+        await lab().kubectl(["delete", "service,deployment", "mover", "-n", "default"]);
+      });
+
+      test("with graceful restart, no UDP request over any node is lost while speakers crash and are replaced", async () => {
+        const prober = await Prober.start({
+          lab: lab(),
+          address: SERVICE,
+          tcpPort: 80,
+          udpPort: 81,
+          udpSockets: SOCKETS,
+          udpHundreds: 2,
+        });
+        let restarts = 0;
+        for (; prober.attempts().count("udp") < REQUESTS; restarts++) {
+          const node = lab().nodes[restarts % lab().nodes.length] ?? "";
+          const since = rfc3339Seconds(Date.now());
+          if (restarts % 2 === 0) {
+            await lab().crashSpeaker(node);
+          } else {
+            await lab().kubectl([
+              "delete",
+              "pods",
+              "-n",
+              "metallb-system",
+              "-l",
+              "app.kubernetes.io/component=speaker",
+              `--field-selector=spec.nodeName=${node}`,
+            ]);
+          }
+          await eventually(
+            async () => {
+              const states = (await sessions(lab())).filter((session) => session.node === node);
+              assert.deepEqual(
+                states.map(
+                  (session) => session.bgpStatus === "Established" && session.since >= since,
+                ),
+                [true, true],
+              );
+            },
+            { ...WITHIN, what: `new sessions of ${node}` },
+          );
+        }
+        const attempts = await prober.stop();
+        console.log(
+          `${restarts} restarts of speakers: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+        );
+        // The NAT of the nodes loses about one of 100 short connections in such a long run, also
+        // without Herald.
+        assert.equal(attempts.failed("udp"), 0);
+      });
+
+      test("a router that starts again gets all routes again", async () => {
+        await frr.stop();
+        await expectNextHops(CLIENT, [], "no route");
+        await frr.start(fileOfGuide("frr.conf"));
+        await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
+      });
+
+      test("a wrong ASN is reported where the user looks", async () => {
+        await lab().kubectl([
+          "patch",
+          "bgppeer",
+          "bird",
+          "-n",
+          "metallb-system",
+          "--type=merge",
+          "-p",
+          '{"spec":{"peerASN":64999}}',
+        ]);
+        await eventually(
+          async () => {
+            const errors = (await sessions(lab()))
+              .filter(({ peer }) => peer === "172.20.0.200")
+              .map(({ lastError }) => lastError);
+            assert.deepEqual(
+              errors,
+              Array.from(
+                { length: 3 },
+                () =>
+                  "This node ended the session: the router's ASN is 64513, but the BGPPeer expects 64999.",
+              ),
+            );
+          },
+          { ...WITHIN, what: "the error in the session states" },
+        );
+      });
+
+      const noPrometheus = whyNoPrometheus();
+      test.skipIf(noPrometheus !== undefined)(
+        `the dashboard has data for every panel, and shows a power cut${noPrometheus === undefined ? "" : ` (${noPrometheus})`}`,
+        async ({ onTestFailed }) => {
+          await applyEverything();
+          const prometheus = await Prometheus.start(lab());
+          const first = async (panel: string): Promise<Sample | undefined> =>
+            (await prometheus.query(dashboardQueries().get(panel)?.[0] ?? ""))[0];
+          await eventually(
+            async () => assert.equal((await first("Addresses without a leader"))?.value, 0),
+            { ...WITHIN, what: "Prometheus knows the speakers" },
+          );
+          // Its address is assigned while Prometheus watches.
+          await lab().kubectl([
+            "delete",
+            "service",
+            "second",
+            "-n",
+            "default",
+            "--ignore-not-found",
+          ]);
+          await lab().apply(app({ name: "second", replicas: 1 }));
+          for (const [panel, queries] of dashboardQueries()) {
+            for (const query of queries) {
+              await eventually(async () => assert.notDeepEqual(await prometheus.query(query), []), {
+                ...WITHIN,
+                what: `data for the panel "${panel}": ${query}`,
+              });
+            }
+          }
+          assert.equal((await first("Dead nodes"))?.value, 0);
+          await eventually(async () => assert.equal((await first("BGP sessions down"))?.value, 3), {
+            ...WITHIN,
+            what: "the sessions with the wrong ASN on the dashboard",
+          });
+
+          const leader =
+            (await prometheus.query('metallb_speaker_announced{protocol="layer2"}'))[0]?.labels[
+              "node"
+            ] ?? "";
+          await lab().powerOff(leader);
+          onTestFailed(() => lab().restore(leader));
+          await eventually(async () => assert.equal((await first("Dead nodes"))?.value, 1), {
+            ...WITHIN,
+            what: "a dead node on the dashboard",
+          });
+          const moves = dashboardQueries().get("Moves of addresses by reason")?.[0] ?? "";
+          await eventually(
+            async () =>
+              assert.ok(
+                (await prometheus.query(moves)).some(
+                  ({ labels, value }) => labels["reason"] === "LeaderDead" && value > 0,
+                ),
+              ),
+            { ...WITHIN, what: "the move on the dashboard" },
+          );
+          await eventually(
+            async () => assert.equal((await first("Addresses without a leader"))?.value, 0),
+            { ...WITHIN, what: "a leader for each address" },
+          );
+          await lab().restore(leader);
+          await lab().waitForNode(leader, "True");
+        },
+      );
+
+      const noBrowser = whyNoBrowser();
+      test.skipIf(noBrowser !== undefined)(
+        `the live page shows a power cut without a reload${noBrowser === undefined ? "" : ` (${noBrowser})`}`,
+        async ({ onTestFailed }) => {
+          await applyEverything();
+          const page = await LivePage.open(lab());
+          const expectText = (pattern: RegExp, what: string): Promise<void> =>
+            eventually(async () => assert.match(await page.text(), pattern), { ...WITHIN, what });
+          await expectText(
+            /Error[^]*the BGPPeer expects 64999[^]*Pools\n[^]*BGP sessions\n[^]*Established/,
+            "a page with a problem, pools, and sessions",
+          );
+          await eventually(async () => assert.equal((await leaders(lab())).length, 1), {
+            ...WITHIN,
+            what: "one leader",
+          });
+          const [leader = ""] = await leaders(lab());
+          await page.evaluate("window.isFirst = true");
+          assert.match(String(await page.evaluate("document.title")), /^\(\d+\) .+ - Herald$/);
+          // The page opens and closes the details when a problem comes or goes.
+          await page.evaluate(
+            "setInterval(() => document.querySelectorAll('.service').forEach(({ parentElement }) => (parentElement.open = true)), 100)",
+          );
+          await expectText(/web default[^]*Leader\n[^]*BGP\n/, "the details of the Service");
+
+          await lab().powerOff(leader);
+          onTestFailed(() => lab().restore(leader));
+          await expectText(
+            new RegExp(
+              `default/web: Moved from ${leader} to node\\d\\. The node that answered before failed\\. Interruption: at most \\d+\\.\\d seconds\\.`,
+            ),
+            "the move on the page",
+          );
+          assert.equal(await page.evaluate("window.isFirst"), true, "the page wasn't loaded again");
+          for (const scheme of ["light", "dark"] as const) await page.takePicture(scheme);
+          await page.press("Tab");
+          assert.notEqual(
+            await page.evaluate("document.activeElement.tagName"),
+            "BODY",
+            "the keyboard reaches the content",
+          );
+          assert.ok(
+            Number(
+              await page.evaluate(
+                "performance.getEntriesByType('resource').filter(({ name }) => /page\\.(js|css)$/.test(name)).reduce((sum, { transferSize }) => sum + transferSize, 0)",
+              ),
+            ) < 200_000,
+          );
+          assert.deepEqual(await page.close(), [], "errors in the browser");
+          await eventually(
+            async () => assert.ok((await sessions(lab())).every(({ node }) => node !== leader)),
+            { ...WITHIN, what: "no session of the node without power" },
+          );
+        },
+      );
+
+      async function patch(kind: string, name: string, spec: object): Promise<void> {
+        await lab().kubectl([
+          "patch",
+          kind,
+          name,
+          "-n",
+          "metallb-system",
+          "--type=merge",
+          "-p",
+          JSON.stringify({ spec }),
+        ]);
       }
-      const attempts = await prober.stop();
-      console.log(`pod moves: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`);
-      assert.equal(attempts.failed("udp"), 0);
-    });
 
-    test("each node gets traffic in proportion to its pods", async () => {
-      await patch("bgpadvertisement", "routed", { aggregationLength: 32, weightByPods: true });
-      await lab().kubectl(["scale", "deployment/mover", "-n", "default", "--replicas=4"]);
-      const address = await expectAddress(lab(), "mover");
-      await eventually(async () => {
-        const [route] = JSON.parse((await lab().exec(CLIENT, ["ip", "-json", "route", "show", address])).stdout) as { nexthops?: { weight: number }[] }[];
-        assert.deepEqual(route?.nexthops?.map(({ weight }) => weight).sort(), [25, 25, 50]);
-      }, { ...WITHIN, what: "weights of 50, 25, and 25" });
-      await lab().kubectl(["delete", "service,deployment", "mover", "-n", "default"]);
-    });
-
-    test("with graceful restart, no UDP request over any node is lost while speakers crash and are replaced", async () => {
-      const prober = await Prober.start({ lab: lab(), address: SERVICE, tcpPort: 80, udpPort: 81, udpSockets: SOCKETS, udpHundreds: 2 });
-      let restarts = 0;
-      for (; prober.attempts().count("udp") < REQUESTS; restarts++) {
-        const node = lab().nodes[restarts % lab().nodes.length] ?? "";
-        const since = rfc3339Seconds(Date.now());
-        if (restarts % 2 === 0) await lab().crashSpeaker(node);
-        else await lab().kubectl(["delete", "pods", "-n", "metallb-system", "-l", "app.kubernetes.io/component=speaker", `--field-selector=spec.nodeName=${node}`]);
-        await eventually(async () => {
-          const states = (await sessions(lab())).filter((session) => session.node === node);
-          assert.deepEqual(states.map((session) => session.bgpStatus === "Established" && session.since >= since), [true, true]);
-        }, { ...WITHIN, what: `new sessions of ${node}` });
+      /** Layer 2 for all addresses, and a router with the wrong ASN and BFD. */
+      async function applyEverything(): Promise<void> {
+        const layer2 = {
+          apiVersion: "metallb.io/v1beta1",
+          kind: "L2Advertisement",
+          metadata: { name: "all", namespace: "metallb-system" },
+        };
+        const wrongAsn = {
+          apiVersion: "metallb.io/v1beta2",
+          kind: "BGPPeer",
+          metadata: { name: "bird", namespace: "metallb-system" },
+          spec: { myASN: 64512, peerASN: 64999, peerAddress: "172.20.0.200", bfdProfile: "fast" },
+        };
+        await lab().apply(
+          [
+            fileOfGuide("bfd.yaml"),
+            ...[layer2, wrongAsn].map((object) => JSON.stringify(object)),
+          ].join("\n---\n"),
+        );
       }
-      const attempts = await prober.stop();
-      console.log(`${restarts} restarts of speakers: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`);
-      // The NAT of the nodes loses about one of 100 short connections in such a long run, also without Herald.
-      assert.equal(attempts.failed("udp"), 0);
-    });
 
-    test("a router that starts again gets all routes again", async () => {
-      await frr.stop();
-      await expectNextHops(CLIENT, [], "no route");
-      await frr.start(fileOfGuide("frr.conf"));
-      await expectNextHops(CLIENT, NODE_ADDRESSES, "a route with three next hops");
-    });
-
-    test("a wrong ASN is reported where the user looks", async () => {
-      await lab().kubectl(["patch", "bgppeer", "bird", "-n", "metallb-system", "--type=merge", "-p", '{"spec":{"peerASN":64999}}']);
-      await eventually(async () => {
-        const errors = (await sessions(lab())).filter(({ peer }) => peer === "172.20.0.200").map(({ lastError }) => lastError);
-        assert.deepEqual(errors, Array.from({ length: 3 }, () => "This node ended the session: the router's ASN is 64513, but the BGPPeer expects 64999."));
-      }, { ...WITHIN, what: "the error in the session states" });
-    });
-
-    const noPrometheus = whyNoPrometheus();
-    test.skipIf(noPrometheus !== undefined)(`the dashboard has data for every panel, and shows a power cut${noPrometheus === undefined ? "" : ` (${noPrometheus})`}`, async ({ onTestFailed }) => {
-      await applyEverything();
-      const prometheus = await Prometheus.start(lab());
-      const first = async (panel: string): Promise<Sample | undefined> => (await prometheus.query(dashboardQueries().get(panel)?.[0] ?? ""))[0];
-      await eventually(async () => assert.equal((await first("Addresses without a leader"))?.value, 0), { ...WITHIN, what: "Prometheus knows the speakers" });
-      // Its address is assigned while Prometheus watches.
-      await lab().kubectl(["delete", "service", "second", "-n", "default", "--ignore-not-found"]);
-      await lab().apply(app({ name: "second", replicas: 1 }));
-      for (const [panel, queries] of dashboardQueries()) {
-        for (const query of queries) await eventually(async () => assert.notDeepEqual(await prometheus.query(query), []), { ...WITHIN, what: `data for the panel "${panel}": ${query}` });
+      /** If the route doesn't come, the error contains what the routers and the speakers report. */
+      async function expectNextHops(
+        router: string,
+        expected: readonly string[],
+        what: string,
+      ): Promise<void> {
+        try {
+          await eventually(
+            async () => assert.deepEqual(await nextHops(lab(), router, SERVICE), expected),
+            { ...WITHIN, what },
+          );
+        } catch (error) {
+          const reports = await Promise.allSettled([
+            frr.show("bgp summary"),
+            bird.show("protocols"),
+            lab().kubectl(["get", "bgpsessionstates", "-n", "metallb-system"]),
+          ]);
+          throw new Error(
+            [
+              String(error),
+              ...reports.map((report) =>
+                report.status === "fulfilled" ? report.value : String(report.reason),
+              ),
+            ].join("\n\n"),
+            { cause: error },
+          );
+        }
       }
-      assert.equal((await first("Dead nodes"))?.value, 0);
-      await eventually(async () => assert.equal((await first("BGP sessions down"))?.value, 3), { ...WITHIN, what: "the sessions with the wrong ASN on the dashboard" });
 
-      const leader = (await prometheus.query('metallb_speaker_announced{protocol="layer2"}'))[0]?.labels["node"] ?? "";
-      await lab().powerOff(leader);
-      onTestFailed(() => lab().restore(leader));
-      await eventually(async () => assert.equal((await first("Dead nodes"))?.value, 1), { ...WITHIN, what: "a dead node on the dashboard" });
-      const moves = dashboardQueries().get("Moves of addresses by reason")?.[0] ?? "";
-      await eventually(async () => assert.ok((await prometheus.query(moves)).some(({ labels, value }) => labels["reason"] === "LeaderDead" && value > 0)), { ...WITHIN, what: "the move on the dashboard" });
-      await eventually(async () => assert.equal((await first("Addresses without a leader"))?.value, 0), { ...WITHIN, what: "a leader for each address" });
-      await lab().restore(leader);
-      await lab().waitForNode(leader, "True");
-    });
-
-    const noBrowser = whyNoBrowser();
-    test.skipIf(noBrowser !== undefined)(`the live page shows a power cut without a reload${noBrowser === undefined ? "" : ` (${noBrowser})`}`, async ({ onTestFailed }) => {
-      await applyEverything();
-      const page = await LivePage.open(lab());
-      const expectText = (pattern: RegExp, what: string): Promise<void> => eventually(async () => assert.match(await page.text(), pattern), { ...WITHIN, what });
-      await expectText(/Error[^]*the BGPPeer expects 64999[^]*Pools\n[^]*BGP sessions\n[^]*Established/, "a page with a problem, pools, and sessions");
-      await eventually(async () => assert.equal((await leaders(lab())).length, 1), { ...WITHIN, what: "one leader" });
-      const [leader = ""] = await leaders(lab());
-      await page.evaluate("window.isFirst = true");
-      assert.match(String(await page.evaluate("document.title")), /^\(\d+\) .+ - Herald$/);
-      // The page opens and closes the details when a problem comes or goes.
-      await page.evaluate("setInterval(() => document.querySelectorAll('.service').forEach(({ parentElement }) => (parentElement.open = true)), 100)");
-      await expectText(/web default[^]*Leader\n[^]*BGP\n/, "the details of the Service");
-
-      await lab().powerOff(leader);
-      onTestFailed(() => lab().restore(leader));
-      await expectText(new RegExp(`default/web: Moved from ${leader} to node\\d\\. The node that answered before failed\\. Interruption: at most \\d+\\.\\d seconds\\.`), "the move on the page");
-      assert.equal(await page.evaluate("window.isFirst"), true, "the page wasn't loaded again");
-      for (const scheme of ["light", "dark"] as const) await page.takePicture(scheme);
-      await page.press("Tab");
-      assert.notEqual(await page.evaluate("document.activeElement.tagName"), "BODY", "the keyboard reaches the content");
-      assert.ok(Number(await page.evaluate("performance.getEntriesByType('resource').filter(({ name }) => /page\\.(js|css)$/.test(name)).reduce((sum, { transferSize }) => sum + transferSize, 0)")) < 200_000);
-      assert.deepEqual(await page.close(), [], "errors in the browser");
-      await eventually(async () => assert.ok((await sessions(lab())).every(({ node }) => node !== leader)), { ...WITHIN, what: "no session of the node without power" });
-    });
-
-    async function patch(kind: string, name: string, spec: object): Promise<void> {
-      await lab().kubectl(["patch", kind, name, "-n", "metallb-system", "--type=merge", "-p", JSON.stringify({ spec })]);
-    }
-
-    /** Layer 2 for all addresses, and a router with the wrong ASN and BFD. */
-    async function applyEverything(): Promise<void> {
-      const layer2 = { apiVersion: "metallb.io/v1beta1", kind: "L2Advertisement", metadata: { name: "all", namespace: "metallb-system" } };
-      const wrongAsn = { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name: "bird", namespace: "metallb-system" }, spec: { myASN: 64512, peerASN: 64999, peerAddress: "172.20.0.200", bfdProfile: "fast" } };
-      await lab().apply([fileOfGuide("bfd.yaml"), ...[layer2, wrongAsn].map((object) => JSON.stringify(object))].join("\n---\n"));
-    }
-
-    /** If the route doesn't come, the error contains what the routers and the speakers report. */
-    async function expectNextHops(router: string, expected: readonly string[], what: string): Promise<void> {
-      try {
-        await eventually(async () => assert.deepEqual(await nextHops(lab(), router, SERVICE), expected), { ...WITHIN, what });
-      } catch (error) {
-        const reports = await Promise.allSettled([frr.show("bgp summary"), bird.show("protocols"), lab().kubectl(["get", "bgpsessionstates", "-n", "metallb-system"])]);
-        throw new Error([String(error), ...reports.map((report) => (report.status === "fulfilled" ? report.value : String(report.reason)))].join("\n\n"), { cause: error });
+      /** A node can have the route a moment before its kube-proxy knows the address. */
+      async function expectAnswer(host: string): Promise<void> {
+        await eventually(
+          async () => assert.match((await lab().curl(host, `http://${SERVICE}`)).pod, /^web-/),
+          { ...WITHIN, what: `an answer of the Service to ${host}` },
+        );
       }
-    }
-
-    /** A node can have the route a moment before its kube-proxy knows the address. */
-    async function expectAnswer(host: string): Promise<void> {
-      await eventually(async () => assert.match((await lab().curl(host, `http://${SERVICE}`)).pod, /^web-/), { ...WITHIN, what: `an answer of the Service to ${host}` });
-    }
-  });
-});
+    });
+  },
+);

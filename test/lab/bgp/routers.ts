@@ -12,8 +12,12 @@ const FRR_DAEMONS = ["zebra", "bfdd", "bgpd"] as const;
 
 /** Why the tests with routers must be skipped; undefined when they can run. */
 export function whyNoRouters(): string | undefined {
-  const missing = [join(FRR_PROGRAMS, "bgpd"), "/usr/sbin/bird"].filter((path) => !existsSync(path));
-  return missing.length === 0 ? undefined : `needs ${missing.join(" and ")}: run 'scripts/setup all'`;
+  const missing = [join(FRR_PROGRAMS, "bgpd"), "/usr/sbin/bird"].filter(
+    (path) => !existsSync(path),
+  );
+  return missing.length === 0
+    ? undefined
+    : `needs ${missing.join(" and ")}: run 'scripts/setup all'`;
 }
 
 /** What differs between the guide "Configure BGP" and the lab. */
@@ -21,7 +25,9 @@ const IN_LAB = { "192.168.1.0/24": "172.20.0.0/16", "192.168.1.1": "172.20.0.100
 
 /** A file of the guide "Configure BGP", for the lab. */
 export function fileOfGuide(title: string): string {
-  const text = pageBlocks(readFileSync(join(CHECKOUT, "docs/guides/configure-bgp.md"), "utf8")).find(({ file }) => file === title)?.text;
+  const text = pageBlocks(
+    readFileSync(join(CHECKOUT, "docs/guides/configure-bgp.md"), "utf8"),
+  ).find(({ file }) => file === title)?.text;
   if (text === undefined) throw new Error(`The guide has no file ${title}.`);
   return Object.entries(IN_LAB).reduce((all, [word, inLab]) => all.replaceAll(word, inLab), text);
 }
@@ -29,8 +35,14 @@ export function fileOfGuide(title: string): string {
 /** The next hops of the route to an address in a host's kernel, sorted. */
 export async function nextHops(lab: Lab, host: string, address: string): Promise<string[]> {
   const { stdout } = await lab.exec(host, ["ip", "-json", "route", "show", address]);
-  const [route] = JSON.parse(stdout || "[]") as { gateway?: string; nexthops?: { gateway: string }[] }[];
-  return route?.nexthops?.map(({ gateway }) => gateway).sort() ?? (route?.gateway === undefined ? [] : [route.gateway]);
+  const [route] = JSON.parse(stdout || "[]") as {
+    gateway?: string;
+    nexthops?: { gateway: string }[];
+  }[];
+  return (
+    route?.nexthops?.map(({ gateway }) => gateway).sort() ??
+    (route?.gateway === undefined ? [] : [route.gateway])
+  );
 }
 
 /** FRR, with its daemons for BGP, BFD, and the kernel's routes. */
@@ -55,7 +67,16 @@ export class Frr {
     writeFileSync(join("/etc/frr", this.#name, "vtysh.conf"), "");
     execFileSync("chown", ["-R", "frr:frr", ...folders]);
     for (const daemon of FRR_DAEMONS) {
-      const { code, stderr } = await this.#lab.exec(this.#host, [join(FRR_PROGRAMS, daemon), "-N", this.#name, "-d", "-A", "127.0.0.1", "--log", `file:${join(this.#lab.logFolder, `frr-${daemon}.log`)}`]);
+      const { code, stderr } = await this.#lab.exec(this.#host, [
+        join(FRR_PROGRAMS, daemon),
+        "-N",
+        this.#name,
+        "-d",
+        "-A",
+        "127.0.0.1",
+        "--log",
+        `file:${join(this.#lab.logFolder, `frr-${daemon}.log`)}`,
+      ]);
       if (code !== 0) throw new Error(`${daemon} didn't start: ${stderr}`);
     }
     // Loaded by vtysh, because each daemon alone stumbles over the lines of the others.
@@ -68,12 +89,21 @@ export class Frr {
   }
 
   async stop(): Promise<void> {
-    for (const daemon of FRR_DAEMONS) await stopByPidFile(join("/var/run/frr", this.#name, `${daemon}.pid`));
-    for (const parent of ["/etc/frr", "/var/run/frr"]) rmSync(join(parent, this.#name), { recursive: true, force: true });
+    for (const daemon of FRR_DAEMONS) {
+      await stopByPidFile(join("/var/run/frr", this.#name, `${daemon}.pid`));
+    }
+    for (const parent of ["/etc/frr", "/var/run/frr"]) {
+      rmSync(join(parent, this.#name), { recursive: true, force: true });
+    }
   }
 
   async #vtysh(argv: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await this.#lab.exec(this.#host, ["vtysh", "-N", this.#name, ...argv]);
+    const { code, stdout, stderr } = await this.#lab.exec(this.#host, [
+      "vtysh",
+      "-N",
+      this.#name,
+      ...argv,
+    ]);
     if (code !== 0) throw new Error(`vtysh ${argv.join(" ")}: ${stdout}${stderr}`);
     return stdout;
   }
@@ -93,13 +123,29 @@ export class Bird {
 
   async start(configuration: string): Promise<void> {
     writeFileSync(`${this.#base}.conf`, configuration);
-    const { code, stderr } = await this.#lab.exec(this.#host, ["/usr/sbin/bird", "-c", `${this.#base}.conf`, "-s", `${this.#base}.ctl`, "-P", `${this.#base}.pid`]);
+    const { code, stderr } = await this.#lab.exec(this.#host, [
+      "/usr/sbin/bird",
+      "-c",
+      `${this.#base}.conf`,
+      "-s",
+      `${this.#base}.ctl`,
+      "-P",
+      `${this.#base}.pid`,
+    ]);
     if (code !== 0) throw new Error(`bird didn't start: ${stderr}`);
   }
 
   /** The output of a command of birdc. */
   async show(command: string): Promise<string> {
-    return (await this.#lab.exec(this.#host, ["/usr/sbin/birdc", "-s", `${this.#base}.ctl`, "show", ...command.split(" ")])).stdout;
+    return (
+      await this.#lab.exec(this.#host, [
+        "/usr/sbin/birdc",
+        "-s",
+        `${this.#base}.ctl`,
+        "show",
+        ...command.split(" "),
+      ])
+    ).stdout;
   }
 
   stop(): Promise<void> {

@@ -30,19 +30,54 @@ exit
 `;
 
 function peer(name: string, node: string, spec: object): string {
-  return JSON.stringify({ apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name, namespace: "metallb-system" }, spec: { myASN: 64512, peerASN: 64513, nodeSelectors: [nodeNamed(node)], ...spec } });
+  return JSON.stringify({
+    apiVersion: "metallb.io/v1beta2",
+    kind: "BGPPeer",
+    metadata: { name, namespace: "metallb-system" },
+    spec: { myASN: 64512, peerASN: 64513, nodeSelectors: [nodeNamed(node)], ...spec },
+  });
 }
 
 const PEERS = [
-  peer("password", "node1", { peerAddress: "172.20.0.100", passwordSecret: { name: "password" }, holdTime: "30s" }),
-  peer("ipv6", "node2", { peerAddress: "fd00:20::100", dualStackAddressFamily: true, bfdProfile: "calm" }),
+  peer("password", "node1", {
+    peerAddress: "172.20.0.100",
+    passwordSecret: { name: "password" },
+    holdTime: "30s",
+  }),
+  peer("ipv6", "node2", {
+    peerAddress: "fd00:20::100",
+    dualStackAddressFamily: true,
+    bfdProfile: "calm",
+  }),
   peer("internal", "node3", { peerAddress: "172.20.0.100", myASN: 64513 }),
-  peer("unnumbered", "node1", { interface: "cable", peerASN: undefined, dynamicASN: "external", password: "c4ble", bfdProfile: "calm" }),
+  peer("unnumbered", "node1", {
+    interface: "cable",
+    peerASN: undefined,
+    dynamicASN: "external",
+    password: "c4ble",
+    bfdProfile: "calm",
+  }),
 ];
-const PASSWORD = { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/basic-auth", metadata: { name: "password", namespace: "metallb-system" }, stringData: { username: "unused", password: "s3cret" } };
+const PASSWORD = {
+  apiVersion: "v1",
+  kind: "Secret",
+  type: "kubernetes.io/basic-auth",
+  metadata: { name: "password", namespace: "metallb-system" },
+  stringData: { username: "unused", password: "s3cret" },
+};
 /** Long enough that a busy machine doesn't look like a failure. */
-const CALM = { apiVersion: "metallb.io/v1beta1", kind: "BFDProfile", metadata: { name: "calm", namespace: "metallb-system" }, spec: { receiveInterval: 1000, transmitInterval: 1000 } };
-const ADVERTISEMENT = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata: { name: "all", namespace: "metallb-system" }, spec: { communities: ["64512:7", "large:64512:1:2"], localPref: 200 } };
+const CALM = {
+  apiVersion: "metallb.io/v1beta1",
+  kind: "BFDProfile",
+  metadata: { name: "calm", namespace: "metallb-system" },
+  spec: { receiveInterval: 1000, transmitInterval: 1000 },
+};
+const ADVERTISEMENT = {
+  apiVersion: "metallb.io/v1beta1",
+  kind: "BGPAdvertisement",
+  metadata: { name: "all", namespace: "metallb-system" },
+  spec: { communities: ["64512:7", "large:64512:1:2"], localPref: 200 },
+};
 
 interface SessionStatus {
   readonly node: string;
@@ -61,95 +96,186 @@ interface Path {
 }
 
 const reason = whyNoRouters();
-describe.skipIf(reason !== undefined)(`with a router${reason === undefined ? "" : ` (${reason})`}`, () => {
-  describeOnLab("BGP sessions", { name: "bgpkinds", nodes: 3, herald: { controllers: 1 } }, (lab) => {
-    let frr: Frr;
+describe.skipIf(reason !== undefined)(
+  `with a router${reason === undefined ? "" : ` (${reason})`}`,
+  () => {
+    describeOnLab(
+      "BGP sessions",
+      { name: "bgpkinds", nodes: 3, herald: { controllers: 1 } },
+      (lab) => {
+        let frr: Frr;
 
-    beforeAll(async () => {
-      const [router, node] = [lab().namespace(CLIENT), lab().namespace("node1")];
-      for (const command of [`-n ${router} link add cable type veth peer name cable netns ${node}`, `-n ${router} link set cable up`, `-n ${node} link set cable up`]) execFileSync("ip", command.split(" "));
-      frr = new Frr(lab(), CLIENT);
-      await frr.start(ROUTER);
-      const web = app({ name: "web", serviceSpec: ["ipFamilyPolicy: RequireDualStack"] });
-      await lab().apply(`${pool("routed", [`${IPV4}/32`, `${IPV6}/128`])}${[PASSWORD, ADVERTISEMENT, CALM].map((each) => JSON.stringify(each)).join("\n---\n")}\n---\n${PEERS.join("\n---\n")}\n---\n${web}`);
-    });
-    afterAll(() => frr?.stop());
+        beforeAll(async () => {
+          const [router, node] = [lab().namespace(CLIENT), lab().namespace("node1")];
+          for (const command of [
+            `-n ${router} link add cable type veth peer name cable netns ${node}`,
+            `-n ${router} link set cable up`,
+            `-n ${node} link set cable up`,
+          ]) {
+            execFileSync("ip", command.split(" "));
+          }
+          frr = new Frr(lab(), CLIENT);
+          await frr.start(ROUTER);
+          const web = app({ name: "web", serviceSpec: ["ipFamilyPolicy: RequireDualStack"] });
+          await lab().apply(
+            `${pool("routed", [`${IPV4}/32`, `${IPV6}/128`])}${[PASSWORD, ADVERTISEMENT, CALM].map((each) => JSON.stringify(each)).join("\n---\n")}\n---\n${PEERS.join("\n---\n")}\n---\n${web}`,
+          );
+        });
+        afterAll(() => frr?.stop());
 
-    test("come up, with the attributes of the advertisement", async () => {
-      const paths = await eventually(async () => {
-        const { paths: found } = JSON.parse(await frr.show(`bgp ipv4 unicast ${IPV4}/32 json`)) as { paths: Path[] };
-        assert.deepEqual(found.map(({ peer: { peerId } }) => peerId.replace(/^fe80:.*/, "link-local")).sort(), ["172.20.0.11", "172.20.0.13", "fd00:20::12", "link-local"]);
-        return found;
-      }, { ...WITHIN, what: "the IPv4 route from each session" });
-      for (const path of paths) {
-        const isInternal = path.peer.peerId === "172.20.0.13";
-        assert.equal(path.aspath.string, isInternal ? "Local" : "64512");
-        assert.equal(path.locPrf, isInternal ? 200 : undefined);
-        assert.equal(path.community?.string, "64512:7");
-        assert.equal(path.largeCommunity?.string, "64512:1:2");
-      }
-      await eventually(async () => {
-        const { paths: found } = JSON.parse(await frr.show(`bgp ipv6 unicast ${IPV6}/128 json`)) as { paths: Path[] };
-        assert.equal(found.length, 2);
-      }, { ...WITHIN, what: "the IPv6 route from two sessions" });
-      for (const address of [IPV4, `[${IPV6}]`]) await eventually(async () => assert.match((await lab().curl(CLIENT, `http://${address}`)).pod, /^web-/), { ...WITHIN, what: `an answer at ${address}` });
-    });
+        test("come up, with the attributes of the advertisement", async () => {
+          const paths = await eventually(
+            async () => {
+              const { paths: found } = JSON.parse(
+                await frr.show(`bgp ipv4 unicast ${IPV4}/32 json`),
+              ) as { paths: Path[] };
+              assert.deepEqual(
+                found
+                  .map(({ peer: { peerId } }) => peerId.replace(/^fe80:.*/, "link-local"))
+                  .sort(),
+                ["172.20.0.11", "172.20.0.13", "fd00:20::12", "link-local"],
+              );
+              return found;
+            },
+            { ...WITHIN, what: "the IPv4 route from each session" },
+          );
+          for (const path of paths) {
+            const isInternal = path.peer.peerId === "172.20.0.13";
+            assert.equal(path.aspath.string, isInternal ? "Local" : "64512");
+            assert.equal(path.locPrf, isInternal ? 200 : undefined);
+            assert.equal(path.community?.string, "64512:7");
+            assert.equal(path.largeCommunity?.string, "64512:1:2");
+          }
+          await eventually(
+            async () => {
+              const { paths: found } = JSON.parse(
+                await frr.show(`bgp ipv6 unicast ${IPV6}/128 json`),
+              ) as { paths: Path[] };
+              assert.equal(found.length, 2);
+            },
+            { ...WITHIN, what: "the IPv6 route from two sessions" },
+          );
+          for (const address of [IPV4, `[${IPV6}]`]) {
+            await eventually(
+              async () =>
+                assert.match((await lab().curl(CLIENT, `http://${address}`)).pod, /^web-/),
+              { ...WITHIN, what: `an answer at ${address}` },
+            );
+          }
+        });
 
-    test("BFD watches a router without an address", async () => {
-      await eventually(async () => {
-        const text = await lab().kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", `jsonpath={range .items[*]}{.status.peer} {.status.bfdStatus} {.status.lastError}{"\\n"}{end}`]);
-        assert.match(text, /^cable Up $/m);
-        // FRR has no BFD for this neighbor.
-        assert.match(text, /^fd00:20::100 Down The router doesn't answer BFD packets, /m);
-      }, { ...WITHIN, what: "a BFD session over the cable, and a warning about the other one" });
-      assert.match(await frr.show("bfd peers brief"), /fe80::\S+\s+fe80::\S+\s+up/);
-    });
+        test("BFD watches a router without an address", async () => {
+          await eventually(
+            async () => {
+              const text = await lab().kubectl([
+                "get",
+                "bgpsessionstates",
+                "-n",
+                "metallb-system",
+                "-o",
+                `jsonpath={range .items[*]}{.status.peer} {.status.bfdStatus} {.status.lastError}{"\\n"}{end}`,
+              ]);
+              assert.match(text, /^cable Up $/m);
+              // FRR has no BFD for this neighbor.
+              assert.match(text, /^fd00:20::100 Down The router doesn't answer BFD packets, /m);
+            },
+            { ...WITHIN, what: "a BFD session over the cable, and a warning about the other one" },
+          );
+          assert.match(await frr.show("bfd peers brief"), /fe80::\S+\s+fe80::\S+\s+up/);
+        });
 
-    test("the session state says that the router doesn't accept an address family", async () => {
-      await patch("bgppeer", "internal", { spec: { dualStackAddressFamily: true } });
-      await expectSession("node3", true, "The router doesn't accept IPv6 routes. Activate this address family for the neighbor.");
-    });
+        test("the session state says that the router doesn't accept an address family", async () => {
+          await patch("bgppeer", "internal", { spec: { dualStackAddressFamily: true } });
+          await expectSession(
+            "node3",
+            true,
+            "The router doesn't accept IPv6 routes. Activate this address family for the neighbor.",
+          );
+        });
 
-    test("the session state says that the router is too far away for its TTL security", async () => {
-      // As if there were routers in between. The new router ID makes the node connect again.
-      for (const command of ["add table ip distance", "add chain ip distance out { type filter hook output priority mangle; }", "add rule ip distance out tcp dport 179 ip ttl set 64"]) await nft(command);
-      await patch("bgppeer", "password", { spec: { routerID: "10.0.0.1" } });
-      await expectSession("node1", false, "The router doesn't receive this node's messages. Check its TTL security.");
-      await nft("delete table ip distance");
-      await expectSession("node1", true, "");
-    });
+        test("the session state says that the router is too far away for its TTL security", async () => {
+          // As if there were routers in between. The new router ID makes the node connect again.
+          for (const command of [
+            "add table ip distance",
+            "add chain ip distance out { type filter hook output priority mangle; }",
+            "add rule ip distance out tcp dport 179 ip ttl set 64",
+          ]) {
+            await nft(command);
+          }
+          await patch("bgppeer", "password", { spec: { routerID: "10.0.0.1" } });
+          await expectSession(
+            "node1",
+            false,
+            "The router doesn't receive this node's messages. Check its TTL security.",
+          );
+          await nft("delete table ip distance");
+          await expectSession("node1", true, "");
+        });
 
-    test("a new password only concerns the sessions that use it", async () => {
-      const others = async (): Promise<string[]> => (await sessions()).filter(({ node, peer: router }) => node !== "node1" || router === "cable").map(({ node, bgpStatus, since }) => `${node} ${bgpStatus} ${since}`).sort();
-      const before = await others();
-      assert.equal(before.filter((each) => each.includes("Established")).length, 3);
-      await patch("secret", "password", { stringData: { password: "wrong" } });
-      await expectSession("node1", false, "No answer. Check the address, the password, and the TTL security of the router.");
-      await patch("secret", "password", { stringData: { password: "s3cret" } });
-      await expectSession("node1", true, "");
-      assert.deepEqual(await others(), before);
-    });
+        test("a new password only concerns the sessions that use it", async () => {
+          const others = async (): Promise<string[]> =>
+            (await sessions())
+              .filter(({ node, peer: router }) => node !== "node1" || router === "cable")
+              .map(({ node, bgpStatus, since }) => `${node} ${bgpStatus} ${since}`)
+              .sort();
+          const before = await others();
+          assert.equal(before.filter((each) => each.includes("Established")).length, 3);
+          await patch("secret", "password", { stringData: { password: "wrong" } });
+          await expectSession(
+            "node1",
+            false,
+            "No answer. Check the address, the password, and the TTL security of the router.",
+          );
+          await patch("secret", "password", { stringData: { password: "s3cret" } });
+          await expectSession("node1", true, "");
+          assert.deepEqual(await others(), before);
+        });
 
-    async function patch(kind: string, name: string, change: object): Promise<void> {
-      await lab().kubectl(["patch", kind, name, "-n", "metallb-system", "--type=merge", "-p", JSON.stringify(change)]);
-    }
+        async function patch(kind: string, name: string, change: object): Promise<void> {
+          await lab().kubectl([
+            "patch",
+            kind,
+            name,
+            "-n",
+            "metallb-system",
+            "--type=merge",
+            "-p",
+            JSON.stringify(change),
+          ]);
+        }
 
-    async function nft(command: string): Promise<void> {
-      const { code, stderr } = await lab().exec("node1", ["nft", command]);
-      assert.equal(code, 0, stderr);
-    }
+        async function nft(command: string): Promise<void> {
+          const { code, stderr } = await lab().exec("node1", ["nft", command]);
+          assert.equal(code, 0, stderr);
+        }
 
-    async function sessions(): Promise<SessionStatus[]> {
-      const { items } = JSON.parse(await lab().kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"])) as { items: { status: SessionStatus }[] };
-      return items.map(({ status }) => status);
-    }
+        async function sessions(): Promise<SessionStatus[]> {
+          const { items } = JSON.parse(
+            await lab().kubectl(["get", "bgpsessionstates", "-n", "metallb-system", "-o", "json"]),
+          ) as { items: { status: SessionStatus }[] };
+          return items.map(({ status }) => status);
+        }
 
-    /** Waits for this state of the node's session with the router's IPv4 address. */
-    async function expectSession(node: string, isEstablished: boolean, lastError: string): Promise<void> {
-      await eventually(async () => {
-        const found = (await sessions()).find((session) => session.node === node && session.peer === "172.20.0.100");
-        assert.deepEqual([found?.bgpStatus === "Established", found?.lastError], [isEstablished, lastError]);
-      }, { ...WITHIN, what: `${isEstablished ? "an" : "no"} established session of ${node}` });
-    }
-  });
-});
+        /** Waits for this state of the node's session with the router's IPv4 address. */
+        async function expectSession(
+          node: string,
+          isEstablished: boolean,
+          lastError: string,
+        ): Promise<void> {
+          await eventually(
+            async () => {
+              const found = (await sessions()).find(
+                (session) => session.node === node && session.peer === "172.20.0.100",
+              );
+              assert.deepEqual(
+                [found?.bgpStatus === "Established", found?.lastError],
+                [isEstablished, lastError],
+              );
+            },
+            { ...WITHIN, what: `${isEstablished ? "an" : "no"} established session of ${node}` },
+          );
+        }
+      },
+    );
+  },
+);

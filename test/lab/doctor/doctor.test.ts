@@ -26,7 +26,15 @@ type Findings = ReadonlyMap<string, Finding>;
 
 async function doctor(lab: Lab): Promise<Findings> {
   const program = join(process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist"), "kubectl-herald");
-  const { stdout, stderr } = await lab.exec("control", [NODE, program, "doctor", "-o", "json", "--kubeconfig", labFolder(lab.name).kubeconfig]);
+  const { stdout, stderr } = await lab.exec("control", [
+    NODE,
+    program,
+    "doctor",
+    "-o",
+    "json",
+    "--kubeconfig",
+    labFolder(lab.name).kubeconfig,
+  ]);
   assert.equal(stderr, "");
   const { findings } = JSON.parse(stdout) as { findings: Finding[] };
   return new Map(findings.map((finding) => [`${finding.reason} ${finding.subject.name}`, finding]));
@@ -34,22 +42,32 @@ async function doctor(lab: Lab): Promise<Findings> {
 
 /** Runs a command as the user copies it. `edit` is a sed script that stands for the user's editor. */
 async function runAsPrinted(lab: Lab, command: string, edit = ""): Promise<void> {
-  const environment = [`KUBECONFIG=${labFolder(lab.name).kubeconfig}`, `PATH=${searchPath()}`, `KUBE_EDITOR=sed -i -e '${edit}'`];
+  const environment = [
+    `KUBECONFIG=${labFolder(lab.name).kubeconfig}`,
+    `PATH=${searchPath()}`,
+    `KUBE_EDITOR=sed -i -e '${edit}'`,
+  ];
   const { code, stderr } = await lab.exec("control", ["env", ...environment, "sh", "-c", command]);
   assert.equal(code, 0, `${command}: ${stderr}`);
 }
 
 function found(lab: Lab, name: string): Promise<Finding> {
-  return eventually(async () => {
-    const findings = await doctor(lab);
-    const finding = findings.get(name);
-    assert.ok(finding !== undefined, `found ${[...findings.keys()].join(", ")}`);
-    return finding;
-  }, { ...WITHIN, what: name });
+  return eventually(
+    async () => {
+      const findings = await doctor(lab);
+      const finding = findings.get(name);
+      assert.ok(finding !== undefined, `found ${[...findings.keys()].join(", ")}`);
+      return finding;
+    },
+    { ...WITHIN, what: name },
+  );
 }
 
 function gone(lab: Lab, name: string): Promise<void> {
-  return eventually(async () => assert.equal((await doctor(lab)).get(name)?.message, undefined), { ...WITHIN, what: `the end of ${name}` });
+  return eventually(async () => assert.equal((await doctor(lab)).get(name)?.message, undefined), {
+    ...WITHIN,
+    what: `the end of ${name}`,
+  });
 }
 
 /** Changes the filter of the lab's switch. */
@@ -57,142 +75,273 @@ async function nft(lab: Lab, script: string): Promise<void> {
   assert.equal((await lab.exec("switch", ["nft", "-f", "-"], { input: script })).code, 0);
 }
 
-describeOnLab("kubectl herald doctor", { name: "doctor", nodes: 2, herald: { controllers: 1 } }, (lab) => {
-  beforeAll(async () => {
-    await lab().apply(GOOD.join("\n---\n"));
-    await expectAddress(lab(), "holder", "172.20.250.2");
-    await expectAddress(lab(), "first", "172.20.247.1");
-  });
+describeOnLab(
+  "kubectl herald doctor",
+  { name: "doctor", nodes: 2, herald: { controllers: 1 } },
+  (lab) => {
+    beforeAll(async () => {
+      await lab().apply(GOOD.join("\n---\n"));
+      await expectAddress(lab(), "holder", "172.20.250.2");
+      await expectAddress(lab(), "first", "172.20.247.1");
+    });
 
-  test("names every fault of the configuration, and its commands fix them", async () => {
-    const causes = FAULTS.flatMap(({ cause }) => cause).join("\n---\n");
-    // A second try needs all faults again.
-    await lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: causes });
-    await lab().apply([...GOOD, causes].join("\n---\n"));
-    const names = FAULTS.map(({ finding }) => finding);
-    const findings = await eventually(async () => {
-      const all = await doctor(lab());
-      assert.deepEqual(names.filter((name) => !all.has(name)), [], `found ${[...all].map(([name, { message }]) => `${name}: ${message}`).join("\n")}`);
-      return all;
-    }, { ...WITHIN, what: "all findings" });
-    for (const [name, { message, nextStep }] of findings) assert.ok(message !== "" && nextStep !== "", `${name} has a cause and a fix`);
-    for (const { finding, edit, kubectl } of FAULTS) {
-      if (kubectl === undefined) await runAsPrinted(lab(), findings.get(finding)?.command ?? "", edit);
-      else await lab().kubectl(kubectl);
-    }
-    // The command removed the request for an unknown pool. This Service now needs another one.
-    await runAsPrinted(lab(), (await found(lab(), "NoPools lost")).command ?? "");
-    await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), { ...WITHIN, what: "no findings" });
-  });
+    test("names every fault of the configuration, and its commands fix them", async () => {
+      const causes = FAULTS.flatMap(({ cause }) => cause).join("\n---\n");
+      // A second try needs all faults again.
+      await lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: causes });
+      await lab().apply([...GOOD, causes].join("\n---\n"));
+      const names = FAULTS.map(({ finding }) => finding);
+      const findings = await eventually(
+        async () => {
+          const all = await doctor(lab());
+          assert.deepEqual(
+            names.filter((name) => !all.has(name)),
+            [],
+            `found ${[...all].map(([name, { message }]) => `${name}: ${message}`).join("\n")}`,
+          );
+          return all;
+        },
+        { ...WITHIN, what: "all findings" },
+      );
+      for (const [name, { message, nextStep }] of findings) {
+        assert.ok(message !== "" && nextStep !== "", `${name} has a cause and a fix`);
+      }
+      for (const { finding, edit, kubectl } of FAULTS) {
+        if (kubectl === undefined) {
+          await runAsPrinted(lab(), findings.get(finding)?.command ?? "", edit);
+        } else {
+          await lab().kubectl(kubectl);
+        }
+      }
+      // The command removed the request for an unknown pool. This Service now needs another one.
+      await runAsPrinted(lab(), (await found(lab(), "NoPools lost")).command ?? "");
+      await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), {
+        ...WITHIN,
+        what: "no findings",
+      });
+    });
 
-  test("names a closed port, a second load balancer, and another machine with an address", async () => {
-    // No client depends on the address of a new Service, so it gets the next one. A running Service keeps its address.
-    assert.equal((await lab().exec(CLIENT, ["ip", "address", "replace", "172.20.248.1/32", "dev", "eth0"])).code, 0);
-    await lab().apply(LATE.join("\n---\n"));
-    await expectAddress(lab(), "late", "172.20.248.2");
-    const address = await expectAddress(lab(), "web", "172.20.250.1");
-    const claims = lab().exec(CLIENT, [programPath("arping"), "-i", "eth0", "-S", address, "-c", "10", "-w", "10", "172.20.0.11"]);
-    await nft(lab(), "add table bridge closed\nadd chain bridge closed forward { type filter hook forward priority 2; }\nadd rule bridge closed forward ip protocol udp udp dport 7947 drop\n");
-    const { path, token } = labFolder(lab().name);
-    const patch = `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" -H 'Content-Type: application/merge-patch+json' -d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
-    const rival = lab().exec("control", ["sh", "-c", `rm -f ${path}/found; for turn in $(seq 600); do [ -e ${path}/found ] && break; ${patch} https://172.20.0.2:6443/api/v1/namespaces/default/services/holder/status > /dev/null; sleep 0.1; done`]);
-    await found(lab(), "StatusContested holder");
-    await lab().exec("control", ["touch", `${path}/found`]);
-    const conflict = await found(lab(), "AddressConflict web");
-    expect(conflict.message).toContain(await lab().nodeMac(CLIENT));
-    await found(lab(), "SpeakersUnreachable node1");
-    // The speakers find each other again during the next tests.
-    await nft(lab(), "delete table bridge closed\n");
-    await Promise.all([claims, rival]);
-    await runAsPrinted(lab(), conflict.command ?? "", "s/172.20.250.1-/172.20.250.2-/");
-    await gone(lab(), "AddressConflict web");
-  });
+    test("names a closed port, a second load balancer, and another machine with an address", async () => {
+      // No client depends on the address of a new Service, so it gets the next one. A running
+      // Service keeps its address.
+      assert.equal(
+        (await lab().exec(CLIENT, ["ip", "address", "replace", "172.20.248.1/32", "dev", "eth0"]))
+          .code,
+        0,
+      );
+      await lab().apply(LATE.join("\n---\n"));
+      await expectAddress(lab(), "late", "172.20.248.2");
+      const address = await expectAddress(lab(), "web", "172.20.250.1");
+      const claims = lab().exec(CLIENT, [
+        programPath("arping"),
+        "-i",
+        "eth0",
+        "-S",
+        address,
+        "-c",
+        "10",
+        "-w",
+        "10",
+        "172.20.0.11",
+      ]);
+      await nft(
+        lab(),
+        "add table bridge closed\nadd chain bridge closed forward { type filter hook forward priority 2; }\nadd rule bridge closed forward ip protocol udp udp dport 7947 drop\n",
+      );
+      const { path, token } = labFolder(lab().name);
+      const patch = `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" -H 'Content-Type: application/merge-patch+json' -d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
+      const rival = lab().exec("control", [
+        "sh",
+        "-c",
+        `rm -f ${path}/found; for turn in $(seq 600); do [ -e ${path}/found ] && break; ${patch} https://172.20.0.2:6443/api/v1/namespaces/default/services/holder/status > /dev/null; sleep 0.1; done`,
+      ]);
+      await found(lab(), "StatusContested holder");
+      await lab().exec("control", ["touch", `${path}/found`]);
+      const conflict = await found(lab(), "AddressConflict web");
+      expect(conflict.message).toContain(await lab().nodeMac(CLIENT));
+      await found(lab(), "SpeakersUnreachable node1");
+      // The speakers find each other again during the next tests.
+      await nft(lab(), "delete table bridge closed\n");
+      await Promise.all([claims, rival]);
+      await runAsPrinted(lab(), conflict.command ?? "", "s/172.20.250.1-/172.20.250.2-/");
+      await gone(lab(), "AddressConflict web");
+    });
 
-  test("the Service, status, and the page say why clients fail", async () => {
-    const takes = (address: string): Promise<unknown> => lab().exec(CLIENT, ["ip", "address", "add", `${address}/32`, "dev", "eth0"]);
-    await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
-    await takes("172.20.250.41");
-    await nft(lab(), "add table bridge filtered\nadd chain bridge filtered forward { type filter hook forward priority 2; }\nadd rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n");
-    await lab().apply(CLIENTS_FAIL.flatMap(({ cause }) => cause).join("\n---\n"));
-    const since = Date.now();
-    const messages = await eventually(async () => {
-      const { stdout } = await lab().herald(["status", "--output", "json"]);
-      const { problems } = JSON.parse(stdout) as { problems: Finding[] };
-      const names = problems.map(({ reason, subject }) => `${reason} ${subject.name}`);
-      assert.deepEqual(CLIENTS_FAIL.filter(({ reason, name }) => !names.includes(`${reason} ${name}`)), [], `found ${names.join(", ")}`);
-      return problems.filter(({ subject }) => CLIENTS_FAIL.some(({ name }) => name === subject.name)).map(({ message }) => message);
-    }, { ...WITHIN, what: "all reasons in kubectl herald status" });
-    console.log(`status names all reasons after ${Date.now() - since} ms`);
-    for (const { name, reason, event = reason } of CLIENTS_FAIL) {
-      await eventually(async () => {
-        const said = [...(await eventsOf(lab(), name)), ...((await serviceOf(lab(), name)).status.conditions ?? []).filter(({ status }) => status === "False").map((condition) => condition.reason)];
-        assert.ok(said.some((text) => text.startsWith(event)), `${name}: ${said.join("\n")}`);
-      }, { ...WITHIN, what: `${reason} on the Service ${name}` });
-    }
-    console.log(`the Services name all reasons after ${Date.now() - since} ms`);
-    if (whyNoBrowser() === undefined) {
-      const page = await LivePage.open(lab());
-      await eventually(async () => {
-        const text = await page.text();
-        assert.deepEqual(messages.filter((message) => !text.includes(message)), [], text);
-      }, { ...WITHIN, what: "the same messages on the page" });
-      assert.deepEqual(await page.close(), []);
-    }
-    // Nothing changes in the cluster when another machine takes an address later. So the user asks for a test.
-    const testEndsWith = (code: number, says: RegExp): Promise<void> => eventually(async () => {
-      const result = await lab().herald(["test", "first"]);
-      assert.deepEqual([result.code, result.stderr], [code, ""], result.stdout);
-      assert.match(result.stdout, says);
-    }, { ...WITHIN, what: `kubectl herald test ends with ${code}` });
-    await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
-    await takes("172.20.247.1");
-    await testEndsWith(1, /ERROR {2}Service default\/first: AddressConflict\n.*02:/);
-    await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
-    await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
-    await nft(lab(), "delete table bridge filtered\n");
-    await lab().kubectl(["delete", "services", ...CLIENTS_FAIL.map(({ name }) => name)]);
-    await lab().kubectl(["delete", "ipaddresspools,l2advertisements", "--namespace", HERALD_NAMESPACE, "outside", "unplugged"]);
-  });
+    test("the Service, status, and the page say why clients fail", async () => {
+      const takes = (address: string): Promise<unknown> =>
+        lab().exec(CLIENT, ["ip", "address", "add", `${address}/32`, "dev", "eth0"]);
+      await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
+      await takes("172.20.250.41");
+      await nft(
+        lab(),
+        "add table bridge filtered\nadd chain bridge filtered forward { type filter hook forward priority 2; }\nadd rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n",
+      );
+      await lab().apply(CLIENTS_FAIL.flatMap(({ cause }) => cause).join("\n---\n"));
+      const since = Date.now();
+      const messages = await eventually(
+        async () => {
+          const { stdout } = await lab().herald(["status", "--output", "json"]);
+          const { problems } = JSON.parse(stdout) as { problems: Finding[] };
+          const names = problems.map(({ reason, subject }) => `${reason} ${subject.name}`);
+          assert.deepEqual(
+            CLIENTS_FAIL.filter(({ reason, name }) => !names.includes(`${reason} ${name}`)),
+            [],
+            `found ${names.join(", ")}`,
+          );
+          return problems
+            .filter(({ subject }) => CLIENTS_FAIL.some(({ name }) => name === subject.name))
+            .map(({ message }) => message);
+        },
+        { ...WITHIN, what: "all reasons in kubectl herald status" },
+      );
+      console.log(`status names all reasons after ${Date.now() - since} ms`);
+      for (const { name, reason, event = reason } of CLIENTS_FAIL) {
+        await eventually(
+          async () => {
+            const said = [
+              ...(await eventsOf(lab(), name)),
+              ...((await serviceOf(lab(), name)).status.conditions ?? [])
+                .filter(({ status }) => status === "False")
+                .map((condition) => condition.reason),
+            ];
+            assert.ok(
+              said.some((text) => text.startsWith(event)),
+              `${name}: ${said.join("\n")}`,
+            );
+          },
+          { ...WITHIN, what: `${reason} on the Service ${name}` },
+        );
+      }
+      console.log(`the Services name all reasons after ${Date.now() - since} ms`);
+      if (whyNoBrowser() === undefined) {
+        const page = await LivePage.open(lab());
+        await eventually(
+          async () => {
+            const text = await page.text();
+            assert.deepEqual(
+              messages.filter((message) => !text.includes(message)),
+              [],
+              text,
+            );
+          },
+          { ...WITHIN, what: "the same messages on the page" },
+        );
+        assert.deepEqual(await page.close(), []);
+      }
+      // Nothing changes in the cluster when another machine takes an address later. So the user
+      // asks for a test.
+      const testEndsWith = (code: number, says: RegExp): Promise<void> =>
+        eventually(
+          async () => {
+            const result = await lab().herald(["test", "first"]);
+            assert.deepEqual([result.code, result.stderr], [code, ""], result.stdout);
+            assert.match(result.stdout, says);
+          },
+          { ...WITHIN, what: `kubectl herald test ends with ${code}` },
+        );
+      await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
+      await takes("172.20.247.1");
+      await testEndsWith(1, /ERROR {2}Service default\/first: AddressConflict\n.*02:/);
+      await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
+      await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
+      await nft(lab(), "delete table bridge filtered\n");
+      await lab().kubectl(["delete", "services", ...CLIENTS_FAIL.map(({ name }) => name)]);
+      await lab().kubectl([
+        "delete",
+        "ipaddresspools,l2advertisements",
+        "--namespace",
+        HERALD_NAMESPACE,
+        "outside",
+        "unplugged",
+      ]);
+    });
 
-  test("names an error in a resource", async () => {
-    await lab().apply(advertisement("wrong", { nodeSelectors: [{ matchExpressions: [{ key: "x", operator: "Nonsense" }] }] }));
-    await runAsPrinted(lab(), (await found(lab(), "ConfigurationError wrong")).command ?? "", "s/Nonsense/DoesNotExist/");
-    await gone(lab(), "ConfigurationError wrong");
-  });
+    test("names an error in a resource", async () => {
+      await lab().apply(
+        advertisement("wrong", {
+          nodeSelectors: [{ matchExpressions: [{ key: "x", operator: "Nonsense" }] }],
+        }),
+      );
+      await runAsPrinted(
+        lab(),
+        (await found(lab(), "ConfigurationError wrong")).command ?? "",
+        "s/Nonsense/DoesNotExist/",
+      );
+      await gone(lab(), "ConfigurationError wrong");
+    });
 
-  test("names nodes with the label that excludes them", async () => {
-    await lab().kubectl(["label", "nodes", "--all", "node.kubernetes.io/exclude-from-external-load-balancers="]);
-    await runAsPrinted(lab(), (await found(lab(), "NoEligibleNode web")).command ?? "");
-    await gone(lab(), "NoEligibleNode web");
-  });
+    test("names nodes with the label that excludes them", async () => {
+      await lab().kubectl([
+        "label",
+        "nodes",
+        "--all",
+        "node.kubernetes.io/exclude-from-external-load-balancers=",
+      ]);
+      await runAsPrinted(lab(), (await found(lab(), "NoEligibleNode web")).command ?? "");
+      await gone(lab(), "NoEligibleNode web");
+    });
 
-  test("names speakers that Pod Security forbids", async () => {
-    await lab().kubectl(["label", "namespace", HERALD_NAMESPACE, "pod-security.kubernetes.io/enforce=baseline"]);
-    await lab().kubectl(["delete", "pods", "-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=speaker", "--field-selector=spec.nodeName=node1"]);
-    await runAsPrinted(lab(), (await found(lab(), `SpeakersForbidden ${HERALD_NAMESPACE}`)).command ?? "");
-    await gone(lab(), `SpeakersForbidden ${HERALD_NAMESPACE}`);
-  });
+    test("names speakers that Pod Security forbids", async () => {
+      await lab().kubectl([
+        "label",
+        "namespace",
+        HERALD_NAMESPACE,
+        "pod-security.kubernetes.io/enforce=baseline",
+      ]);
+      await lab().kubectl([
+        "delete",
+        "pods",
+        "-n",
+        HERALD_NAMESPACE,
+        "-l",
+        "app.kubernetes.io/component=speaker",
+        "--field-selector=spec.nodeName=node1",
+      ]);
+      await runAsPrinted(
+        lab(),
+        (await found(lab(), `SpeakersForbidden ${HERALD_NAMESPACE}`)).command ?? "",
+      );
+      await gone(lab(), `SpeakersForbidden ${HERALD_NAMESPACE}`);
+    });
 
-  test("finds nothing when everything is fixed", async () => {
-    await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), { ...WITHIN, what: "no findings" });
-  });
+    test("finds nothing when everything is fixed", async () => {
+      await eventually(async () => assert.deepEqual([...(await doctor(lab())).keys()], []), {
+        ...WITHIN,
+        what: "no findings",
+      });
+    });
 
-  test("names Services that no node announces any more, because Herald has another loadBalancerClass now", async () => {
-    await lab().stopHerald();
-    const args = ["--lb-class=example.com/herald"];
-    await lab().startHerald({ controllers: 1, controllerArgs: args, speakerArgs: args });
-    // A second try finds another Service.
-    const [finding, name, command] = await eventually(async () => {
-      const [key, { subject, command: fix = "" }] = [...await doctor(lab())].find(([each]) => each.startsWith("OtherLoadBalancerClass")) ?? assert.fail();
-      return [key, subject.name, fix];
-    }, { ...WITHIN, what: "a Service of another class" });
-    const address = await expectAddress(lab(), name);
-    await eventually(async () => {
-      const { conditions = [] } = (await serviceOf(lab(), name)).status;
-      assert.ok(conditions.some(({ status, reason }) => status === "False" && reason === "OtherLoadBalancerClass"), JSON.stringify(conditions));
-    }, { ...WITHIN, what: "the same reason on the Service" });
-    await runAsPrinted(lab(), command);
-    await gone(lab(), finding);
-    await expectAddress(lab(), name, address);
-  });
-});
+    test("names Services that no node announces any more, because Herald has another loadBalancerClass now", async () => {
+      await lab().stopHerald();
+      const args = ["--lb-class=example.com/herald"];
+      await lab().startHerald({ controllers: 1, controllerArgs: args, speakerArgs: args });
+      // A second try finds another Service.
+      const [finding, name, command] = await eventually(
+        async () => {
+          const [key, { subject, command: fix = "" }] =
+            [...(await doctor(lab()))].find(([each]) =>
+              each.startsWith("OtherLoadBalancerClass"),
+            ) ?? assert.fail();
+          return [key, subject.name, fix];
+        },
+        { ...WITHIN, what: "a Service of another class" },
+      );
+      const address = await expectAddress(lab(), name);
+      await eventually(
+        async () => {
+          const { conditions = [] } = (await serviceOf(lab(), name)).status;
+          assert.ok(
+            conditions.some(
+              ({ status, reason }) => status === "False" && reason === "OtherLoadBalancerClass",
+            ),
+            JSON.stringify(conditions),
+          );
+        },
+        { ...WITHIN, what: "the same reason on the Service" },
+      );
+      await runAsPrinted(lab(), command);
+      await gone(lab(), finding);
+      await expectAddress(lab(), name, address);
+    });
+  },
+);

@@ -1,4 +1,7 @@
-/** The faults that `kubectl herald doctor` has to find, and how to cause each one. They are independent, so that one lab has them all at once. */
+/**
+ * The faults that `kubectl herald doctor` has to find, and how to cause each one. They are
+ * independent, so that one lab has them all at once.
+ */
 import { HERALD_NAMESPACE } from "../pods.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { app, service, type AppOptions } from "../walkthrough/manifests.ts";
@@ -9,8 +12,8 @@ export interface Fault {
   /** Objects to apply. */
   readonly cause: readonly string[];
   /**
-   * If the finding's command opens an editor, a sed script for it. If the command only shows something, other arguments for
-   * kubectl. By default, the command itself fixes the fault.
+   * If the finding's command opens an editor, a sed script for it. If the command only shows
+   * something, other arguments for kubectl. By default, the command itself fixes the fault.
    */
   readonly edit?: string;
   readonly kubectl?: readonly string[];
@@ -18,68 +21,245 @@ export interface Fault {
 
 const TAKEN = "172.20.250.2";
 
-/** What works from the beginning. No pool assigns its addresses automatically, so that each Service gets the intended one. */
-export const GOOD: readonly string[] = [...announced("a-main", ["172.20.250.1-172.20.250.50"]), app({ name: "web", ...fromPool("a-main") }), web("holder", "a-main", { "metallb.io/loadBalancerIPs": TAKEN }), ...announced("tiny", ["172.20.247.1/32"]), web("first", "tiny")];
+/**
+ * What works from the beginning. No pool assigns its addresses automatically, so that each Service
+ * gets the intended one.
+ */
+export const GOOD: readonly string[] = [
+  ...announced("a-main", ["172.20.250.1-172.20.250.50"]),
+  app({ name: "web", ...fromPool("a-main") }),
+  web("holder", "a-main", { "metallb.io/loadBalancerIPs": TAKEN }),
+  ...announced("tiny", ["172.20.247.1/32"]),
+  web("first", "tiny"),
+];
 
 /** A Service that is created while another machine has the first address of its pool. */
-export const LATE: readonly string[] = [...announced("used", ["172.20.248.1-172.20.248.9"]), web("late", "used")];
+export const LATE: readonly string[] = [
+  ...announced("used", ["172.20.248.1-172.20.248.9"]),
+  web("late", "used"),
+];
 
 export const FAULTS: readonly Fault[] = [
-  { finding: "NoAdvertisement silent", cause: [pool("silent", ["172.20.241.0/30"], { autoAssign: false }), web("silent", "silent")] },
-  { finding: "NoPods empty", cause: [service({ name: "empty", ...fromPool("a-main") })], kubectl: ["set", "selector", "service", "empty", "app=web"] },
+  {
+    finding: "NoAdvertisement silent",
+    cause: [pool("silent", ["172.20.241.0/30"], { autoAssign: false }), web("silent", "silent")],
+  },
+  {
+    finding: "NoPods empty",
+    cause: [service({ name: "empty", ...fromPool("a-main") })],
+    kubectl: ["set", "selector", "service", "empty", "app=web"],
+  },
   {
     finding: "NoEligibleNode local",
-    cause: [...announced("local", ["172.20.242.0/30"], { nodeSelectors: [nodeNamed("node1")] }), app({ name: "local", nodeName: "node2", externalTrafficPolicy: "Local", ...fromPool("local") })],
-    kubectl: ["patch", "service", "local", "--patch", '{"spec":{"externalTrafficPolicy":"Cluster"}}'],
+    cause: [
+      ...announced("local", ["172.20.242.0/30"], { nodeSelectors: [nodeNamed("node1")] }),
+      app({
+        name: "local",
+        nodeName: "node2",
+        externalTrafficPolicy: "Local",
+        ...fromPool("local"),
+      }),
+    ],
+    kubectl: [
+      "patch",
+      "service",
+      "local",
+      "--patch",
+      '{"spec":{"externalTrafficPolicy":"Cluster"}}',
+    ],
   },
-  { finding: "NoUsableInterface wired", cause: [...announced("wired", ["172.20.243.0/30"], { interfaces: ["eth9"] }), web("wired", "wired")], edit: "s/eth9/eth0/" },
-  { finding: "NodeAddressInPool nodes", cause: announced("nodes", ["172.20.0.11-172.20.0.12"]), edit: "s/172.20.0.1/172.20.244.1/g" },
-  { finding: "GatewayInPool gateway", cause: announced("gateway", ["172.20.0.100/32"]), edit: "s/172.20.0.100/172.20.245.100/g" },
-  { finding: "PoolOutsideNetwork far", cause: announced("far", ["192.0.2.0/28"]), edit: "s/192.0.2.0/172.20.246.0/g" },
-  { finding: "NoNodeSelected nowhere", cause: [advertisement("nowhere", { ipAddressPools: ["a-main"], nodeSelectors: [{ matchLabels: { rack: "none" } }] })], edit: "s/rack: none/kubernetes.io\\/hostname: node1/" },
-  { finding: "AddressNotInPool stray", cause: [web("stray", "a-main", { "metallb.io/loadBalancerIPs": "172.20.9.9" })] },
-  { finding: "AddressInUse taken", cause: [web("taken", "a-main", { "metallb.io/loadBalancerIPs": TAKEN })] },
-  { finding: "SharingConflict shares", cause: [web("shares", "a-main", { "metallb.io/loadBalancerIPs": TAKEN, "metallb.io/allow-shared-ip": "key" })] },
+  {
+    finding: "NoUsableInterface wired",
+    cause: [
+      ...announced("wired", ["172.20.243.0/30"], { interfaces: ["eth9"] }),
+      web("wired", "wired"),
+    ],
+    edit: "s/eth9/eth0/",
+  },
+  {
+    finding: "NodeAddressInPool nodes",
+    cause: announced("nodes", ["172.20.0.11-172.20.0.12"]),
+    edit: "s/172.20.0.1/172.20.244.1/g",
+  },
+  {
+    finding: "GatewayInPool gateway",
+    cause: announced("gateway", ["172.20.0.100/32"]),
+    edit: "s/172.20.0.100/172.20.245.100/g",
+  },
+  {
+    finding: "PoolOutsideNetwork far",
+    cause: announced("far", ["192.0.2.0/28"]),
+    edit: "s/192.0.2.0/172.20.246.0/g",
+  },
+  {
+    finding: "NoNodeSelected nowhere",
+    cause: [
+      advertisement("nowhere", {
+        ipAddressPools: ["a-main"],
+        nodeSelectors: [{ matchLabels: { rack: "none" } }],
+      }),
+    ],
+    edit: "s/rack: none/kubernetes.io\\/hostname: node1/",
+  },
+  {
+    finding: "AddressNotInPool stray",
+    cause: [web("stray", "a-main", { "metallb.io/loadBalancerIPs": "172.20.9.9" })],
+  },
+  {
+    finding: "AddressInUse taken",
+    cause: [web("taken", "a-main", { "metallb.io/loadBalancerIPs": TAKEN })],
+  },
+  {
+    finding: "SharingConflict shares",
+    cause: [
+      web("shares", "a-main", {
+        "metallb.io/loadBalancerIPs": TAKEN,
+        "metallb.io/allow-shared-ip": "key",
+      }),
+    ],
+  },
   { finding: "UnknownPool lost", cause: [web("lost", "gone")] },
   { finding: "NoPools unassigned", cause: [service({ name: "unassigned", backend: "web" })] },
-  { finding: "NoFreeAddress second", cause: [web("second", "tiny")], edit: "s/172.20.247.1.32/172.20.247.0\\/30/g" },
-  { finding: "WrongNamespace elsewhere", cause: [advertisement("elsewhere", { ipAddressPools: ["a-main"] }).replace(HERALD_NAMESPACE, "default")] },
+  {
+    finding: "NoFreeAddress second",
+    cause: [web("second", "tiny")],
+    edit: "s/172.20.247.1.32/172.20.247.0\\/30/g",
+  },
+  {
+    finding: "WrongNamespace elsewhere",
+    cause: [
+      advertisement("elsewhere", { ipAddressPools: ["a-main"] }).replace(
+        HERALD_NAMESPACE,
+        "default",
+      ),
+    ],
+  },
   {
     finding: "KubeProxyWithoutStrictArp kube-proxy",
     cause: [
-      { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "kube-proxy", namespace: "kube-system" }, data: { "config.conf": "ipvs:\n  strictARP: false\nmode: ipvs\n" } },
+      {
+        apiVersion: "v1",
+        kind: "ConfigMap",
+        metadata: { name: "kube-proxy", namespace: "kube-system" },
+        data: { "config.conf": "ipvs:\n  strictARP: false\nmode: ipvs\n" },
+      },
       // It runs on no node.
-      { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "kube-proxy", namespace: "kube-system" }, spec: { selector: { matchLabels: { app: "proxy" } }, template: { metadata: { labels: { app: "proxy" } }, spec: { nodeSelector: { none: "none" }, containers: [{ name: "proxy", image: "proxy" }] } } } },
+      {
+        apiVersion: "apps/v1",
+        kind: "DaemonSet",
+        metadata: { name: "kube-proxy", namespace: "kube-system" },
+        spec: {
+          selector: { matchLabels: { app: "proxy" } },
+          template: {
+            metadata: { labels: { app: "proxy" } },
+            spec: {
+              nodeSelector: { none: "none" },
+              containers: [{ name: "proxy", image: "proxy" }],
+            },
+          },
+        },
+      },
     ].map((object) => JSON.stringify(object)),
   },
   {
     finding: "MetalLBRuns controller-old-pod",
-    cause: [JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "controller-old-pod", namespace: HERALD_NAMESPACE, labels: { app: "metallb", component: "controller" } }, spec: { containers: [{ name: "controller", image: "quay.io/metallb/controller:v0.15.3" }] } })],
-    kubectl: ["delete", "pod", "controller-old-pod", "--namespace", HERALD_NAMESPACE, "--grace-period=0", "--force"],
+    cause: [
+      JSON.stringify({
+        apiVersion: "v1",
+        kind: "Pod",
+        metadata: {
+          name: "controller-old-pod",
+          namespace: HERALD_NAMESPACE,
+          labels: { app: "metallb", component: "controller" },
+        },
+        spec: { containers: [{ name: "controller", image: "quay.io/metallb/controller:v0.15.3" }] },
+      }),
+    ],
+    kubectl: [
+      "delete",
+      "pod",
+      "controller-old-pod",
+      "--namespace",
+      HERALD_NAMESPACE,
+      "--grace-period=0",
+      "--force",
+    ],
   },
   {
     finding: "BgpSessionDown node1",
-    cause: [JSON.stringify({ apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata: { name: "router", namespace: HERALD_NAMESPACE }, spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.100", nodeSelectors: [nodeNamed("node1")] } })],
+    cause: [
+      JSON.stringify({
+        apiVersion: "metallb.io/v1beta2",
+        kind: "BGPPeer",
+        metadata: { name: "router", namespace: HERALD_NAMESPACE },
+        spec: {
+          myASN: 64512,
+          peerASN: 64513,
+          peerAddress: "172.20.0.100",
+          nodeSelectors: [nodeNamed("node1")],
+        },
+      }),
+    ],
     kubectl: ["delete", "bgppeer", "router", "--namespace", HERALD_NAMESPACE],
   },
 ];
 
 /**
- * Services with an address that clients can't use. The test also gives 172.20.250.41 to another machine, and drops the answers for .42.
- * `event`: the reason on the Service, if it's another one.
+ * Services with an address that clients can't use. The test also gives 172.20.250.41 to another
+ * machine, and drops the answers for .42. `event`: the reason on the Service, if it's another one.
  */
-export const CLIENTS_FAIL: readonly { readonly name: string; readonly reason: string; readonly event?: string; readonly cause: readonly string[] }[] = [
-  { name: "closed", reason: "ConnectionRefused", cause: [web("closed", "a-main").replace("targetPort: 8080", "targetPort: 9")] },
-  { name: "portless", reason: "NoTargetPort", cause: [web("portless", "a-main").replace("targetPort: 8080", "targetPort: nowhere")] },
-  { name: "doubled", reason: "AddressConflict", cause: [web("doubled", "a-main", { "metallb.io/loadBalancerIPs": "172.20.250.41" })] },
-  { name: "filtered", reason: "NoAnswer", cause: [web("filtered", "a-main", { "metallb.io/loadBalancerIPs": "172.20.250.42" })] },
-  { name: "unplugged", reason: "NoUsableInterface", event: "announceFailed", cause: [...announced("unplugged", ["172.20.249.0/30"], { interfaces: ["eth9"], nodeSelectors: [nodeNamed("node1")] }), web("unplugged", "unplugged")] },
-  { name: "outside", reason: "NoRoute", cause: [...announced("outside", ["192.0.2.16/28"]), web("outside", "outside")] },
+export const CLIENTS_FAIL: readonly {
+  readonly name: string;
+  readonly reason: string;
+  readonly event?: string;
+  readonly cause: readonly string[];
+}[] = [
+  {
+    name: "closed",
+    reason: "ConnectionRefused",
+    cause: [web("closed", "a-main").replace("targetPort: 8080", "targetPort: 9")],
+  },
+  {
+    name: "portless",
+    reason: "NoTargetPort",
+    cause: [web("portless", "a-main").replace("targetPort: 8080", "targetPort: nowhere")],
+  },
+  {
+    name: "doubled",
+    reason: "AddressConflict",
+    cause: [web("doubled", "a-main", { "metallb.io/loadBalancerIPs": "172.20.250.41" })],
+  },
+  {
+    name: "filtered",
+    reason: "NoAnswer",
+    cause: [web("filtered", "a-main", { "metallb.io/loadBalancerIPs": "172.20.250.42" })],
+  },
+  {
+    name: "unplugged",
+    reason: "NoUsableInterface",
+    event: "announceFailed",
+    cause: [
+      ...announced("unplugged", ["172.20.249.0/30"], {
+        interfaces: ["eth9"],
+        nodeSelectors: [nodeNamed("node1")],
+      }),
+      web("unplugged", "unplugged"),
+    ],
+  },
+  {
+    name: "outside",
+    reason: "NoRoute",
+    cause: [...announced("outside", ["192.0.2.16/28"]), web("outside", "outside")],
+  },
 ];
 
 /** A Service with the pods of "web". */
 function web(name: string, from: string, annotations: AppOptions["annotations"] = {}): string {
-  return service({ name, backend: "web", annotations: { ...fromPool(from).annotations, ...annotations } });
+  return service({
+    name,
+    backend: "web",
+    annotations: { ...fromPool(from).annotations, ...annotations },
+  });
 }
 
 function fromPool(name: string): { readonly annotations: Readonly<Record<string, string>> } {
@@ -87,6 +267,13 @@ function fromPool(name: string): { readonly annotations: Readonly<Record<string,
 }
 
 /** A pool, and an L2Advertisement for it. */
-function announced(name: string, addresses: readonly string[], spec: Readonly<Record<string, unknown>> = {}): string[] {
-  return [pool(name, addresses, { autoAssign: false }), advertisement(name, { ipAddressPools: [name], ...spec })];
+function announced(
+  name: string,
+  addresses: readonly string[],
+  spec: Readonly<Record<string, unknown>> = {},
+): string[] {
+  return [
+    pool(name, addresses, { autoAssign: false }),
+    advertisement(name, { ipAddressPools: [name], ...spec }),
+  ];
 }

@@ -1,12 +1,16 @@
 /**
- * Keeps TCP connections to a web server open, and uses each of them every two seconds. Prints `ConnectionsSeen` every second. Ends with its
- * standard input. Usage: node connections-program.ts ADDRESS PORT COUNT
+ * Keeps TCP connections to a web server open, and uses each of them every two seconds. Prints
+ * `ConnectionsSeen` every second. Ends with its standard input. Usage: node connections-program.ts
+ * ADDRESS PORT COUNT
  */
 import { connect } from "node:net";
 
 /** What the program prints. */
 export interface ConnectionsSeen {
-  /** Open connections by the address that the server sees. With several nodes between them, this is the node that forwards. */
+  /**
+   * Open connections by the address that the server sees. With several nodes between them, this is
+   * the node that forwards.
+   */
   readonly open: Readonly<Record<string, number>>;
   /** Connections that were closed, or that had no answer for 10 s. */
   readonly broken: Readonly<Record<string, number>>;
@@ -42,5 +46,8 @@ function open(): void {
   });
 }
 for (let index = 0; index < Number(count); index += 1) setTimeout(open, index * OPEN_EVERY_MS);
-setInterval(() => process.stdout.write(`${JSON.stringify(seen satisfies ConnectionsSeen)}\n`), INTERVAL_MS);
+setInterval(
+  () => process.stdout.write(`${JSON.stringify(seen satisfies ConnectionsSeen)}\n`),
+  INTERVAL_MS,
+);
 process.stdin.resume().on("end", () => process.exit(0));

@@ -4,11 +4,24 @@ import { writesIn } from "../../apiserver/writes.ts";
 import { Connections } from "../connections.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-import { expectAnswersAsTold, expectStays } from "../leaders.ts";
 import type { Lab } from "../lab.ts";
+import { expectAnswersAsTold, expectStays } from "../leaders.ts";
 import { metricOf } from "../metrics.ts";
 import { WITHIN, eventsOf, serviceOf } from "../observe.ts";
-import { BUDGET, type Leaders, NAMES, expectMembers, expectMovedFrom, expectNoMove, expectOneMove, firstOf, nodesOf, setScene, speakersOf, watchAnswers } from "./scene.ts";
+import {
+  BUDGET,
+  type Leaders,
+  NAMES,
+  expectMembers,
+  expectMovedFrom,
+  expectNoMove,
+  expectOneMove,
+  firstOf,
+  nodesOf,
+  setScene,
+  speakersOf,
+  watchAnswers,
+} from "./scene.ts";
 
 const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SPEAKERS = ["-n", "metallb-system", "-l", "app.kubernetes.io/component=speaker"] as const;
@@ -17,164 +30,255 @@ const SPEAKERS = ["-n", "metallb-system", "-l", "app.kubernetes.io/component=spe
 interface Told {
   readonly healthy?: boolean;
   readonly layer2?: { readonly node: string; readonly why: string };
-  readonly moves?: readonly { readonly service: string; readonly from: string; readonly to?: string }[];
+  readonly moves?: readonly {
+    readonly service: string;
+    readonly from: string;
+    readonly to?: string;
+  }[];
 }
 
 /** Waits until the condition of every Service names its leader. */
 async function untilAnnounced(lab: Lab, leaders: Leaders): Promise<void> {
-  await eventually(async () => {
-    for (const [name, { node }] of leaders) {
-      const announced = (await serviceOf(lab, name)).status.conditions?.find(({ type }) => type === "metallb.io/Announced");
-      assert.match(announced?.message ?? "", new RegExp(`^${node} answers for `), name);
-    }
-  }, { ...WITHIN, what: "the conditions name the leaders" });
+  await eventually(
+    async () => {
+      for (const [name, { node }] of leaders) {
+        const announced = (await serviceOf(lab, name)).status.conditions?.find(
+          ({ type }) => type === "metallb.io/Announced",
+        );
+        assert.match(announced?.message ?? "", new RegExp(`^${node} answers for `), name);
+      }
+    },
+    { ...WITHIN, what: "the conditions name the leaders" },
+  );
 }
 
-describeOnLab("a leader is lost and comes back", { name: "leaders", nodes: 3, herald: { controllers: 2 } }, (lab) => {
-  let before: Leaders;
+describeOnLab(
+  "a leader is lost and comes back",
+  { name: "leaders", nodes: 3, herald: { controllers: 2 } },
+  (lab) => {
+    let before: Leaders;
 
-  beforeEach(async () => {
-    before = await setScene(lab());
-  });
+    beforeEach(async () => {
+      before = await setScene(lab());
+    });
 
-  test("its node loses power: the others take over what it had and nothing else; when it is back nothing moves", async () => {
-    const first = firstOf(before);
-    const watch = await watchAnswers(lab(), first);
-    await lab().powerOff(first.node);
-    const after = await expectMovedFrom(lab(), before, first.node);
-    const next = firstOf(after).node;
-    await expectOneMove(lab(), await watch.stop(), { what: "power off", from: first.node, to: next });
-    await eventually(async () => {
-      const events = await eventsOf(lab(), first.name);
-      assert.ok(events.some((event) => event.includes(`announcing from node "${next}" with protocol "layer2"`)), events.join("\n"));
-    }, { ...WITHIN, what: `an event that ${next} announces` });
-
-    await lab().restore(first.node);
-    await lab().waitForNode(first.node, "True");
-    await expectMembers(lab());
-    await expectStays(lab(), firstOf(after));
-    assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
-  });
-
-  test("kubectl herald predicts where the addresses of a node go when it stops, and explains afterwards why they are there", async () => {
-    const ask = async (...words: string[]): Promise<Told> => {
-      const { stdout, stderr } = await lab().herald([...words, "--output=json"]);
-      assert.equal(stderr, "");
-      return JSON.parse(stdout) as Told;
-    };
-    await eventually(async () => assert.equal((await ask("status")).healthy, true, (await lab().herald(["status"])).stdout), { ...WITHIN, what: "a good status" });
-    const patches = async (): Promise<number> => writesIn(await lab().kubectl(["get", "--raw", "/metrics"])).get("PATCH services/status") ?? 0;
-    await untilAnnounced(lab(), before);
-    const patchesBefore = await patches();
-    const { node, name } = firstOf(before);
-    const { moves = [] } = await ask("simulate", "drain", node);
-    const led = [...before].filter(([, leader]) => leader.node === node).map(([service]) => `default/${service}`);
-    assert.deepEqual(moves.map(({ service }) => service).sort(), led.sort());
-    await lab().stopSpeaker(node);
-    const after = await expectMovedFrom(lab(), before, node);
-    assert.deepEqual(moves.map(({ service, to }) => [service, to]), moves.map(({ service }) => [service, after.get(service.replace("default/", ""))?.node]));
-    await eventually(async () => {
-      const { layer2 } = await ask("explain", name);
-      assert.deepEqual([layer2?.node, layer2?.why], [firstOf(after).node, "The node that answered before handed the address over."]);
-    }, { ...WITHIN, what: "the explanation names the new leader" });
-    await untilAnnounced(lab(), after);
-    assert.equal(await patches() - patchesBefore, moves.length, "one patch for each Service that moved");
-  });
-
-  test("its speaker is killed: nothing moves, no connection closes, and another speaker answers with the MAC address of the leader meanwhile", async () => {
-    const first = firstOf(before);
-    const connections = await Connections.open({ lab: lab(), address: first.address, tcpPort: 80 });
-    const watch = await watchAnswers(lab(), first);
-    await lab().crashSpeaker(first.node);
-    await expectMembers(lab());
-    await expectStays(lab(), first);
-    await expectNoMove(lab(), await watch.stop(), { what: "kill -9", node: first.node });
-    assert.deepEqual(await connections.stop(), [], "closed connections");
-    assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(before));
-  });
-
-  test("its speaker is stopped: it hands over before it ends, and takes nothing back when it is started again", async () => {
-    const first = firstOf(before);
-    const watch = await watchAnswers(lab(), first);
-    await lab().stopSpeaker(first.node);
-    const after = await expectMovedFrom(lab(), before, first.node);
-    // Asked every 100 ms. An answer can be lost, but there must be no longer gap.
-    await expectOneMove(lab(), await watch.stop(), { what: "clean stop", from: first.node, to: firstOf(after).node, longestGapMs: 1000 });
-    await lab().restore(first.node);
-    await expectMembers(lab());
-    await expectStays(lab(), firstOf(after));
-    assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
-  });
-
-  test("it loses the connection to the other speakers only: both sides answer, and when the connection is back, one of them continues", async () => {
-    const first = firstOf(before);
-    const found = await deaths(lab());
-    await lab().partition([first.node], speakersOf(lab()).filter((node) => node !== first.node));
-    await eventually(async () => assert.ok(await deaths(lab()) > found), { ...WITHIN, what: "each side finds the other dead" });
-    const mine = await lab().nodeMac(first.node);
-    // The client can reach both sides, so it receives answers from the old and the new leader.
-    await eventually(async () => {
-      const macs = new Set(await lab().arping("client", first.address, { count: 3 }));
-      assert.ok(macs.has(mine) && macs.size === 2, [...macs].join(" "));
-    }, { ...WITHIN, what: "both sides answer" });
-    await lab().restore(first.node);
-    await expectMembers(lab());
-    const after = await expectAnswersAsTold(lab(), NAMES);
-    await expectStays(lab(), firstOf(after));
-    assert.notEqual(firstOf(after).node, first.node, "the side with the majority continues");
-  });
-
-  test("every speaker is replaced at the same time: each address has one node that answers again", async () => {
-    const pods = await speakerPods(lab());
-    await lab().kubectl(["delete", "pods", ...SPEAKERS, "--wait=false"]);
-    await eventually(async () => {
-      const now = await speakerPods(lab());
-      assert.equal(now.length, pods.length);
-      for (const pod of now) assert.ok(!pods.includes(pod), `${pod} is an old one`);
-    }, { ...BUDGET, what: "other pods" });
-    await expectMembers(lab());
-    await expectAnswersAsTold(lab(), NAMES);
-  });
-
-  test("its node loses power while the API server is down: another one answers, and the status follows later", async () => {
-    const first = firstOf(before);
-    const watch = await watchAnswers(lab(), first);
-    const mac = await lab().nodeMac(first.node);
-    await lab().stopApiServer();
-    try {
+    test("its node loses power: the others take over what it had and nothing else; when it is back nothing moves", async () => {
+      const first = firstOf(before);
+      const watch = await watchAnswers(lab(), first);
       await lab().powerOff(first.node);
-      await eventually(async () => {
-        const macs = new Set(await lab().arping("client", first.address, { count: 3 }));
-        assert.ok(macs.size === 1 && !macs.has(mac), [...macs].join(" "));
-      }, { ...BUDGET, what: "another node answers" });
-    } finally {
-      await lab().startApiServer();
-    }
-    const after = await expectMovedFrom(lab(), before, first.node);
-    await expectOneMove(lab(), await watch.stop(), { what: "power off without an API server", from: first.node, to: firstOf(after).node });
-  });
-
-  test("its watches hang: it says so and keeps its addresses, until the others know that it may not have them any more", async () => {
-    const first = firstOf(before);
-    await lab().dropApi(first.node);
-    await eventually(async () => assert.equal(await metricOf(lab(), { node: first.node, program: "speaker" }, "herald_api_fresh"), 0), { ...WITHIN, what: `${first.node} isn't fresh` });
-    await expectStays(lab(), first);
-    await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}=`]);
-    try {
       const after = await expectMovedFrom(lab(), before, first.node);
+      const next = firstOf(after).node;
+      await expectOneMove(lab(), await watch.stop(), {
+        what: "power off",
+        from: first.node,
+        to: next,
+      });
+      await eventually(
+        async () => {
+          const events = await eventsOf(lab(), first.name);
+          assert.ok(
+            events.some((event) =>
+              event.includes(`announcing from node "${next}" with protocol "layer2"`),
+            ),
+            events.join("\n"),
+          );
+        },
+        { ...WITHIN, what: `an event that ${next} announces` },
+      );
+
+      await lab().restore(first.node);
+      await lab().waitForNode(first.node, "True");
+      await expectMembers(lab());
       await expectStays(lab(), firstOf(after));
-    } finally {
-      await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}-`]);
-    }
-  });
-});
+      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
+    });
+
+    test("kubectl herald predicts where the addresses of a node go when it stops, and explains afterwards why they are there", async () => {
+      const ask = async (...words: string[]): Promise<Told> => {
+        const { stdout, stderr } = await lab().herald([...words, "--output=json"]);
+        assert.equal(stderr, "");
+        return JSON.parse(stdout) as Told;
+      };
+      await eventually(
+        async () =>
+          assert.equal(
+            (await ask("status")).healthy,
+            true,
+            (await lab().herald(["status"])).stdout,
+          ),
+        { ...WITHIN, what: "a good status" },
+      );
+      const patches = async (): Promise<number> =>
+        writesIn(await lab().kubectl(["get", "--raw", "/metrics"])).get("PATCH services/status") ??
+        0;
+      await untilAnnounced(lab(), before);
+      const patchesBefore = await patches();
+      const { node, name } = firstOf(before);
+      const { moves = [] } = await ask("simulate", "drain", node);
+      const led = [...before]
+        .filter(([, leader]) => leader.node === node)
+        .map(([service]) => `default/${service}`);
+      assert.deepEqual(moves.map(({ service }) => service).sort(), led.sort());
+      await lab().stopSpeaker(node);
+      const after = await expectMovedFrom(lab(), before, node);
+      assert.deepEqual(
+        moves.map(({ service, to }) => [service, to]),
+        moves.map(({ service }) => [service, after.get(service.replace("default/", ""))?.node]),
+      );
+      await eventually(
+        async () => {
+          const { layer2 } = await ask("explain", name);
+          assert.deepEqual(
+            [layer2?.node, layer2?.why],
+            [firstOf(after).node, "The node that answered before handed the address over."],
+          );
+        },
+        { ...WITHIN, what: "the explanation names the new leader" },
+      );
+      await untilAnnounced(lab(), after);
+      assert.equal(
+        (await patches()) - patchesBefore,
+        moves.length,
+        "one patch for each Service that moved",
+      );
+    });
+
+    test("its speaker is killed: nothing moves, no connection closes, and another speaker answers with the MAC address of the leader meanwhile", async () => {
+      const first = firstOf(before);
+      const connections = await Connections.open({
+        lab: lab(),
+        address: first.address,
+        tcpPort: 80,
+      });
+      const watch = await watchAnswers(lab(), first);
+      await lab().crashSpeaker(first.node);
+      await expectMembers(lab());
+      await expectStays(lab(), first);
+      await expectNoMove(lab(), await watch.stop(), { what: "kill -9", node: first.node });
+      assert.deepEqual(await connections.stop(), [], "closed connections");
+      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(before));
+    });
+
+    test("its speaker is stopped: it hands over before it ends, and takes nothing back when it is started again", async () => {
+      const first = firstOf(before);
+      const watch = await watchAnswers(lab(), first);
+      await lab().stopSpeaker(first.node);
+      const after = await expectMovedFrom(lab(), before, first.node);
+      // Asked every 100 ms. An answer can be lost, but there must be no longer gap.
+      await expectOneMove(lab(), await watch.stop(), {
+        what: "clean stop",
+        from: first.node,
+        to: firstOf(after).node,
+        longestGapMs: 1000,
+      });
+      await lab().restore(first.node);
+      await expectMembers(lab());
+      await expectStays(lab(), firstOf(after));
+      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
+    });
+
+    test("it loses the connection to the other speakers only: both sides answer, and when the connection is back, one of them continues", async () => {
+      const first = firstOf(before);
+      const found = await deaths(lab());
+      await lab().partition(
+        [first.node],
+        speakersOf(lab()).filter((node) => node !== first.node),
+      );
+      await eventually(async () => assert.ok((await deaths(lab())) > found), {
+        ...WITHIN,
+        what: "each side finds the other dead",
+      });
+      const mine = await lab().nodeMac(first.node);
+      // The client can reach both sides, so it receives answers from the old and the new leader.
+      await eventually(
+        async () => {
+          const macs = new Set(await lab().arping("client", first.address, { count: 3 }));
+          assert.ok(macs.has(mine) && macs.size === 2, [...macs].join(" "));
+        },
+        { ...WITHIN, what: "both sides answer" },
+      );
+      await lab().restore(first.node);
+      await expectMembers(lab());
+      const after = await expectAnswersAsTold(lab(), NAMES);
+      await expectStays(lab(), firstOf(after));
+      assert.notEqual(firstOf(after).node, first.node, "the side with the majority continues");
+    });
+
+    test("every speaker is replaced at the same time: each address has one node that answers again", async () => {
+      const pods = await speakerPods(lab());
+      await lab().kubectl(["delete", "pods", ...SPEAKERS, "--wait=false"]);
+      await eventually(
+        async () => {
+          const now = await speakerPods(lab());
+          assert.equal(now.length, pods.length);
+          for (const pod of now) assert.ok(!pods.includes(pod), `${pod} is an old one`);
+        },
+        { ...BUDGET, what: "other pods" },
+      );
+      await expectMembers(lab());
+      await expectAnswersAsTold(lab(), NAMES);
+    });
+
+    test("its node loses power while the API server is down: another one answers, and the status follows later", async () => {
+      const first = firstOf(before);
+      const watch = await watchAnswers(lab(), first);
+      const mac = await lab().nodeMac(first.node);
+      await lab().stopApiServer();
+      try {
+        await lab().powerOff(first.node);
+        await eventually(
+          async () => {
+            const macs = new Set(await lab().arping("client", first.address, { count: 3 }));
+            assert.ok(macs.size === 1 && !macs.has(mac), [...macs].join(" "));
+          },
+          { ...BUDGET, what: "another node answers" },
+        );
+      } finally {
+        await lab().startApiServer();
+      }
+      const after = await expectMovedFrom(lab(), before, first.node);
+      await expectOneMove(lab(), await watch.stop(), {
+        what: "power off without an API server",
+        from: first.node,
+        to: firstOf(after).node,
+      });
+    });
+
+    test("its watches hang: it says so and keeps its addresses, until the others know that it may not have them any more", async () => {
+      const first = firstOf(before);
+      await lab().dropApi(first.node);
+      await eventually(
+        async () =>
+          assert.equal(
+            await metricOf(lab(), { node: first.node, program: "speaker" }, "herald_api_fresh"),
+            0,
+          ),
+        { ...WITHIN, what: `${first.node} isn't fresh` },
+      );
+      await expectStays(lab(), first);
+      await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}=`]);
+      try {
+        const after = await expectMovedFrom(lab(), before, first.node);
+        await expectStays(lab(), firstOf(after));
+      } finally {
+        await lab().kubectl(["label", "node", first.node, `${EXCLUDE_LABEL}-`]);
+      }
+    });
+  },
+);
 
 async function speakerPods(lab: Lab): Promise<string[]> {
-  return (await lab.kubectl(["get", "pods", ...SPEAKERS, "-o", "name"])).split("\n").filter((line) => line !== "");
+  return (await lab.kubectl(["get", "pods", ...SPEAKERS, "-o", "name"]))
+    .split("\n")
+    .filter((line) => line !== "");
 }
 
 /** How often a speaker found a node dead. */
 async function deaths(lab: Lab): Promise<number> {
-  const counts = await Promise.all(lab.nodes.map((node) => metricOf(lab, { node, program: "speaker" }, "herald_node_deaths_total", {})));
+  const counts = await Promise.all(
+    lab.nodes.map((node) =>
+      metricOf(lab, { node, program: "speaker" }, "herald_node_deaths_total", {}),
+    ),
+  );
   return counts.reduce<number>((sum, count) => sum + (count ?? 0), 0);
 }

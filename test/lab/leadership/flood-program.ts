@@ -1,11 +1,12 @@
 /**
- * Sends small datagrams of garbage. Prints `{ sent }`, the number so far, every second. Ends with its standard input.
- * Usage: node flood-program.ts ADDRESS PORT RATE, where RATE is the number per second.
+ * Sends small datagrams of garbage. Prints `{ sent }`, the number so far, every second. Ends with
+ * its standard input. Usage: node flood-program.ts ADDRESS PORT RATE, where RATE is the number per
+ * second.
  */
 import { randomBytes } from "node:crypto";
 import { setPriority } from "node:os";
-import { SysError } from "../../../speaker/linux/sys-error.ts";
 import { openUdpSocket } from "../../../speaker/linux/sockets/udp-socket.ts";
+import { SysError } from "../../../speaker/linux/sys-error.ts";
 
 /** What the program prints. */
 export interface FloodSeen {

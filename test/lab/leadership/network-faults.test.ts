@@ -30,82 +30,118 @@ const PORT = 7947;
 const FLOOD_RATE = 20_000;
 const FLOOD = 100_000;
 
-describeOnLab("faults of the network", { name: "net-faults", nodes: NODES, herald: { controllers: 1 } }, (lab) => {
-  beforeEach(async () => {
-    await lab().dropMatching([]);
-    for (const node of ["node1", "node6"]) await lab().restore(node);
-    await lab().apply(`${pool("main", ["172.20.250.10-172.20.250.199"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: BACKEND_HOST })}`);
-    await lab().apply(services(0, ADDRESSES));
-    for (const node of ["node6", BACKEND_HOST]) await lab().waitForNode(node, "True");
-    await expectMembers(lab());
-    await expectOneLeader(lab());
-  });
+describeOnLab(
+  "faults of the network",
+  { name: "net-faults", nodes: NODES, herald: { controllers: 1 } },
+  (lab) => {
+    beforeEach(async () => {
+      await lab().dropMatching([]);
+      for (const node of ["node1", "node6"]) await lab().restore(node);
+      await lab().apply(
+        `${pool("main", ["172.20.250.10-172.20.250.199"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: BACKEND_HOST })}`,
+      );
+      await lab().apply(services(0, ADDRESSES));
+      for (const node of ["node6", BACKEND_HOST]) await lab().waitForNode(node, "True");
+      await expectMembers(lab());
+      await expectOneLeader(lab());
+    });
 
-  test(`the switch passes nothing ${SILENCES} times for ${SILENCE_MS.from} to ${SILENCE_MS.to} ms: no address moves`, async () => {
-    const before = await stateOf(lab());
-    for (let index = 0; index < SILENCES; index++) {
-      const ms = Math.round(SILENCE_MS.from + ((SILENCE_MS.to - SILENCE_MS.from) * index) / (SILENCES - 1));
-      await lab().silenceSwitch(ms);
-      await pause(ms + REACTION_MS);
+    test(`the switch passes nothing ${SILENCES} times for ${SILENCE_MS.from} to ${SILENCE_MS.to} ms: no address moves`, async () => {
+      const before = await stateOf(lab());
+      for (let index = 0; index < SILENCES; index++) {
+        const ms = Math.round(
+          SILENCE_MS.from + ((SILENCE_MS.to - SILENCE_MS.from) * index) / (SILENCES - 1),
+        );
+        await lab().silenceSwitch(ms);
+        await pause(ms + REACTION_MS);
+      }
+      assert.match(
+        (await lab().exec("switch", ["nft", "list", "table", "bridge", "labsilence"])).stdout,
+        /counter packets [1-9]/,
+        "the fault dropped frames",
+      );
+      assert.deepEqual(await stateOf(lab()), before);
+    });
+
+    test(`a pod sends ${FLOOD_RATE} datagrams of garbage a second to a speaker: no address moves`, async () => {
+      const before = await stateOf(lab());
+      const flood = await ClientProgram.start<FloodSeen>(
+        lab(),
+        join(import.meta.dirname, "flood-program.ts"),
+        [addressOf("node1"), String(PORT), String(FLOOD_RATE)],
+        lab().namespace("node2-pods"),
+      );
+      await flood.until((lines) => (lines.at(-1)?.sent ?? 0) > FLOOD, BUDGET.timeoutMs);
+      await flood.stop();
+      assert.deepEqual(await stateOf(lab()), before);
+    });
+
+    test("two nodes can't reach each other: every address has one leader, also when a third node loses power", async () => {
+      await lab().partition(["node1"], ["node2"]);
+      await expectAgreement();
+      await lab().powerOff("node6");
+      await expectOneLeader(lab(), ["node6"]);
+    });
+
+    test("port 7947 is closed for UDP: every address has one leader, and speakers report the port", async () => {
+      await lab().dropMatching([`udp dport ${PORT}`]);
+      await expectPortReported(/open port 7947 for UDP/);
+      await expectAgreement();
+    });
+
+    test("port 7947 is closed for TCP: every address has one leader", async () => {
+      await lab().dropMatching([`tcp dport ${PORT}`]);
+      await lab().crashSpeaker("node1");
+      await expectAgreement();
+    });
+
+    /** New addresses get one leader each, like all others. */
+    async function expectAgreement(): Promise<void> {
+      await lab().apply(services((await addressesOfAll(lab())).size, NEW_ADDRESSES));
+      await expectOneLeader(lab());
     }
-    assert.match((await lab().exec("switch", ["nft", "list", "table", "bridge", "labsilence"])).stdout, /counter packets [1-9]/, "the fault dropped frames");
-    assert.deepEqual(await stateOf(lab()), before);
-  });
 
-  test(`a pod sends ${FLOOD_RATE} datagrams of garbage a second to a speaker: no address moves`, async () => {
-    const before = await stateOf(lab());
-    const flood = await ClientProgram.start<FloodSeen>(lab(), join(import.meta.dirname, "flood-program.ts"), [addressOf("node1"), String(PORT), String(FLOOD_RATE)], lab().namespace("node2-pods"));
-    await flood.until((lines) => (lines.at(-1)?.sent ?? 0) > FLOOD, BUDGET.timeoutMs);
-    await flood.stop();
-    assert.deepEqual(await stateOf(lab()), before);
-  });
-
-  test("two nodes can't reach each other: every address has one leader, also when a third node loses power", async () => {
-    await lab().partition(["node1"], ["node2"]);
-    await expectAgreement();
-    await lab().powerOff("node6");
-    await expectOneLeader(lab(), ["node6"]);
-  });
-
-  test("port 7947 is closed for UDP: every address has one leader, and speakers report the port", async () => {
-    await lab().dropMatching([`udp dport ${PORT}`]);
-    await expectPortReported(/open port 7947 for UDP/);
-    await expectAgreement();
-  });
-
-  test("port 7947 is closed for TCP: every address has one leader", async () => {
-    await lab().dropMatching([`tcp dport ${PORT}`]);
-    await lab().crashSpeaker("node1");
-    await expectAgreement();
-  });
-
-  /** New addresses get one leader each, like all others. */
-  async function expectAgreement(): Promise<void> {
-    await lab().apply(services((await addressesOfAll(lab())).size, NEW_ADDRESSES));
-    await expectOneLeader(lab());
-  }
-
-  /** Some speaker writes this warning, and has the metric. */
-  async function expectPortReported(warning: RegExp): Promise<void> {
-    const warned = (node: string): boolean => warning.test(readFileSync(join(lab().logFolder, `speaker-${node}.log`), "utf8"));
-    await eventually(async () => {
-      const node = speakersOf(lab()).find(warned);
-      assert.ok(node !== undefined, "no speaker has written a warning");
-      assert.ok(((await metricOf(lab(), { node, program: "speaker" }, "herald_speakers_unreachable")) ?? 0) > 0, `the metric of ${node}`);
-    }, { ...BUDGET, what: "a warning about the port" });
-  }
-});
+    /** Some speaker writes this warning, and has the metric. */
+    async function expectPortReported(warning: RegExp): Promise<void> {
+      const warned = (node: string): boolean =>
+        warning.test(readFileSync(join(lab().logFolder, `speaker-${node}.log`), "utf8"));
+      await eventually(
+        async () => {
+          const node = speakersOf(lab()).find(warned);
+          assert.ok(node !== undefined, "no speaker has written a warning");
+          assert.ok(
+            ((await metricOf(lab(), { node, program: "speaker" }, "herald_speakers_unreachable")) ??
+              0) > 0,
+            `the metric of ${node}`,
+          );
+        },
+        { ...BUDGET, what: "a warning about the port" },
+      );
+    }
+  },
+);
 
 function services(first: number, count: number): string {
-  return Array.from({ length: count }, (_, index) => service({ name: `svc${first + index}`, backend: "shared" })).join("---\n");
+  return Array.from({ length: count }, (_, index) =>
+    service({ name: `svc${first + index}`, backend: "shared" }),
+  ).join("---\n");
 }
 
 /** The nodes that announce each address, by address. */
-async function leadersOf(lab: Lab, except: readonly string[] = []): Promise<Map<string, readonly string[]>> {
+async function leadersOf(
+  lab: Lab,
+  except: readonly string[] = [],
+): Promise<Map<string, readonly string[]>> {
   const leaders = new Map<string, string[]>();
   const nodes = speakersOf(lab).filter((each) => !except.includes(each));
-  for (const [node, text] of await Promise.all(nodes.map(async (each) => [each, await metricsOf(lab, { node: each, program: "speaker" })] as const))) {
-    for (const [, address = ""] of text.matchAll(/^metallb_speaker_announced\{.*ip="([^"]+)".*\} 1$/gm)) {
+  for (const [node, text] of await Promise.all(
+    nodes.map(
+      async (each) => [each, await metricsOf(lab, { node: each, program: "speaker" })] as const,
+    ),
+  )) {
+    for (const [, address = ""] of text.matchAll(
+      /^metallb_speaker_announced\{.*ip="([^"]+)".*\} 1$/gm,
+    )) {
       leaders.set(address, [...(leaders.get(address) ?? []), node]);
     }
   }
@@ -113,12 +149,19 @@ async function leadersOf(lab: Lab, except: readonly string[] = []): Promise<Map<
 }
 
 /** Waits until each address has one leader, and checks that this lasts. */
-async function expectOneLeader(lab: Lab, except: readonly string[] = []): Promise<Map<string, readonly string[]>> {
+async function expectOneLeader(
+  lab: Lab,
+  except: readonly string[] = [],
+): Promise<Map<string, readonly string[]>> {
   const count = (await addressesOfAll(lab)).size;
   const check = async (): Promise<Map<string, readonly string[]>> => {
     const leaders = await leadersOf(lab, except);
     assert.equal(leaders.size, count, "addresses with a leader");
-    assert.deepEqual([...leaders].filter(([, nodes]) => nodes.length !== 1), [], "addresses with several leaders");
+    assert.deepEqual(
+      [...leaders].filter(([, nodes]) => nodes.length !== 1),
+      [],
+      "addresses with several leaders",
+    );
     return leaders;
   };
   await eventually(check, { ...BUDGET, what: "one leader for each address" });
@@ -128,7 +171,11 @@ async function expectOneLeader(lab: Lab, except: readonly string[] = []): Promis
 
 /** The leaders, and how often any node took an address or was found dead. */
 async function stateOf(lab: Lab): Promise<unknown> {
-  return { leaders: await leadersOf(lab), taken: await sumOf(lab, "herald_addresses_taken_total"), deaths: await sumOf(lab, "herald_node_deaths_total") };
+  return {
+    leaders: await leadersOf(lab),
+    taken: await sumOf(lab, "herald_addresses_taken_total"),
+    deaths: await sumOf(lab, "herald_node_deaths_total"),
+  };
 }
 
 function addressOf(node: string): string {
@@ -136,6 +183,12 @@ function addressOf(node: string): string {
 }
 
 async function sumOf(lab: Lab, metric: string): Promise<number> {
-  const lines = await Promise.all(speakersOf(lab).map(async (node) => (await metricsOf(lab, { node, program: "speaker" })).split("\n").filter((line) => line.startsWith(metric))));
+  const lines = await Promise.all(
+    speakersOf(lab).map(async (node) =>
+      (await metricsOf(lab, { node, program: "speaker" }))
+        .split("\n")
+        .filter((line) => line.startsWith(metric)),
+    ),
+  );
   return lines.flat().reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
 }

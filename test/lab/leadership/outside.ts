@@ -11,14 +11,20 @@ import { expectMembers } from "./scene.ts";
 const run = promisify(execFile);
 /** Longer than a connection may be silent. */
 const SETTLED_MS = 15_000;
-/** Between namespaces of one machine, packets keep a hash that the sender changes at each timeout. This policy of the router ignores it. */
-export const HASH_POLICY = "sysctl -w net.ipv4.fib_multipath_hash_policy=3 net.ipv4.fib_multipath_hash_fields=55";
+/**
+ * Between namespaces of one machine, packets keep a hash that the sender changes at each timeout.
+ * This policy of the router ignores it.
+ */
+export const HASH_POLICY =
+  "sysctl -w net.ipv4.fib_multipath_hash_policy=3 net.ipv4.fib_multipath_hash_fields=55";
 
 /** Adds the host to the lab. */
 export async function addOutside(lab: Lab): Promise<void> {
   const [client, outside] = [lab.namespace(CLIENT), outsideOf(lab)];
   // A test that failed can have left one.
-  for (const command of [`-n ${client} link delete out0`, `netns delete ${outside}`]) await run("ip", command.split(" ")).catch(() => undefined);
+  for (const command of [`-n ${client} link delete out0`, `netns delete ${outside}`]) {
+    await run("ip", command.split(" ")).catch(() => undefined);
+  }
   await lab.exec(CLIENT, ["nft", "flush", "ruleset"]);
   await run("ip", ["netns", "add", outside]);
   for (const command of [
@@ -28,7 +34,9 @@ export async function addOutside(lab: Lab): Promise<void> {
     `-n ${outside} address add 172.22.0.2/24 dev eth0`,
     `-n ${outside} link set eth0 up`,
     `-n ${outside} route add default via 172.22.0.1`,
-  ]) await run("ip", command.split(" "));
+  ]) {
+    await run("ip", command.split(" "));
+  }
 }
 
 export function outsideOf(lab: Lab): string {
@@ -36,14 +44,28 @@ export function outsideOf(lab: Lab): string {
 }
 
 /** Opens TCP connections from the outside host to a Service. Returns when all are open. */
-export async function connectFromOutside(lab: Lab, address: string, count: number): Promise<ClientProgram<ConnectionsSeen>> {
-  const program = await ClientProgram.start<ConnectionsSeen>(lab, join(import.meta.dirname, "connections-program.ts"), [address, "80", String(count)], outsideOf(lab));
+export async function connectFromOutside(
+  lab: Lab,
+  address: string,
+  count: number,
+): Promise<ClientProgram<ConnectionsSeen>> {
+  const program = await ClientProgram.start<ConnectionsSeen>(
+    lab,
+    join(import.meta.dirname, "connections-program.ts"),
+    [address, "80", String(count)],
+    outsideOf(lab),
+  );
   await program.until((lines) => sumOf(lines.at(-1)?.open) === count, 120_000);
   return program;
 }
 
-/** Waits until silent connections count as broken. Returns the number of broken ones by the address of the node that forwarded them. */
-export async function brokenOf(connections: ClientProgram<ConnectionsSeen>): Promise<Readonly<Record<string, number>>> {
+/**
+ * Waits until silent connections count as broken. Returns the number of broken ones by the address
+ * of the node that forwarded them.
+ */
+export async function brokenOf(
+  connections: ClientProgram<ConnectionsSeen>,
+): Promise<Readonly<Record<string, number>>> {
   await setTimeout(SETTLED_MS);
   return connections.lines.at(-1)?.broken ?? {};
 }
@@ -57,7 +79,11 @@ export async function restoreNode(lab: Lab, node: string): Promise<void> {
 
 /** The host's address, as servers see it. */
 export async function addressOf(lab: Lab, host: string): Promise<string> {
-  return /inet ([\d.]+)/.exec((await lab.exec(host, ["ip", "-4", "address", "show", "dev", "eth0"])).stdout)?.[1] ?? "";
+  return (
+    /inet ([\d.]+)/.exec(
+      (await lab.exec(host, ["ip", "-4", "address", "show", "dev", "eth0"])).stdout,
+    )?.[1] ?? ""
+  );
 }
 
 export function sumOf(counts: Readonly<Record<string, number>> = {}): number {

@@ -1,6 +1,6 @@
 /**
- * Common parts of the tests about leadership: six Services whose pods survive the failure of any node, and checks of their
- * leaders.
+ * Common parts of the tests about leadership: six Services whose pods survive the failure of any
+ * node, and checks of their leaders.
  */
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, longestContestMs, turnsOf } from "../answer-watch.ts";
@@ -21,10 +21,15 @@ export type Leaders = ReadonlyMap<string, Leadership>;
 /** Timeout for starting programs on a busy machine. */
 export const BUDGET = { timeoutMs: 120_000 } as const;
 
-/** Ends all failures, and applies a pool, an advertisement, and the Services. Waits until each has one node that answers. */
+/**
+ * Ends all failures, and applies a pool, an advertisement, and the Services. Waits until each has
+ * one node that answers.
+ */
 export async function setScene(lab: Lab): Promise<Leaders> {
   for (const node of lab.nodes) await lab.restore(node);
-  await lab.apply(`${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: "backend" })}`);
+  await lab.apply(
+    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: "backend" })}`,
+  );
   await lab.apply(NAMES.map((name) => service({ name, backend: "shared" })).join("---\n"));
   for (const node of speakersOf(lab)) await lab.waitForNode(node, "True");
   await expectMembers(lab);
@@ -36,15 +41,28 @@ export function speakersOf(lab: Lab): string[] {
   return [...lab.nodes, BACKEND_HOST];
 }
 
-/** Waits until the speakers of these nodes (by default, all) consider exactly the other speakers alive. */
-export async function expectMembers(lab: Lab, nodes: readonly string[] = speakersOf(lab)): Promise<void> {
+/**
+ * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
+ * alive.
+ */
+export async function expectMembers(
+  lab: Lab,
+  nodes: readonly string[] = speakersOf(lab),
+): Promise<void> {
   for (const node of nodes) {
-    await eventually(async () => assert.equal(await membersOf(lab, node, "alive"), nodes.length - 1), { ...BUDGET, what: `${node} knows ${nodes.length - 1} others` });
+    await eventually(
+      async () => assert.equal(await membersOf(lab, node, "alive"), nodes.length - 1),
+      { ...BUDGET, what: `${node} knows ${nodes.length - 1} others` },
+    );
   }
 }
 
 /** Number of other speakers that a node has in this state. */
-export async function membersOf(lab: Lab, node: string, state: "alive" | "suspect" | "dead" | "left"): Promise<number | undefined> {
+export async function membersOf(
+  lab: Lab,
+  node: string,
+  state: "alive" | "suspect" | "dead" | "left",
+): Promise<number | undefined> {
   return metricOf(lab, { node, program: "speaker" }, "herald_members", { state });
 }
 
@@ -60,21 +78,41 @@ export function nodesOf(leaders: Leaders): Map<string, string> {
   return new Map([...leaders].map(([name, { node }]) => [name, node]));
 }
 
-/** Waits until other nodes lead and answer for all Services that this node led. The other Services must not have moved. */
+/**
+ * Waits until other nodes lead and answer for all Services that this node led. The other Services
+ * must not have moved.
+ */
 export async function expectMovedFrom(lab: Lab, before: Leaders, victim: string): Promise<Leaders> {
-  const after = await eventually(async () => {
-    const now = await expectAnswersAsTold(lab, NAMES);
-    assert.ok(![...now.values()].some(({ node }) => node === victim), `${victim} still leads some`);
-    return now;
-  }, { ...BUDGET, what: `${victim} leads nothing` });
-  for (const [name, { node }] of before) if (node !== victim) assert.equal(after.get(name)?.node, node, `${name} was not ${victim}'s and has no cause to move`);
+  const after = await eventually(
+    async () => {
+      const now = await expectAnswersAsTold(lab, NAMES);
+      assert.ok(
+        ![...now.values()].some(({ node }) => node === victim),
+        `${victim} still leads some`,
+      );
+      return now;
+    },
+    { ...BUDGET, what: `${victim} leads nothing` },
+  );
+  for (const [name, { node }] of before) {
+    if (node !== victim) {
+      assert.equal(
+        after.get(name)?.node,
+        node,
+        `${name} was not ${victim}'s and has no cause to move`,
+      );
+    }
+  }
   return after;
 }
 
 /** Sends ARP requests for an address all the time, starting when its leader has answered. */
 export async function watchAnswers(lab: Lab, { address, node }: Leadership): Promise<AnswerWatch> {
   const watch = await AnswerWatch.start(lab, address);
-  await eventually(() => expectAnswerFrom(lab, address, node), { ...BUDGET, what: `${node} answers for ${address}` });
+  await eventually(() => expectAnswerFrom(lab, address, node), {
+    ...BUDGET,
+    what: `${node} answers for ${address}`,
+  });
   return watch;
 }
 
@@ -84,44 +122,71 @@ export interface Move {
   readonly from: string;
   readonly to: string;
   /**
-   * Maximum silence of a speaker. It distinguishes Herald's own detection from memberlist's suspicion, which takes more than
-   * five seconds.
+   * Maximum silence of a speaker. It distinguishes Herald's own detection from memberlist's
+   * suspicion, which takes more than five seconds.
    */
   readonly longestGapMs?: number;
 }
 
 /**
- * Two nodes that claim the same address both answer until one receives the other's claim. It arrives at once, or with the
- * next heartbeat. After a split, they must find each other first, for which the simulation proves one second
- * (docs/contributing/leadership.md). The longest measured time is 25 ms.
+ * Two nodes that claim the same address both answer until one receives the other's claim. It
+ * arrives at once, or with the next heartbeat. After a split, they must find each other first, for
+ * which the simulation proves one second (docs/contributing/leadership.md). The longest measured
+ * time is 25 ms.
  */
 const CONTEST_LIMIT_MS = 1000;
 
 /**
- * The address moved from one node to another, once. Another node may have claimed it for a moment, because two equal nodes
- * can do this at the same time. Prints how long no node answered, and how long two did.
+ * The address moved from one node to another, once. Another node may have claimed it for a moment,
+ * because two equal nodes can do this at the same time. Prints how long no node answered, and how
+ * long two did.
  */
-export async function expectOneMove(lab: Lab, seen: AnswersSeen, { what, from, to, longestGapMs = 4000 }: Move): Promise<void> {
+export async function expectOneMove(
+  lab: Lab,
+  seen: AnswersSeen,
+  { what, from, to, longestGapMs = 4000 }: Move,
+): Promise<void> {
   const contest = longestContestMs(seen.begun, CONTEST_LIMIT_MS);
-  console.log(`${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`);
+  console.log(
+    `${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`,
+  );
   const who = await answerersOf(lab, seen);
-  assert.deepEqual(turnsOf(seen.begun, CONTEST_LIMIT_MS), [await lab.nodeMac(from), await lab.nodeMac(to)], `${from} -> ${to}, but who answered: ${who}`);
+  assert.deepEqual(
+    turnsOf(seen.begun, CONTEST_LIMIT_MS),
+    [await lab.nodeMac(from), await lab.nodeMac(to)],
+    `${from} -> ${to}, but who answered: ${who}`,
+  );
   assert.ok(contest <= CONTEST_LIMIT_MS, `two answered for ${contest} ms: ${who}`);
   assert.ok(seen.longestGapMs < longestGapMs, `${seen.longestGapMs} ms without an answer: ${who}`);
 }
 
 /**
- * The same node answered all the time, without a long gap. Another speaker notices a missed heartbeat after a third of a
- * second, and answers then.
+ * The same node answered all the time, without a long gap. Another speaker notices a missed
+ * heartbeat after a third of a second, and answers then.
  */
-export async function expectNoMove(lab: Lab, seen: AnswersSeen, { what, node }: { readonly what: string; readonly node: string }): Promise<void> {
-  console.log(`${what}: stays on ${node}, without an answer for ${seen.longestGapMs.toFixed(0)} ms (asked every 100 ms)`);
+export async function expectNoMove(
+  lab: Lab,
+  seen: AnswersSeen,
+  { what, node }: { readonly what: string; readonly node: string },
+): Promise<void> {
+  console.log(
+    `${what}: stays on ${node}, without an answer for ${seen.longestGapMs.toFixed(0)} ms (asked every 100 ms)`,
+  );
   assert.deepEqual(seen.macs, [await lab.nodeMac(node)], await answerersOf(lab, seen));
   assert.ok(seen.longestGapMs < 2000, `${seen.longestGapMs} ms without an answer`);
 }
 
 /** The nodes that answered, with the first answer of each in milliseconds. */
 export async function answerersOf(lab: Lab, { begun }: AnswersSeen): Promise<string> {
-  const nodes = new Map(await Promise.all(speakersOf(lab).map(async (node) => [await lab.nodeMac(node), node] as const)));
-  return begun.map(({ mac, atMs }) => `${nodes.get(mac) ?? mac} at ${(atMs - (begun[0]?.atMs ?? 0)).toFixed(0)} ms`).join(", ");
+  const nodes = new Map(
+    await Promise.all(
+      speakersOf(lab).map(async (node) => [await lab.nodeMac(node), node] as const),
+    ),
+  );
+  return begun
+    .map(
+      ({ mac, atMs }) =>
+        `${nodes.get(mac) ?? mac} at ${(atMs - (begun[0]?.atMs ?? 0)).toFixed(0)} ms`,
+    )
+    .join(", ");
 }

@@ -5,92 +5,181 @@ import { test } from "vitest";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { BACKEND_HOST } from "../hosts.ts";
-import type { ProgramOverride } from "../pods.ts";
 import type { Lab } from "../lab.ts";
 import { expectAnswersAsTold } from "../leaders.ts";
 import { metricOf } from "../metrics.ts";
 import { WITHIN, expectAnswerFrom } from "../observe.ts";
-import { BUDGET, type Leaders, NAMES, expectMembers, membersOf, nodesOf, setScene } from "./scene.ts";
+import type { ProgramOverride } from "../pods.ts";
+import {
+  BUDGET,
+  type Leaders,
+  NAMES,
+  expectMembers,
+  membersOf,
+  nodesOf,
+  setScene,
+} from "./scene.ts";
 
-describeOnLab("one node's secret", { name: "secrets", nodes: 3, herald: { controllers: 1 } }, (lab) => {
-  test("the key comes from the cluster's Secret, and isn't in any log", async () => {
-    await setScene(lab());
-    const secret = await lab().get("secret", "metallb-system", "memberlist") as { data: { secretkey: string } };
-    const text = Buffer.from(secret.data.secretkey, "base64").toString();
-    for (const node of lab().nodes) {
-      const log = logOf(lab(), node);
-      assert.match(log, /"event":"membershipOn".*"encrypted":true/);
-      assert.ok(!log.includes(text) && !log.includes(secret.data.secretkey) && !log.includes(Buffer.from(text).toString("hex")), `${node} wrote its key to the log`);
-    }
-  });
-
-  test("the key is changed in three rolling updates: all stay members, and no address moves", async () => {
-    const before = nodesOf(await expectAnswersAsTold(lab(), NAMES));
-    const { data: { secretkey: old } } = await lab().get("secret", "metallb-system", "memberlist") as { data: { secretkey: string } };
-    const next = Buffer.from("the next key of this cluster").toString("base64");
-    for (const data of [{ secondkey: next }, { secretkey: next, secondkey: old }, { secondkey: null }]) {
-      await lab().kubectl(["patch", "secret", "memberlist", "-n", "metallb-system", "--type=merge", "-p", JSON.stringify({ data })]);
-      await lab().kubectl(["rollout", "restart", "daemonset/speaker", "-n", "metallb-system"]);
-      await lab().kubectl(["rollout", "status", "daemonset/speaker", "-n", "metallb-system", "--timeout=120s"], { timeoutMs: 130_000 });
-      await expectMembers(lab());
-    }
-    assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), before);
-    const taken = await Promise.all(lab().nodes.map((node) => metricOf(lab(), { node, program: "speaker" }, "herald_addresses_taken_total", { reason: "LeaderDead" })));
-    assert.deepEqual(taken.filter((count) => (count ?? 0) > 0), []);
-  });
-
-  for (const { title, override, here, there } of [
-    { title: "another text", override: { secret: { secretkey: "this is not the others' secret" } }, here: "otherKey", there: "otherKey" },
-    { title: "no key", override: { env: { METALLB_ML_SECRET_KEY_PATH: "" } }, here: "otherKey", there: "notEncrypted" },
-  ]) {
-    test(`${title} on node3: it isn't a member, each side counts the dropped messages, and each address has one leader. After the correction, it's a member again`, async () => {
-      await restartWith(lab(), { node3: override });
-      await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
-      assert.equal(await membersOf(lab(), "node3", "alive"), 0);
-      await expectDropped(lab(), "node3", here);
-      await expectDropped(lab(), "node1", there);
-      // They don't exchange messages, so the network decides. It has one answer for each address.
-      for (const name of NAMES) {
-        const address = await addressOfService(lab(), name);
-        await eventually(async () => {
-          const macs = new Set(await lab().arping("client", address, { count: 3 }));
-          assert.equal(macs.size, 1, [...macs].join(" "));
-        }, { ...WITHIN, what: `one node answers for ${name}` });
+describeOnLab(
+  "one node's secret",
+  { name: "secrets", nodes: 3, herald: { controllers: 1 } },
+  (lab) => {
+    test("the key comes from the cluster's Secret, and isn't in any log", async () => {
+      await setScene(lab());
+      const secret = (await lab().get("secret", "metallb-system", "memberlist")) as {
+        data: { secretkey: string };
+      };
+      const text = Buffer.from(secret.data.secretkey, "base64").toString();
+      for (const node of lab().nodes) {
+        const log = logOf(lab(), node);
+        assert.match(log, /"event":"membershipOn".*"encrypted":true/);
+        assert.ok(
+          !log.includes(text) &&
+            !log.includes(secret.data.secretkey) &&
+            !log.includes(Buffer.from(text).toString("hex")),
+          `${node} wrote its key to the log`,
+        );
       }
-      await restartWith(lab(), {});
-      await expectMembers(lab());
-      const after = await expectAnswersAsTold(lab(), NAMES);
-      await expectAllAnswer(lab(), after);
     });
-  }
 
-  test("a directory without the file: this speaker doesn't start and says why, and the others continue", async () => {
-    await lab().stopHerald();
-    // The backend's speaker replaces the one that never gets Ready.
-    await lab().startHerald({ controllers: 1, speakerOverrides: { node3: { env: { METALLB_ML_SECRET_KEY_PATH: "/nowhere" } } } });
-    await eventually(() => assert.match(logOf(lab(), "node3"), /"event":"membershipRefused".*there is no file \/nowhere\/secretkey/), { ...WITHIN, what: "node3 says why it does not start" });
-    await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
-    const leaders = await expectAnswersAsTold(lab(), NAMES);
-    assert.ok(![...leaders.values()].some(({ node }) => node === "node3"));
-  });
-});
+    test("the key is changed in three rolling updates: all stay members, and no address moves", async () => {
+      const before = nodesOf(await expectAnswersAsTold(lab(), NAMES));
+      const {
+        data: { secretkey: old },
+      } = (await lab().get("secret", "metallb-system", "memberlist")) as {
+        data: { secretkey: string };
+      };
+      const next = Buffer.from("the next key of this cluster").toString("base64");
+      for (const data of [
+        { secondkey: next },
+        { secretkey: next, secondkey: old },
+        { secondkey: null },
+      ]) {
+        await lab().kubectl([
+          "patch",
+          "secret",
+          "memberlist",
+          "-n",
+          "metallb-system",
+          "--type=merge",
+          "-p",
+          JSON.stringify({ data }),
+        ]);
+        await lab().kubectl(["rollout", "restart", "daemonset/speaker", "-n", "metallb-system"]);
+        await lab().kubectl(
+          ["rollout", "status", "daemonset/speaker", "-n", "metallb-system", "--timeout=120s"],
+          { timeoutMs: 130_000 },
+        );
+        await expectMembers(lab());
+      }
+      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), before);
+      const taken = await Promise.all(
+        lab().nodes.map((node) =>
+          metricOf(lab(), { node, program: "speaker" }, "herald_addresses_taken_total", {
+            reason: "LeaderDead",
+          }),
+        ),
+      );
+      assert.deepEqual(
+        taken.filter((count) => (count ?? 0) > 0),
+        [],
+      );
+    });
+
+    for (const { title, override, here, there } of [
+      {
+        title: "another text",
+        override: { secret: { secretkey: "this is not the others' secret" } },
+        here: "otherKey",
+        there: "otherKey",
+      },
+      {
+        title: "no key",
+        override: { env: { METALLB_ML_SECRET_KEY_PATH: "" } },
+        here: "otherKey",
+        there: "notEncrypted",
+      },
+    ]) {
+      test(`${title} on node3: it isn't a member, each side counts the dropped messages, and each address has one leader. After the correction, it's a member again`, async () => {
+        await restartWith(lab(), { node3: override });
+        await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
+        assert.equal(await membersOf(lab(), "node3", "alive"), 0);
+        await expectDropped(lab(), "node3", here);
+        await expectDropped(lab(), "node1", there);
+        // They don't exchange messages, so the network decides. It has one answer for each address.
+        for (const name of NAMES) {
+          const address = await addressOfService(lab(), name);
+          await eventually(
+            async () => {
+              const macs = new Set(await lab().arping("client", address, { count: 3 }));
+              assert.equal(macs.size, 1, [...macs].join(" "));
+            },
+            { ...WITHIN, what: `one node answers for ${name}` },
+          );
+        }
+        await restartWith(lab(), {});
+        await expectMembers(lab());
+        const after = await expectAnswersAsTold(lab(), NAMES);
+        await expectAllAnswer(lab(), after);
+      });
+    }
+
+    test("a directory without the file: this speaker doesn't start and says why, and the others continue", async () => {
+      await lab().stopHerald();
+      // The backend's speaker replaces the one that never gets Ready.
+      await lab().startHerald({
+        controllers: 1,
+        speakerOverrides: { node3: { env: { METALLB_ML_SECRET_KEY_PATH: "/nowhere" } } },
+      });
+      await eventually(
+        () =>
+          assert.match(
+            logOf(lab(), "node3"),
+            /"event":"membershipRefused".*there is no file \/nowhere\/secretkey/,
+          ),
+        { ...WITHIN, what: "node3 says why it does not start" },
+      );
+      await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
+      const leaders = await expectAnswersAsTold(lab(), NAMES);
+      assert.ok(![...leaders.values()].some(({ node }) => node === "node3"));
+    });
+  },
+);
 
 /** Restarts Herald with different settings on some nodes. */
-async function restartWith(lab: Lab, speakerOverrides: Readonly<Record<string, ProgramOverride>>): Promise<void> {
+async function restartWith(
+  lab: Lab,
+  speakerOverrides: Readonly<Record<string, ProgramOverride>>,
+): Promise<void> {
   await lab.stopHerald();
   await lab.startHerald({ controllers: 1, speakerOverrides });
 }
 
 async function expectDropped(lab: Lab, node: string, reason: string): Promise<void> {
-  await eventually(async () => assert.ok((await metricOf(lab, { node, program: "speaker" }, "herald_packets_dropped_total", { reason }) ?? 0) > 0), { ...BUDGET, what: `${node} counts ${reason}` });
+  await eventually(
+    async () =>
+      assert.ok(
+        ((await metricOf(lab, { node, program: "speaker" }, "herald_packets_dropped_total", {
+          reason,
+        })) ?? 0) > 0,
+      ),
+    { ...BUDGET, what: `${node} counts ${reason}` },
+  );
 }
 
 async function expectAllAnswer(lab: Lab, leaders: Leaders): Promise<void> {
-  for (const { address, node } of leaders.values()) await eventually(() => expectAnswerFrom(lab, address, node), { ...WITHIN, what: `${node} answers for ${address}` });
+  for (const { address, node } of leaders.values()) {
+    await eventually(() => expectAnswerFrom(lab, address, node), {
+      ...WITHIN,
+      what: `${node} answers for ${address}`,
+    });
+  }
 }
 
 async function addressOfService(lab: Lab, name: string): Promise<string> {
-  const found = await lab.get("service", "default", name) as { status: { loadBalancer: { ingress: { ip: string }[] } } };
+  const found = (await lab.get("service", "default", name)) as {
+    status: { loadBalancer: { ingress: { ip: string }[] } };
+  };
   return found.status.loadBalancer.ingress[0]?.ip ?? "";
 }
 

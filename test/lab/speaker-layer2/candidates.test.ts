@@ -3,10 +3,19 @@ import { afterEach, onTestFailed, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { type Lab } from "../lab.ts";
-import { WITHIN, answeringLeader, eventsOf, expectAddress, expectLeader, expectSilence, l2StatusesOf, setNetworkUnavailable } from "../observe.ts";
-import { expectSpeakersReady, signalProgram } from "../programs-of-herald.ts";
 import { answererOtherThan, expectAnswersAsTold, expectStays } from "../leaders.ts";
+import {
+  WITHIN,
+  answeringLeader,
+  eventsOf,
+  expectAddress,
+  expectLeader,
+  expectSilence,
+  l2StatusesOf,
+  setNetworkUnavailable,
+} from "../observe.ts";
 import { Prober } from "../prober.ts";
+import { expectSpeakersReady, signalProgram } from "../programs-of-herald.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { app, BUSY, deployment, service } from "../walkthrough/manifests.ts";
@@ -15,109 +24,149 @@ const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);
 const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const EDGE_LABEL = "test.herald/edge";
 
-describeOnLab("which node announces", { name: "candidates", nodes: 3, herald: { controllers: 1 } }, (lab) => {
-  afterEach(async () => {
-    await clear(lab());
-    await lab().kubectl(["label", "nodes", ...lab().nodes, `${EXCLUDE_LABEL}-`, `${EDGE_LABEL}-`]);
-  });
+describeOnLab(
+  "which node announces",
+  { name: "candidates", nodes: 3, herald: { controllers: 1 } },
+  (lab) => {
+    afterEach(async () => {
+      await clear(lab());
+      await lab().kubectl([
+        "label",
+        "nodes",
+        ...lab().nodes,
+        `${EXCLUDE_LABEL}-`,
+        `${EDGE_LABEL}-`,
+      ]);
+    });
 
-  test("20 addresses: one node each, the one that ServiceL2Status names; on several nodes; and the same after every speaker restarts", async () => {
-    const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
-    await lab().apply(`${POOL}${advertisement("all")}---\n${deployment({ name: "shared" })}`);
-    const heartbeats = await Heartbeats.start(lab());
-    await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
-    const before = await expectAnswersAsTold(lab(), names);
-    const nodes = new Set([...before.values()].map(({ node }) => node));
-    // If a node receives the Services too late, others take its addresses. So a node can have none.
-    await heartbeats.hold(() => assert.ok(nodes.size > 1, `all are led by ${[...nodes].join()}`));
-    await heartbeats.stop();
+    test("20 addresses: one node each, the one that ServiceL2Status names; on several nodes; and the same after every speaker restarts", async () => {
+      const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
+      await lab().apply(`${POOL}${advertisement("all")}---\n${deployment({ name: "shared" })}`);
+      const heartbeats = await Heartbeats.start(lab());
+      await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
+      const before = await expectAnswersAsTold(lab(), names);
+      const nodes = new Set([...before.values()].map(({ node }) => node));
+      // If a node receives the Services too late, others take its addresses. So a node can have
+      // none.
+      await heartbeats.hold(() => assert.ok(nodes.size > 1, `all are led by ${[...nodes].join()}`));
+      await heartbeats.stop();
 
-    for (const node of lab().nodes) signalProgram(lab(), "speaker", node, "SIGKILL");
-    await expectSpeakersReady(lab());
-    // The order in which speakers start and receive the Services can change the result.
-    await expectAnswersAsTold(lab(), names);
+      for (const node of lab().nodes) signalProgram(lab(), "speaker", node, "SIGKILL");
+      await expectSpeakersReady(lab());
+      // The order in which speakers start and receive the Services can change the result.
+      await expectAnswersAsTold(lab(), names);
 
-    const { code, stdout, stderr } = await lab().herald(["rebalance", "--yes"]);
-    assert.equal(code, 0, stdout + stderr);
-    const counts = Map.groupBy((await expectAnswersAsTold(lab(), names)).values(), ({ node }) => node);
-    assert.deepEqual([...counts.values()].map(({ length }) => length).sort(), [6, 7, 7]);
-  });
-
-  test("nodeSelectors move an address; two advertisements are combined; without any, no node answers", async () => {
-    const address = await announce(lab(), advertisement("ad", { nodeSelectors: [nodeNamed("node1")] }));
-    await expectLeader(lab(), "web", address, "node1");
-    for (const node of ["node2", "node3", "node1"]) {
-      await lab().apply(advertisement("ad", { nodeSelectors: [nodeNamed(node)] }));
-      await expectLeader(lab(), "web", address, node);
-    }
-    // Together, they select two nodes. The first one in rank leads, and the third node never does.
-    await lab().apply(advertisement("ad", { nodeSelectors: [nodeNamed("node2")] }) + advertisement("second", { nodeSelectors: [nodeNamed("node3")] }));
-    await lab().apply(app({ name: "second-app" }));
-    const second = await expectAddress(lab(), "second-app");
-    const union = (node: string): boolean => node === "node2" || node === "node3";
-    const leader = await answeringLeader(lab(), "second-app", second, union);
-    const other = leader === "node2" ? "node3" : "node2";
-    await lab().kubectl(["label", "node", leader, `${EXCLUDE_LABEL}=`]);
-    await expectLeader(lab(), "second-app", second, other);
-    await expectLeader(lab(), "web", address, other);
-    await lab().kubectl(["label", "node", other, `${EXCLUDE_LABEL}=`]);
-    await expectSilence(lab(), second);
-    for (const node of [leader, other]) await lab().kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]);
-    await answeringLeader(lab(), "second-app", second, union);
-    await lab().kubectl(["delete", "l2advertisements", "--all", "-n", "metallb-system"]);
-    await expectSilence(lab(), address);
-    await eventually(async () => assert.deepEqual(await l2StatusesOf(lab()), []), { ...WITHIN, what: "no ServiceL2Status" });
-    // A node starts to announce when it gets the label that an advertisement selects.
-    await lab().apply(advertisement("by-label", { nodeSelectors: [{ matchLabels: { [EDGE_LABEL]: "yes" } }] }));
-    await lab().kubectl(["label", "node", "node3", `${EDGE_LABEL}=yes`]);
-    await expectLeader(lab(), "web", address, "node3");
-    await lab().kubectl(["label", "node", "node3", `${EDGE_LABEL}-`]);
-    await expectSilence(lab(), address);
-  });
-
-  test("a node that is excluded, and one that is NetworkUnavailable, gives its address up, and nothing moves when it may again", async () => {
-    const address = await announce(lab(), advertisement("ad"));
-    const first = await answeringLeader(lab(), "web", address);
-    await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
-    const second = await answererOtherThan(lab(), "web", address, [first]);
-    await setNetworkUnavailable(lab(), second, "True");
-    onTestFailed(() => setNetworkUnavailable(lab(), second, "False"));
-    const third = await answererOtherThan(lab(), "web", address, [first, second]);
-    await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}-`]);
-    await setNetworkUnavailable(lab(), second, "False");
-    await expectStays(lab(), { name: "web", address, node: third });
-    await eventually(async () => {
-      const events = await eventsOf(lab(), "web");
-      for (const node of lab().nodes) assert.ok(events.some((event) => event.includes(`announcing from node "${node}" with protocol "layer2"`)), events.join("\n"));
-    }, { ...WITHIN, what: "an event nodeAssigned by every node" });
-  });
-
-  test("kubectl herald move: the node gets the address, no new connection fails, and it can get it back after another one had it", async () => {
-    await lab().apply(`${POOL}${advertisement("all")}---\n${app(BUSY)}`);
-    const address = await expectAddress(lab(), BUSY.name);
-    const first = await answeringLeader(lab(), BUSY.name, address);
-    const [second = "", third = ""] = lab().nodes.filter((node) => node !== first);
-    const prober = await Prober.start({ lab: lab(), address, tcpPort: 80, udpPort: 81 });
-    const move = async (node: string): Promise<void> => {
-      const { code, stdout, stderr } = await lab().herald(["move", BUSY.name, node, "--yes"]);
+      const { code, stdout, stderr } = await lab().herald(["rebalance", "--yes"]);
       assert.equal(code, 0, stdout + stderr);
-      assert.match(stdout, new RegExp(`^${node} answers for ${address} now`));
-      await expectLeader(lab(), BUSY.name, address, node);
-    };
-    for (const node of [second, third]) {
-      await move(node);
+      const counts = Map.groupBy(
+        (await expectAnswersAsTold(lab(), names)).values(),
+        ({ node }) => node,
+      );
+      assert.deepEqual([...counts.values()].map(({ length }) => length).sort(), [6, 7, 7]);
+    });
+
+    test("nodeSelectors move an address; two advertisements are combined; without any, no node answers", async () => {
+      const address = await announce(
+        lab(),
+        advertisement("ad", { nodeSelectors: [nodeNamed("node1")] }),
+      );
+      await expectLeader(lab(), "web", address, "node1");
+      for (const node of ["node2", "node3", "node1"]) {
+        await lab().apply(advertisement("ad", { nodeSelectors: [nodeNamed(node)] }));
+        await expectLeader(lab(), "web", address, node);
+      }
+      // Together, they select two nodes. The first one in rank leads, and the third node never
+      // does.
+      await lab().apply(
+        advertisement("ad", { nodeSelectors: [nodeNamed("node2")] }) +
+          advertisement("second", { nodeSelectors: [nodeNamed("node3")] }),
+      );
+      await lab().apply(app({ name: "second-app" }));
+      const second = await expectAddress(lab(), "second-app");
+      const union = (node: string): boolean => node === "node2" || node === "node3";
+      const leader = await answeringLeader(lab(), "second-app", second, union);
+      const other = leader === "node2" ? "node3" : "node2";
+      await lab().kubectl(["label", "node", leader, `${EXCLUDE_LABEL}=`]);
+      await expectLeader(lab(), "second-app", second, other);
+      await expectLeader(lab(), "web", address, other);
+      await lab().kubectl(["label", "node", other, `${EXCLUDE_LABEL}=`]);
+      await expectSilence(lab(), second);
+      for (const node of [leader, other]) {
+        await lab().kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]);
+      }
+      await answeringLeader(lab(), "second-app", second, union);
+      await lab().kubectl(["delete", "l2advertisements", "--all", "-n", "metallb-system"]);
+      await expectSilence(lab(), address);
+      await eventually(async () => assert.deepEqual(await l2StatusesOf(lab()), []), {
+        ...WITHIN,
+        what: "no ServiceL2Status",
+      });
+      // A node starts to announce when it gets the label that an advertisement selects.
+      await lab().apply(
+        advertisement("by-label", { nodeSelectors: [{ matchLabels: { [EDGE_LABEL]: "yes" } }] }),
+      );
+      await lab().kubectl(["label", "node", "node3", `${EDGE_LABEL}=yes`]);
+      await expectLeader(lab(), "web", address, "node3");
+      await lab().kubectl(["label", "node", "node3", `${EDGE_LABEL}-`]);
+      await expectSilence(lab(), address);
+    });
+
+    test("a node that is excluded, and one that is NetworkUnavailable, gives its address up, and nothing moves when it may again", async () => {
+      const address = await announce(lab(), advertisement("ad"));
+      const first = await answeringLeader(lab(), "web", address);
+      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
+      const second = await answererOtherThan(lab(), "web", address, [first]);
+      await setNetworkUnavailable(lab(), second, "True");
+      onTestFailed(() => setNetworkUnavailable(lab(), second, "False"));
+      const third = await answererOtherThan(lab(), "web", address, [first, second]);
+      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}-`]);
+      await setNetworkUnavailable(lab(), second, "False");
+      await expectStays(lab(), { name: "web", address, node: third });
+      await eventually(
+        async () => {
+          const events = await eventsOf(lab(), "web");
+          for (const node of lab().nodes) {
+            assert.ok(
+              events.some((event) =>
+                event.includes(`announcing from node "${node}" with protocol "layer2"`),
+              ),
+              events.join("\n"),
+            );
+          }
+        },
+        { ...WITHIN, what: "an event nodeAssigned by every node" },
+      );
+    });
+
+    test("kubectl herald move: the node gets the address, no new connection fails, and it can get it back after another one had it", async () => {
+      await lab().apply(`${POOL}${advertisement("all")}---\n${app(BUSY)}`);
+      const address = await expectAddress(lab(), BUSY.name);
+      const first = await answeringLeader(lab(), BUSY.name, address);
+      const [second = "", third = ""] = lab().nodes.filter((node) => node !== first);
+      const prober = await Prober.start({ lab: lab(), address, tcpPort: 80, udpPort: 81 });
+      const move = async (node: string): Promise<void> => {
+        const { code, stdout, stderr } = await lab().herald(["move", BUSY.name, node, "--yes"]);
+        assert.equal(code, 0, stdout + stderr);
+        assert.match(stdout, new RegExp(`^${node} answers for ${address} now`));
+        await expectLeader(lab(), BUSY.name, address, node);
+      };
+      for (const node of [second, third]) {
+        await move(node);
+        await prober.untilSteady(Date.now());
+      }
+      await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}=`]);
+      await answererOtherThan(lab(), BUSY.name, address, [third]);
+      await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}-`]);
+      await move(third);
       await prober.untilSteady(Date.now());
-    }
-    await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}=`]);
-    await answererOtherThan(lab(), BUSY.name, address, [third]);
-    await lab().kubectl(["label", "node", third, `${EXCLUDE_LABEL}-`]);
-    await move(third);
-    await prober.untilSteady(Date.now());
-    const seen = await prober.stop();
-    console.log(`four moves: ${seen.failed("tcp")} of ${seen.count("tcp")} new connections failed, ${seen.failed("udp")} of ${seen.count("udp")} UDP requests had no answer`);
-    assert.equal(seen.failed("tcp"), 0);
-  });
-});
+      const seen = await prober.stop();
+      console.log(
+        `four moves: ${seen.failed("tcp")} of ${seen.count("tcp")} new connections failed, ${seen.failed("udp")} of ${seen.count("udp")} UDP requests had no answer`,
+      );
+      assert.equal(seen.failed("tcp"), 0);
+    });
+  },
+);
 
 /** Announces a Service `web` with this advertisement, and returns its address. */
 async function announce(lab: Lab, advertisements: string): Promise<string> {

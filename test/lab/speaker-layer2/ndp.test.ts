@@ -1,4 +1,7 @@
-/** IPv6 in the local network: answers to neighbor solicitations, announcements, and traffic. The speakers reach each other only by IPv6. */
+/**
+ * IPv6 in the local network: answers to neighbor solicitations, announcements, and traffic. The
+ * speakers reach each other only by IPv6.
+ */
 import assert from "node:assert/strict";
 import { afterEach, beforeAll, onTestFailed, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
@@ -6,7 +9,14 @@ import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
 import { answererOtherThan } from "../leaders.ts";
 import { askNeighbors, expectNeighbor } from "../neighbors.ts";
-import { WITHIN, answeringLeader, expectSilence, serviceOf, settledLeader, untilCaptured } from "../observe.ts";
+import {
+  WITHIN,
+  answeringLeader,
+  expectSilence,
+  serviceOf,
+  settledLeader,
+  untilCaptured,
+} from "../observe.ts";
 import { signalProgram } from "../programs-of-herald.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
@@ -18,141 +28,239 @@ const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
 /** Short timeouts after which the kernel checks its neighbors. */
 const NEIGHBOR_SETTINGS = {
-  impatient: ["net.ipv6.neigh.eth0.base_reachable_time_ms=500", "net.ipv6.neigh.eth0.delay_first_probe_time=0"],
-  usual: ["net.ipv6.neigh.eth0.base_reachable_time_ms=30000", "net.ipv6.neigh.eth0.delay_first_probe_time=5"],
+  impatient: [
+    "net.ipv6.neigh.eth0.base_reachable_time_ms=500",
+    "net.ipv6.neigh.eth0.delay_first_probe_time=0",
+  ],
+  usual: [
+    "net.ipv6.neigh.eth0.base_reachable_time_ms=30000",
+    "net.ipv6.neigh.eth0.delay_first_probe_time=5",
+  ],
 };
 const WANTED_CHECKS = 3;
 
 const NODES = ["node1", "node2", "node3"] as const;
 /** The lab's nodes are fd00:20::11 and on. */
-const speakerOverrides = Object.fromEntries(NODES.map((node, index) => [node, { args: [`--ml-bindaddr=fd00:20::1${index + 1}`] }]));
+const speakerOverrides = Object.fromEntries(
+  NODES.map((node, index) => [node, { args: [`--ml-bindaddr=fd00:20::1${index + 1}`] }]),
+);
 
-describeOnLab("NDP", { name: "ndp", nodes: NODES.length, herald: { controllers: 1, speakerOverrides } }, (lab) => {
-  beforeAll(async () => {
-    // The switch forwards multicasts only to members of the group.
-    const commands = "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && ip link set br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 100";
-    const { code, stderr } = await lab().exec("switch", ["sh", "-c", commands]);
-    assert.equal(code, 0, stderr);
-  });
-  afterEach(() => clear(lab()));
+describeOnLab(
+  "NDP",
+  { name: "ndp", nodes: NODES.length, herald: { controllers: 1, speakerOverrides } },
+  (lab) => {
+    beforeAll(async () => {
+      // The switch forwards multicasts only to members of the group.
+      const commands =
+        "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && ip link set br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 100";
+      const { code, stderr } = await lab().exec("switch", ["sh", "-c", commands]);
+      assert.equal(code, 0, stderr);
+    });
+    afterEach(() => clear(lab()));
 
-  test("of a dual-stack Service the leader alone answers for both addresses, with its own MAC, and both reach pods", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
-    const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
-    assert.match(ipv6, /^fd00:20::10/);
-    const leader = await answeringLeader(lab(), "web", ipv4);
-    await expectNeighbor(lab(), ipv6, leader);
-    for (const url of [`http://${ipv4}/`, `http://[${ipv6}]/`]) {
-      const answer = await eventually(() => lab().curl(CLIENT, url), { ...WITHIN, what: `${url} answers` });
-      assert.match(answer.pod, /^web-/);
-    }
-    // The client's kernel sent a normal request, and has the same MAC as ndisc6.
-    const mac = await lab().nodeMac(leader);
-    await eventually(async () => {
-      await lab().curl(CLIENT, `http://[${ipv6}]/`);
-      const { stdout } = await lab().exec(CLIENT, ["ip", "-6", "neigh", "show", ipv6]);
-      assert.ok(stdout.toLowerCase().includes(mac), `${mac} of ${leader} is not in '${stdout.trim()}'`);
-    }, { ...WITHIN, what: `the client's kernel has the MAC of ${leader}` });
-  });
+    test("of a dual-stack Service the leader alone answers for both addresses, with its own MAC, and both reach pods", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
+      const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
+      assert.match(ipv6, /^fd00:20::10/);
+      const leader = await answeringLeader(lab(), "web", ipv4);
+      await expectNeighbor(lab(), ipv6, leader);
+      for (const url of [`http://${ipv4}/`, `http://[${ipv6}]/`]) {
+        const answer = await eventually(() => lab().curl(CLIENT, url), {
+          ...WITHIN,
+          what: `${url} answers`,
+        });
+        assert.match(answer.pod, /^web-/);
+      }
+      // The client's kernel sent a normal request, and has the same MAC as ndisc6.
+      const mac = await lab().nodeMac(leader);
+      await eventually(
+        async () => {
+          await lab().curl(CLIENT, `http://[${ipv6}]/`);
+          const { stdout } = await lab().exec(CLIENT, ["ip", "-6", "neigh", "show", ipv6]);
+          assert.ok(
+            stdout.toLowerCase().includes(mac),
+            `${mac} of ${leader} is not in '${stdout.trim()}'`,
+          );
+        },
+        { ...WITHIN, what: `the client's kernel has the MAC of ${leader}` },
+      );
+    });
 
-  test("every node is in the address's solicited-node group, so another one answers while the leader's speaker hangs", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
-    const [address = ""] = await expectAddresses(lab(), "web", 1);
-    const group = `ff02::1:ff00:${address.split(":").at(-1)}`;
-    await eventually(async () => assert.deepEqual(await membersOf(lab(), group), NODES), { ...WITHIN, what: `all nodes join ${group}` });
-    const leader = await settledLeader(lab(), "web");
-    signalProgram(lab(), "speaker", leader, "SIGSTOP");
-    try {
+    test("every node is in the address's solicited-node group, so another one answers while the leader's speaker hangs", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
+      const [address = ""] = await expectAddresses(lab(), "web", 1);
+      const group = `ff02::1:ff00:${address.split(":").at(-1)}`;
+      await eventually(async () => assert.deepEqual(await membersOf(lab(), group), NODES), {
+        ...WITHIN,
+        what: `all nodes join ${group}`,
+      });
+      const leader = await settledLeader(lab(), "web");
+      signalProgram(lab(), "speaker", leader, "SIGSTOP");
+      try {
+        await expectNeighbor(lab(), address, leader);
+      } finally {
+        signalProgram(lab(), "speaker", leader, "SIGCONT");
+      }
+      await lab().kubectl(["delete", "service", "web", "-n", "default"]);
+      await eventually(async () => assert.deepEqual(await membersOf(lab(), group), []), {
+        ...WITHIN,
+        what: `everybody has left ${group}`,
+      });
+    });
+
+    test("a host that is about to take the address learns that it is in use", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
+      const [address = ""] = await expectAddresses(lab(), "web", 1);
+      await expectNeighbor(lab(), address, await settledLeader(lab(), "web"));
+      await succeed(lab(), [
+        "sysctl",
+        "-q",
+        "-w",
+        "net.ipv6.conf.eth0.accept_dad=1",
+        "net.ipv6.conf.all.accept_dad=1",
+      ]);
+      try {
+        await succeed(lab(), ["ip", "address", "add", `${address}/128`, "dev", "eth0"]);
+        await eventually(
+          async () => {
+            const { stdout } = await lab().exec(CLIENT, [
+              "ip",
+              "-6",
+              "address",
+              "show",
+              "dev",
+              "eth0",
+            ]);
+            assert.match(stdout, new RegExp(`${address}/128 .*dadfailed`));
+          },
+          { ...WITHIN, what: "the client gives the address up" },
+        );
+      } finally {
+        await lab().exec(CLIENT, ["ip", "address", "delete", `${address}/128`, "dev", "eth0"]);
+        await succeed(lab(), [
+          "sysctl",
+          "-q",
+          "-w",
+          "net.ipv6.conf.eth0.accept_dad=0",
+          "net.ipv6.conf.all.accept_dad=0",
+        ]);
+      }
+    });
+
+    test("a neighbor that checks the address by unicast gets an answer each time, and traffic continues", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY, udp: true }));
+      const [address = ""] = await expectAddresses(lab(), "web", 1);
+      const leader = await settledLeader(lab(), "web");
       await expectNeighbor(lab(), address, leader);
-    } finally {
-      signalProgram(lab(), "speaker", leader, "SIGCONT");
-    }
-    await lab().kubectl(["delete", "service", "web", "-n", "default"]);
-    await eventually(async () => assert.deepEqual(await membersOf(lab(), group), []), { ...WITHIN, what: `everybody has left ${group}` });
-  });
+      const [client, node] = [await lab().nodeMac(CLIENT), await lab().nodeMac(leader)];
+      await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), {
+        ...WITHIN,
+        what: "the address answers",
+      });
+      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.impatient]);
+      const capture = await lab().capture(CLIENT, "icmp6 and (ip6[40] = 135 or ip6[40] = 136)");
+      const checked = async (): Promise<{
+        readonly lines: readonly string[];
+        readonly checks: readonly string[];
+        readonly answers: readonly string[];
+      }> => {
+        const lines = await capture.frames();
+        const checks = lines.filter(
+          (line) => line.includes(`${client} > ${node}`) && line.includes(`who has ${address}`),
+        );
+        return {
+          lines,
+          checks,
+          answers: lines.filter(
+            (line) => line.includes(`${node} > ${client}`) && line.includes(`tgt is ${address}`),
+          ),
+        };
+      };
+      const heartbeats = await Heartbeats.start(lab());
+      try {
+        await succeed(lab(), ["ip", "-6", "neigh", "flush", "dev", "eth0"]);
+        await eventually(
+          async () => {
+            // With TCP, the kernel would know by itself that the neighbor is reachable.
+            await succeed(lab(), ["bash", "-c", `echo > /dev/udp/${address}/81`]);
+            const { checks, answers } = await checked();
+            assert.ok(
+              checks.length >= WANTED_CHECKS,
+              `${checks.length} checks by unicast and ${answers.length} answers`,
+            );
+          },
+          { ...WITHIN, intervalMs: 100, what: `${WANTED_CHECKS} checks by unicast` },
+        );
+      } finally {
+        await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.usual]);
+      }
+      await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), {
+        ...WITHIN,
+        what: "the address still answers",
+      });
+      // The answers and the capture can be late.
+      await heartbeats.hold(() =>
+        eventually(
+          async () => {
+            const { checks, answers, lines } = await checked();
+            assert.ok(
+              answers.length >= checks.length,
+              `${answers.length} answers to ${checks.length} checks by unicast\n${lines.join("\n")}`,
+            );
+          },
+          { ...WITHIN, what: "an answer to each check" },
+        ),
+      );
+      await heartbeats.stop();
+      await capture.stop();
+    });
 
-  test("a host that is about to take the address learns that it is in use", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
-    const [address = ""] = await expectAddresses(lab(), "web", 1);
-    await expectNeighbor(lab(), address, await settledLeader(lab(), "web"));
-    await succeed(lab(), ["sysctl", "-q", "-w", "net.ipv6.conf.eth0.accept_dad=1", "net.ipv6.conf.all.accept_dad=1"]);
-    try {
-      await succeed(lab(), ["ip", "address", "add", `${address}/128`, "dev", "eth0"]);
-      await eventually(async () => {
-        const { stdout } = await lab().exec(CLIENT, ["ip", "-6", "address", "show", "dev", "eth0"]);
-        assert.match(stdout, new RegExp(`${address}/128 .*dadfailed`));
-      }, { ...WITHIN, what: "the client gives the address up" });
-    } finally {
-      await lab().exec(CLIENT, ["ip", "address", "delete", `${address}/128`, "dev", "eth0"]);
-      await succeed(lab(), ["sysctl", "-q", "-w", "net.ipv6.conf.eth0.accept_dad=0", "net.ipv6.conf.all.accept_dad=0"]);
-    }
-  });
-
-  test("a neighbor that checks the address by unicast gets an answer each time, and traffic continues", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY, udp: true }));
-    const [address = ""] = await expectAddresses(lab(), "web", 1);
-    const leader = await settledLeader(lab(), "web");
-    await expectNeighbor(lab(), address, leader);
-    const [client, node] = [await lab().nodeMac(CLIENT), await lab().nodeMac(leader)];
-    await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), { ...WITHIN, what: "the address answers" });
-    await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.impatient]);
-    const capture = await lab().capture(CLIENT, "icmp6 and (ip6[40] = 135 or ip6[40] = 136)");
-    const checked = async (): Promise<{ readonly lines: readonly string[]; readonly checks: readonly string[]; readonly answers: readonly string[] }> => {
-      const lines = await capture.frames();
-      const checks = lines.filter((line) => line.includes(`${client} > ${node}`) && line.includes(`who has ${address}`));
-      return { lines, checks, answers: lines.filter((line) => line.includes(`${node} > ${client}`) && line.includes(`tgt is ${address}`)) };
-    };
-    const heartbeats = await Heartbeats.start(lab());
-    try {
-      await succeed(lab(), ["ip", "-6", "neigh", "flush", "dev", "eth0"]);
-      await eventually(async () => {
-        // With TCP, the kernel would know by itself that the neighbor is reachable.
-        await succeed(lab(), ["bash", "-c", `echo > /dev/udp/${address}/81`]);
-        const { checks, answers } = await checked();
-        assert.ok(checks.length >= WANTED_CHECKS, `${checks.length} checks by unicast and ${answers.length} answers`);
-      }, { ...WITHIN, intervalMs: 100, what: `${WANTED_CHECKS} checks by unicast` });
-    } finally {
-      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.usual]);
-    }
-    await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), { ...WITHIN, what: "the address still answers" });
-    // The answers and the capture can be late.
-    await heartbeats.hold(() => eventually(async () => {
-      const { checks, answers, lines } = await checked();
-      assert.ok(answers.length >= checks.length, `${answers.length} answers to ${checks.length} checks by unicast\n${lines.join("\n")}`);
-    }, { ...WITHIN, what: "an answer to each check" }));
-    await heartbeats.stop();
-    await capture.stop();
-  });
-
-  test("the leader loses power: another node announces the address at once, and answers. After the Service is deleted, no node does", async () => {
-    await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
-    const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
-    const first = await settledLeader(lab(), "web");
-    await expectNeighbor(lab(), ipv6, first);
-    const capture = await lab().capture(CLIENT, `icmp6 and ip6[40] = 136 and src host ${ipv6} and dst host ff02::1`);
-    await lab().powerOff(first);
-    onTestFailed(() => lab().restore(first));
-    const second = await answererOtherThan(lab(), "web", ipv4, [first]);
-    await expectNeighbor(lab(), ipv6, second);
-    const mac = await lab().nodeMac(second);
-    // The sixth comes a minute later.
-    const said = await untilCaptured(capture, (line) => line.includes(`${mac} > 33:33:00:00:00:01`), 2, `unsolicited advertisements of ${second}`);
-    await capture.stop();
-    for (const line of said) assert.match(line, /neighbor advertisement, tgt is fd00:20::10/);
-    await lab().restore(first);
-    await lab().kubectl(["delete", "service", "web", "-n", "default"]);
-    await eventually(async () => assert.deepEqual(await askNeighbors(lab(), ipv6), []), { ...WITHIN, what: `silence for ${ipv6}` });
-    await expectSilence(lab(), ipv4);
-  });
-});
+    test("the leader loses power: another node announces the address at once, and answers. After the Service is deleted, no node does", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
+      const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
+      const first = await settledLeader(lab(), "web");
+      await expectNeighbor(lab(), ipv6, first);
+      const capture = await lab().capture(
+        CLIENT,
+        `icmp6 and ip6[40] = 136 and src host ${ipv6} and dst host ff02::1`,
+      );
+      await lab().powerOff(first);
+      onTestFailed(() => lab().restore(first));
+      const second = await answererOtherThan(lab(), "web", ipv4, [first]);
+      await expectNeighbor(lab(), ipv6, second);
+      const mac = await lab().nodeMac(second);
+      // The sixth comes a minute later.
+      const said = await untilCaptured(
+        capture,
+        (line) => line.includes(`${mac} > 33:33:00:00:00:01`),
+        2,
+        `unsolicited advertisements of ${second}`,
+      );
+      await capture.stop();
+      for (const line of said) assert.match(line, /neighbor advertisement, tgt is fd00:20::10/);
+      await lab().restore(first);
+      await lab().kubectl(["delete", "service", "web", "-n", "default"]);
+      await eventually(async () => assert.deepEqual(await askNeighbors(lab(), ipv6), []), {
+        ...WITHIN,
+        what: `silence for ${ipv6}`,
+      });
+      await expectSilence(lab(), ipv4);
+    });
+  },
+);
 
 /** Waits until the Service has this number of addresses, IPv4 before IPv6. */
 function expectAddresses(lab: Lab, name: string, count: number): Promise<string[]> {
-  return eventually(async () => {
-    const addresses = ((await serviceOf(lab, name)).status.loadBalancer.ingress ?? []).map(({ ip = "" }) => ip);
-    assert.equal(addresses.length, count, addresses.join(" "));
-    return addresses.toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
-  }, { ...WITHIN, what: `${name} gets ${count} addresses` });
+  return eventually(
+    async () => {
+      const addresses = ((await serviceOf(lab, name)).status.loadBalancer.ingress ?? []).map(
+        ({ ip = "" }) => ip,
+      );
+      assert.equal(addresses.length, count, addresses.join(" "));
+      return addresses.toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
+    },
+    { ...WITHIN, what: `${name} gets ${count} addresses` },
+  );
 }
 
 /** Nodes that are members of the group on eth0. */

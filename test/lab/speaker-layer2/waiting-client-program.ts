@@ -1,6 +1,6 @@
 /**
- * Connects to each address until that works, and prints a `ConnectionTried` for each attempt. Ends with its standard input.
- * Usage: node waiting-client-program.ts PORT ADDRESS..
+ * Connects to each address until that works, and prints a `ConnectionTried` for each attempt. Ends
+ * with its standard input. Usage: node waiting-client-program.ts PORT ADDRESS..
  */
 import { connect } from "node:net";
 
@@ -15,7 +15,10 @@ const [port, ...addresses] = process.argv.slice(2);
 
 function tryOnce(address: string): void {
   const begin = performance.now();
-  const print = (result: string): void => void process.stdout.write(`${JSON.stringify({ address, result, ms: Math.round(performance.now() - begin) } satisfies ConnectionTried)}\n`);
+  const print = (result: string): void =>
+    void process.stdout.write(
+      `${JSON.stringify({ address, result, ms: Math.round(performance.now() - begin) } satisfies ConnectionTried)}\n`,
+    );
   const connection = connect({ host: address, port: Number(port) }, () => {
     print("connected");
     connection.destroy();

@@ -6,7 +6,8 @@ import { BACKEND_IMAGE } from "../images.ts";
 export const POOL_FILE = new URL("./pool.yaml", import.meta.url);
 
 /**
- * Without a share of the CPU, a pod on a busy node can stand still for ten seconds. Then clients lose requests, whatever Herald does.
+ * Without a share of the CPU, a pod on a busy node can stand still for ten seconds. Then clients
+ * lose requests, whatever Herald does.
  */
 export const RESOURCES = { requests: { cpu: "200m" } } as const;
 
@@ -27,7 +28,10 @@ export interface AppOptions {
   readonly preStopSeconds?: number;
 }
 
-/** An app whose pods survive the failure of any node. They start one step early, and run until the end. */
+/**
+ * An app whose pods survive the failure of any node. They start one step early, and run until the
+ * end.
+ */
 export const BUSY: AppOptions = { name: "busy", nodeName: BACKEND_HOST, udp: true };
 
 /** A Deployment of a web server, and a Service of type LoadBalancer for it. */
@@ -35,9 +39,23 @@ export function app(options: AppOptions): string {
   return `${deployment(options)}---\n${service(options)}`;
 }
 
-export function deployment({ name, replicas = 2, nodeName, udp = false, preStopSeconds }: AppOptions): string {
-  const place = nodeName === undefined ? {} : { nodeSelector: { "kubernetes.io/hostname": nodeName }, tolerations: [{ operator: "Exists" }] };
-  const placeLines = Object.entries(place).map(([key, value]) => `      ${key}: ${JSON.stringify(value)}\n`).join("");
+export function deployment({
+  name,
+  replicas = 2,
+  nodeName,
+  udp = false,
+  preStopSeconds,
+}: AppOptions): string {
+  const place =
+    nodeName === undefined
+      ? {}
+      : {
+          nodeSelector: { "kubernetes.io/hostname": nodeName },
+          tolerations: [{ operator: "Exists" }],
+        };
+  const placeLines = Object.entries(place)
+    .map(([key, value]) => `      ${key}: ${JSON.stringify(value)}\n`)
+    .join("");
   return `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: ${name}, namespace: default}
@@ -59,7 +77,14 @@ ${preStopSeconds === undefined ? "" : `        lifecycle: {preStop: {sleep: {sec
 `;
 }
 
-export function service({ name, backend = name, externalTrafficPolicy = "Cluster", serviceSpec = [], annotations = {}, udp = false }: AppOptions): string {
+export function service({
+  name,
+  backend = name,
+  externalTrafficPolicy = "Cluster",
+  serviceSpec = [],
+  annotations = {},
+  udp = false,
+}: AppOptions): string {
   return `apiVersion: v1
 kind: Service
 metadata:

@@ -1,26 +1,51 @@
-/**
- * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover, an outage of the API
- * server, and clean-up. Each step builds on those before it.
- */
-import { HERALD_NAMESPACE } from "../pods.ts";
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { onTestFailed, test } from "vitest";
 import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { CLIENT, type Lab } from "../lab.ts";
 import { eventually } from "../eventually.ts";
-import { metricOf } from "../metrics.ts";
+import { CLIENT, type Lab } from "../lab.ts";
 import { answererOtherThan, expectStays } from "../leaders.ts";
-import { WITHIN, addressOf, answeringLeader, eventsOf, expectAddress, leaderOf, setNetworkUnavailable, settledLeader, untilAnswerFrom, untilCaptured } from "../observe.ts";
+import { metricOf } from "../metrics.ts";
+import {
+  WITHIN,
+  addressOf,
+  answeringLeader,
+  eventsOf,
+  expectAddress,
+  leaderOf,
+  setNetworkUnavailable,
+  settledLeader,
+  untilAnswerFrom,
+  untilCaptured,
+} from "../observe.ts";
+/**
+ * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover,
+ * an outage of the API server, and clean-up. Each step builds on those before it.
+ */
+import { HERALD_NAMESPACE } from "../pods.ts";
 import { Prober } from "../prober.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";
 import { BUSY, POOL_FILE, app, deployment, service } from "./manifests.ts";
 
 const SERVICES = ["svc1", "svc2", "svc3"] as const;
 const ADDRESSES = ["172.20.255.200", "172.20.255.201", "172.20.255.202"] as const;
-const LOCAL = ["node1", "node2"].map((nodeName) => ({ name: `local-${nodeName}`, nodeName, replicas: 1, externalTrafficPolicy: "Local" }) as const);
-const KINDS = ["bfdprofiles", "bgpadvertisements", "bgppeers", "bgpsessionstates", "communities", "configurationstates", "ipaddresspools", "l2advertisements", "servicebgpstatuses", "servicel2statuses"];
+const LOCAL = ["node1", "node2"].map(
+  (nodeName) =>
+    ({ name: `local-${nodeName}`, nodeName, replicas: 1, externalTrafficPolicy: "Local" }) as const,
+);
+const KINDS = [
+  "bfdprofiles",
+  "bgpadvertisements",
+  "bgppeers",
+  "bgpsessionstates",
+  "communities",
+  "configurationstates",
+  "ipaddresspools",
+  "l2advertisements",
+  "servicebgpstatuses",
+  "servicel2statuses",
+];
 
 describeOnLab("the walkthrough", { name: "walk", nodes: 3 }, (lab) => {
   test("The resources exist", () => resourcesExist(lab()));
@@ -28,19 +53,35 @@ describeOnLab("the walkthrough", { name: "walk", nodes: 3 }, (lab) => {
   test("Three Services get the first three addresses", () => threeServices(lab()));
   test("One node announces each, not the same for all three", () => oneNodeEach(lab()));
   test("arping sees one MAC per address, curl reaches every pod", () => reachable(lab()));
-  test("externalTrafficPolicy Local: the client's address arrives, only nodes with a pod are candidates", () => trafficPolicyLocal(lab()));
-  test("Gratuitous ARP when a leader takes an address; a node that is NetworkUnavailable gives it up", () => networkUnavailable(lab()));
-  test("A leader loses its power: another answers, the client sees one short gap; it returns, and nothing moves", () => powerLost(lab()));
-  test("A leader's speaker is replaced: the address stays, and no request is lost", () => replacedSpeaker(lab()));
-  test("ClusterIP with externalIPs, and another loadBalancerClass, are left alone", () => leftAlone(lab()));
-  test("A router learns the route to a Service by BGP, and spreads its traffic over the nodes", () => routed(lab()));
+  test("externalTrafficPolicy Local: the client's address arrives, only nodes with a pod are candidates", () =>
+    trafficPolicyLocal(lab()));
+  test("Gratuitous ARP when a leader takes an address; a node that is NetworkUnavailable gives it up", () =>
+    networkUnavailable(lab()));
+  test("A leader loses its power: another answers, the client sees one short gap; it returns, and nothing moves", () =>
+    powerLost(lab()));
+  test("A leader's speaker is replaced: the address stays, and no request is lost", () =>
+    replacedSpeaker(lab()));
+  test("ClusterIP with externalIPs, and another loadBalancerClass, are left alone", () =>
+    leftAlone(lab()));
+  test("A router learns the route to a Service by BGP, and spreads its traffic over the nodes", () =>
+    routed(lab()));
   test("Without the API server ARP is still answered", () => withoutApiServer(lab()));
   test("Deleted Services: addresses return, ARP goes unanswered", () => deleted(lab()));
 });
 
 async function resourcesExist(lab: Lab): Promise<void> {
-  const listed = await lab.kubectl(["api-resources", "--api-group=metallb.io", "-o", "name", "--no-headers"]);
-  const names = listed.trim().split("\n").map((line) => line.split(".")[0]).toSorted();
+  const listed = await lab.kubectl([
+    "api-resources",
+    "--api-group=metallb.io",
+    "-o",
+    "name",
+    "--no-headers",
+  ]);
+  const names = listed
+    .trim()
+    .split("\n")
+    .map((line) => line.split(".")[0])
+    .toSorted();
   assert.deepEqual(names, KINDS);
 }
 
@@ -57,19 +98,48 @@ async function applyPool(lab: Lab): Promise<void> {
 async function threeServices(lab: Lab): Promise<void> {
   for (const [index, name] of SERVICES.entries()) {
     await lab.apply(app({ name }));
-    await eventually(async () => assert.equal(await addressOf(lab, name), ADDRESSES[index]), { ...WITHIN, what: `${name} gets ${ADDRESSES[index]}` });
+    await eventually(async () => assert.equal(await addressOf(lab, name), ADDRESSES[index]), {
+      ...WITHIN,
+      what: `${name} gets ${ADDRESSES[index]}`,
+    });
   }
-  await Promise.all(SERVICES.map(async (name, index) => {
-    const found = await lab.get("service", "default", name) as { metadata: { annotations: Record<string, string> }; status: { loadBalancer: { ingress: unknown[] }; conditions: { type: string; status: string }[] } };
-    assert.deepEqual(found.status.loadBalancer.ingress, [{ ip: ADDRESSES[index], ipMode: "VIP" }]);
-    assert.equal(found.metadata.annotations["metallb.io/ip-allocated-from-pool"], "my-ippool");
-    assert.equal(found.status.conditions.find(({ type }) => type === "metallb.io/AddressAssigned")?.status, "True");
-    await eventually(async () => {
-      const events = await eventsOf(lab, name);
-      assert.ok(events.includes(`IPAllocated metallb-controller Assigned IP ["${ADDRESSES[index]}"]`), events.join("\n"));
-      assert.ok(events.some((event) => /^nodeAssigned metallb-speaker announcing from node "node\d" with protocol "layer2"$/.test(event)), events.join("\n"));
-    }, { ...WITHIN, what: `events of ${name}` });
-  }));
+  await Promise.all(
+    SERVICES.map(async (name, index) => {
+      const found = (await lab.get("service", "default", name)) as {
+        metadata: { annotations: Record<string, string> };
+        status: {
+          loadBalancer: { ingress: unknown[] };
+          conditions: { type: string; status: string }[];
+        };
+      };
+      assert.deepEqual(found.status.loadBalancer.ingress, [
+        { ip: ADDRESSES[index], ipMode: "VIP" },
+      ]);
+      assert.equal(found.metadata.annotations["metallb.io/ip-allocated-from-pool"], "my-ippool");
+      assert.equal(
+        found.status.conditions.find(({ type }) => type === "metallb.io/AddressAssigned")?.status,
+        "True",
+      );
+      await eventually(
+        async () => {
+          const events = await eventsOf(lab, name);
+          assert.ok(
+            events.includes(`IPAllocated metallb-controller Assigned IP ["${ADDRESSES[index]}"]`),
+            events.join("\n"),
+          );
+          assert.ok(
+            events.some((event) =>
+              /^nodeAssigned metallb-speaker announcing from node "node\d" with protocol "layer2"$/.test(
+                event,
+              ),
+            ),
+            events.join("\n"),
+          );
+        },
+        { ...WITHIN, what: `events of ${name}` },
+      );
+    }),
+  );
 }
 
 /** Maximum number of additional Services until a second node announces one. */
@@ -77,8 +147,8 @@ const MOST_MORE = 5;
 
 async function oneNodeEach(lab: Lab): Promise<void> {
   const leaders = await Promise.all(SERVICES.map((name) => settledLeader(lab, name)));
-  // Each address has its own order of nodes. But if all other speakers are paused when an address is assigned, any speaker
-  // can take it. The next address shows the order.
+  // Each address has its own order of nodes. But if all other speakers are paused when an address
+  // is assigned, any speaker can take it. The next address shows the order.
   const more: string[] = [];
   while (new Set(leaders).size === 1 && more.length < MOST_MORE) {
     const name = `more${more.length}`;
@@ -87,35 +157,52 @@ async function oneNodeEach(lab: Lab): Promise<void> {
     leaders.push(await settledLeader(lab, name));
   }
   for (const name of more) await lab.kubectl(["delete", "service", name, "-n", "default"]);
-  assert.ok(new Set(leaders).size > 1, `all of ${[...SERVICES, ...more].join()} are announced by ${leaders[0]}`);
+  assert.ok(
+    new Set(leaders).size > 1,
+    `all of ${[...SERVICES, ...more].join()} are announced by ${leaders[0]}`,
+  );
 }
 
 async function reachable(lab: Lab): Promise<void> {
-  const answers = Promise.all(SERVICES.map(async (name, index) => {
-    const address = ADDRESSES[index] ?? "";
-    await answeringLeader(lab, name, address);
-    const pods = new Set<string>();
-    await eventually(async () => {
-      pods.add((await lab.curl("client", `http://${address}/`)).pod);
-      assert.equal(pods.size, 2, `only ${[...pods].join()} answered`);
-    }, { ...WITHIN, intervalMs: 20, what: `curl reaches both pods of ${name}` });
-  }));
+  const answers = Promise.all(
+    SERVICES.map(async (name, index) => {
+      const address = ADDRESSES[index] ?? "";
+      await answeringLeader(lab, name, address);
+      const pods = new Set<string>();
+      await eventually(
+        async () => {
+          pods.add((await lab.curl("client", `http://${address}/`)).pod);
+          assert.equal(pods.size, 2, `only ${[...pods].join()} answered`);
+        },
+        { ...WITHIN, intervalMs: 20, what: `curl reaches both pods of ${name}` },
+      );
+    }),
+  );
   // The next step's app can start meanwhile.
   await Promise.all([answers, lab.apply(LOCAL.map(deployment).join("---\n"))]);
 }
 
 async function trafficPolicyLocal(lab: Lab): Promise<void> {
-  await Promise.all(LOCAL.map(async (local) => {
-    const { name, nodeName: node } = local;
-    await lab.apply(app(local));
-    const leader = await settledLeader(lab, name);
-    assert.equal(leader, node, `${leader} leads ${name}, and only the node with the pod may: ${node}`);
-    const address = await addressOf(lab, name) ?? "";
-    await untilAnswerFrom(lab, address, node);
-    const answer = await eventually(() => lab.curl("client", `http://${address}/`), { ...WITHIN, what: `curl http://${address}/` });
-    assert.equal(answer.client, "172.20.0.100");
-    await lab.kubectl(["delete", "service,deployment", name, "-n", "default", "--wait=false"]);
-  }));
+  await Promise.all(
+    LOCAL.map(async (local) => {
+      const { name, nodeName: node } = local;
+      await lab.apply(app(local));
+      const leader = await settledLeader(lab, name);
+      assert.equal(
+        leader,
+        node,
+        `${leader} leads ${name}, and only the node with the pod may: ${node}`,
+      );
+      const address = (await addressOf(lab, name)) ?? "";
+      await untilAnswerFrom(lab, address, node);
+      const answer = await eventually(() => lab.curl("client", `http://${address}/`), {
+        ...WITHIN,
+        what: `curl http://${address}/`,
+      });
+      assert.equal(answer.client, "172.20.0.100");
+      await lab.kubectl(["delete", "service,deployment", name, "-n", "default", "--wait=false"]);
+    }),
+  );
 }
 
 async function networkUnavailable(lab: Lab): Promise<void> {
@@ -126,14 +213,26 @@ async function networkUnavailable(lab: Lab): Promise<void> {
   onTestFailed(() => setNetworkUnavailable(lab, before, "False"));
   const after = await answererOtherThan(lab, "svc1", address, [before]);
   const mac = await lab.nodeMac(after);
-  await untilCaptured(capture, (line) => line.includes(mac) && line.includes(`who-has ${address}`) && line.includes(`tell ${address}`), 2, `gratuitous ARP by ${after}`);
+  await untilCaptured(
+    capture,
+    (line) =>
+      line.includes(mac) && line.includes(`who-has ${address}`) && line.includes(`tell ${address}`),
+    2,
+    `gratuitous ARP by ${after}`,
+  );
   await capture.stop();
   await setNetworkUnavailable(lab, before, "False");
   // The next step's app can start meanwhile.
-  await Promise.all([expectStays(lab, { name: "svc1", address, node: after }), lab.apply(app(BUSY))]);
+  await Promise.all([
+    expectStays(lab, { name: "svc1", address, node: after }),
+    lab.apply(app(BUSY)),
+  ]);
 }
 
-/** The longest gap for a client. Pauses of speakers are added. bench/failover measures them properly. */
+/**
+ * The longest gap for a client. Pauses of speakers are added. bench/failover measures them
+ * properly.
+ */
 const GAP_LIMIT_MS = 3_000;
 
 interface Busy {
@@ -148,7 +247,9 @@ async function busyService(lab: Lab): Promise<Busy> {
   await lab.apply(app(BUSY));
   const address = await expectAddress(lab, "busy");
   const [prober, heartbeats, leader] = await Promise.all([
-    Prober.start({ lab, address, tcpPort: 80, udpPort: 81 }), Heartbeats.start(lab), answeringLeader(lab, "busy", address),
+    Prober.start({ lab, address, tcpPort: 80, udpPort: 81 }),
+    Heartbeats.start(lab),
+    answeringLeader(lab, "busy", address),
   ]);
   return { address, leader, prober, heartbeats };
 }
@@ -158,17 +259,41 @@ async function powerLost(lab: Lab): Promise<void> {
   const since = Date.now();
   await lab.powerOff(leader);
   onTestFailed(() => lab.restore(leader));
-  const [next] = await Promise.all([answererOtherThan(lab, "busy", address, [leader]), prober.untilSteady(Date.now())]);
+  const [next] = await Promise.all([
+    answererOtherThan(lab, "busy", address, [leader]),
+    prober.untilSteady(Date.now()),
+  ]);
   // While a pod is paused, its kernel accepts TCP connections, but UDP answers wait for the pod.
-  const [gap, paused] = [prober.attempts().longestSilenceMs("tcp", since), longestOf(await heartbeats.silences(), [leader])];
-  assert.ok(gap < GAP_LIMIT_MS + paused, `one short gap, not ${Math.round(gap)} ms, while speakers were paused for ${Math.round(paused)} ms`);
-  await eventually(async () => {
-    const events = await eventsOf(lab, "busy");
-    assert.ok(events.some((event) => event.includes(`announcing from node "${next}"`)), events.join("\n"));
-  }, { ...WITHIN, what: `an event that names the new leader ${next}` });
+  const [gap, paused] = [
+    prober.attempts().longestSilenceMs("tcp", since),
+    longestOf(await heartbeats.silences(), [leader]),
+  ];
+  assert.ok(
+    gap < GAP_LIMIT_MS + paused,
+    `one short gap, not ${Math.round(gap)} ms, while speakers were paused for ${Math.round(paused)} ms`,
+  );
+  await eventually(
+    async () => {
+      const events = await eventsOf(lab, "busy");
+      assert.ok(
+        events.some((event) => event.includes(`announcing from node "${next}"`)),
+        events.join("\n"),
+      );
+    },
+    { ...WITHIN, what: `an event that names the new leader ${next}` },
+  );
 
   await lab.restore(leader);
-  await eventually(async () => assert.equal(await metricOf(lab, { node: leader, program: "speaker" }, "herald_members", { state: "alive" }), lab.nodes.length), { timeoutMs: 120_000, what: `${leader} is a member again` });
+  await eventually(
+    async () =>
+      assert.equal(
+        await metricOf(lab, { node: leader, program: "speaker" }, "herald_members", {
+          state: "alive",
+        }),
+        lab.nodes.length,
+      ),
+    { timeoutMs: 120_000, what: `${leader} is a member again` },
+  );
   const stays = async (): Promise<void> => {
     assert.equal(await leaderOf(lab, "busy"), next, "nothing moves when the node returns");
     await untilAnswerFrom(lab, address, next);
@@ -181,16 +306,38 @@ async function replacedSpeaker(lab: Lab): Promise<void> {
   const { address, leader, prober, heartbeats } = await busyService(lab);
   const since = Date.now();
   const speakers = ["-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=speaker"];
-  const podOf = async (): Promise<string> => (await lab.kubectl(["get", "pods", ...speakers, `--field-selector=spec.nodeName=${leader}`, "-o", "name"])).trim();
+  const podOf = async (): Promise<string> =>
+    (
+      await lab.kubectl([
+        "get",
+        "pods",
+        ...speakers,
+        `--field-selector=spec.nodeName=${leader}`,
+        "-o",
+        "name",
+      ])
+    ).trim();
   const former = await podOf();
   await lab.kubectl(["delete", former, "-n", HERALD_NAMESPACE]);
-  await eventually(async () => assert.ok(![former, ""].includes(await podOf())), { ...WITHIN, what: `another speaker on ${leader}` });
-  await lab.kubectl(["wait", "pods", ...speakers, "--for=condition=Ready", "--timeout=120s"], { timeoutMs: 125_000 });
-  await Promise.all([expectStays(lab, { name: "busy", address, node: leader }), prober.untilSteady(Date.now())]);
+  await eventually(async () => assert.ok(![former, ""].includes(await podOf())), {
+    ...WITHIN,
+    what: `another speaker on ${leader}`,
+  });
+  await lab.kubectl(["wait", "pods", ...speakers, "--for=condition=Ready", "--timeout=120s"], {
+    timeoutMs: 125_000,
+  });
+  await Promise.all([
+    expectStays(lab, { name: "busy", address, node: leader }),
+    prober.untilSteady(Date.now()),
+  ]);
   const [seen] = await Promise.all([prober.stop(), heartbeats.stop()]);
   const lost = { udp: seen.failedSince("udp", since), tcp: seen.failedSince("tcp", since) };
   const summary = `${lost.udp} of ${seen.count("udp")} UDP requests and ${lost.tcp} of ${seen.count("tcp")} new connections failed`;
-  assert.deepEqual(lost, { udp: 0, tcp: 0 }, `${summary}; the client itself stood still for ${Math.round(seen.longestStallMs(since))} ms`);
+  assert.deepEqual(
+    lost,
+    { udp: 0, tcp: 0 },
+    `${summary}; the client itself stood still for ${Math.round(seen.longestStallMs(since))} ms`,
+  );
   await lab.kubectl(["delete", "service", "busy", "-n", "default", "--wait=false"]);
 }
 
@@ -203,17 +350,35 @@ spec: {type: ClusterIP, externalIPs: [172.20.255.240], selector: {app: svc1}, po
 `);
   // A newer Service of Herald has its address, so the two older ones have been processed.
   await lab.apply(`${deployment({ name: "later" })}---\n${service({ name: "later" })}`);
-  await eventually(async () => assert.ok(await addressOf(lab, "later")), { ...WITHIN, what: "an address for a later Service" });
+  await eventually(async () => assert.ok(await addressOf(lab, "later")), {
+    ...WITHIN,
+    what: "an address for a later Service",
+  });
   const untouched = ["other-class", "external"].map(async (name) => {
-    const found = await lab.get("service", "default", name) as { metadata: { annotations?: Record<string, string> }; status: { loadBalancer: object; conditions?: unknown[] } };
+    const found = (await lab.get("service", "default", name)) as {
+      metadata: { annotations?: Record<string, string> };
+      status: { loadBalancer: object; conditions?: unknown[] };
+    };
     assert.deepEqual(found.status.loadBalancer, {});
     assert.equal(found.status.conditions, undefined);
     assert.equal(found.metadata.annotations?.["metallb.io/ip-allocated-from-pool"], undefined);
     assert.deepEqual(await eventsOf(lab, name), []);
   });
-  const [answers] = await Promise.all([lab.arping("client", "172.20.255.240", { count: 2 }), ...untouched]);
+  const [answers] = await Promise.all([
+    lab.arping("client", "172.20.255.240", { count: 2 }),
+    ...untouched,
+  ]);
   assert.deepEqual(answers, []);
-  await lab.kubectl(["delete", "service/other-class", "service/external", "service/later", "deployment/later", "-n", "default", "--wait=false"]);
+  await lab.kubectl([
+    "delete",
+    "service/other-class",
+    "service/external",
+    "service/later",
+    "deployment/later",
+    "-n",
+    "default",
+    "--wait=false",
+  ]);
 }
 
 /** The files of the guide "Configure BGP", with BIRD as the router. */
@@ -222,14 +387,22 @@ async function routed(lab: Lab): Promise<void> {
   const resources = fileOfGuide("bgp.yaml");
   await router.start(fileOfGuide("bird.conf"));
   try {
-    await lab.apply(`${resources}---\n${service({ name: "routed", backend: SERVICES[0], annotations: { "metallb.io/address-pool": "routed" } })}`);
+    await lab.apply(
+      `${resources}---\n${service({ name: "routed", backend: SERVICES[0], annotations: { "metallb.io/address-pool": "routed" } })}`,
+    );
     const address = await expectAddress(lab, "routed");
-    await eventually(async () => {
-      const hops = await nextHops(lab, CLIENT, address);
-      assert.equal(hops.length, lab.nodes.length, hops.join());
-    }, { ...WITHIN, what: "a route through every node" });
+    await eventually(
+      async () => {
+        const hops = await nextHops(lab, CLIENT, address);
+        assert.equal(hops.length, lab.nodes.length, hops.join());
+      },
+      { ...WITHIN, what: "a route through every node" },
+    );
     // A node can have the route a moment before its kube-proxy knows the address.
-    await eventually(() => lab.curl(CLIENT, `http://${address}/`), { ...WITHIN, what: `curl http://${address}/` });
+    await eventually(() => lab.curl(CLIENT, `http://${address}/`), {
+      ...WITHIN,
+      what: `curl http://${address}/`,
+    });
     await lab.kubectl(["delete", "service", "routed", "-n", "default"]);
     await lab.kubectl(["delete", "-f", "-"], { input: resources });
   } finally {
@@ -238,12 +411,21 @@ async function routed(lab: Lab): Promise<void> {
 }
 
 async function withoutApiServer(lab: Lab): Promise<void> {
-  const [leader, heartbeats] = await Promise.all([answeringLeader(lab, "svc2", ADDRESSES[1]), Heartbeats.start(lab)]);
+  const [leader, heartbeats] = await Promise.all([
+    answeringLeader(lab, "svc2", ADDRESSES[1]),
+    Heartbeats.start(lab),
+  ]);
   await lab.stopApiServer();
   try {
-    await assert.rejects(lab.kubectl(["get", "nodes", "--request-timeout=2s"]), "the API server is gone");
+    await assert.rejects(
+      lab.kubectl(["get", "nodes", "--request-timeout=2s"]),
+      "the API server is gone",
+    );
     await Promise.all([
-      eventually(() => lab.curl("client", `http://${ADDRESSES[1]}/`), { ...WITHIN, what: `curl http://${ADDRESSES[1]}/` }),
+      eventually(() => lab.curl("client", `http://${ADDRESSES[1]}/`), {
+        ...WITHIN,
+        what: `curl http://${ADDRESSES[1]}/`,
+      }),
       heartbeats.hold(() => untilAnswerFrom(lab, ADDRESSES[1], leader)),
     ]);
   } finally {
@@ -253,12 +435,49 @@ async function withoutApiServer(lab: Lab): Promise<void> {
 }
 
 async function deleted(lab: Lab): Promise<void> {
-  await lab.kubectl(["delete", "service,deployment", ...SERVICES, "-n", "default", "--wait=false", "--ignore-not-found"]);
-  const addressesBack = eventually(async () => {
-    const pool = await lab.get("ipaddresspool", "metallb-system", "my-ippool") as { status?: { assignedIPv4?: number; availableIPv4?: number } };
-    assert.deepEqual([pool.status?.assignedIPv4, pool.status?.availableIPv4], [0, 51], JSON.stringify(pool.status));
-  }, { timeoutMs: 90_000, what: "all addresses back in the pool" });
-  const silence = ADDRESSES.map((address) => eventually(async () => assert.deepEqual(await lab.arping("client", address, { count: 2 }), []), { ...WITHIN, what: `silence for ${address}` }));
-  const noStatus = eventually(async () => assert.equal((await lab.kubectl(["get", "servicel2statuses", "-A", "--no-headers", "--ignore-not-found"])).trim(), ""), { ...WITHIN, what: "no ServiceL2Status left" });
+  await lab.kubectl([
+    "delete",
+    "service,deployment",
+    ...SERVICES,
+    "-n",
+    "default",
+    "--wait=false",
+    "--ignore-not-found",
+  ]);
+  const addressesBack = eventually(
+    async () => {
+      const pool = (await lab.get("ipaddresspool", "metallb-system", "my-ippool")) as {
+        status?: { assignedIPv4?: number; availableIPv4?: number };
+      };
+      assert.deepEqual(
+        [pool.status?.assignedIPv4, pool.status?.availableIPv4],
+        [0, 51],
+        JSON.stringify(pool.status),
+      );
+    },
+    { timeoutMs: 90_000, what: "all addresses back in the pool" },
+  );
+  const silence = ADDRESSES.map((address) =>
+    eventually(
+      async () => assert.deepEqual(await lab.arping("client", address, { count: 2 }), []),
+      { ...WITHIN, what: `silence for ${address}` },
+    ),
+  );
+  const noStatus = eventually(
+    async () =>
+      assert.equal(
+        (
+          await lab.kubectl([
+            "get",
+            "servicel2statuses",
+            "-A",
+            "--no-headers",
+            "--ignore-not-found",
+          ])
+        ).trim(),
+        "",
+      ),
+    { ...WITHIN, what: "no ServiceL2Status left" },
+  );
   await Promise.all([addressesBack, noStatus, ...silence]);
 }

@@ -11,19 +11,34 @@ export interface MetalLbImage {
   readonly file: string;
 }
 
-/** Images of MetalLB's controller and speaker. @throws LabUnavailable when they are missing. */
-export function metalLbImages(): { readonly controller: MetalLbImage; readonly speaker: MetalLbImage } {
+/**
+ * Images of MetalLB's controller and speaker.
+ *
+ * @throws LabUnavailable when they are missing.
+ */
+export function metalLbImages(): {
+  readonly controller: MetalLbImage;
+  readonly speaker: MetalLbImage;
+} {
   return { controller: imageOf("controller"), speaker: imageOf("speaker") };
 }
 
 /** The version is defined in the require line of go.mod. */
 export function metalLbVersion(): string {
-  return /^require go\.universe\.tf\/metallb (\S+)$/m.exec(readFileSync(join(import.meta.dirname, "go.mod"), "utf8"))?.[1] ?? "";
+  return (
+    /^require go\.universe\.tf\/metallb (\S+)$/m.exec(
+      readFileSync(join(import.meta.dirname, "go.mod"), "utf8"),
+    )?.[1] ?? ""
+  );
 }
 
 function imageOf(program: "controller" | "speaker"): MetalLbImage {
   const version = metalLbVersion();
   const file = join(cacheFolder(), "bin", `metallb-${version}`, program);
-  if (!existsSync(file)) throw new LabUnavailable(`This needs MetalLB's ${program}, which isn't built on this machine: run 'scripts/setup peers'.`);
+  if (!existsSync(file)) {
+    throw new LabUnavailable(
+      `This needs MetalLB's ${program}, which isn't built on this machine: run 'scripts/setup peers'.`,
+    );
+  }
   return { reference: `herald.invalid/lab/metallb-${program}:${version}`, file };
 }

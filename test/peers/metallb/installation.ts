@@ -1,4 +1,7 @@
-/** MetalLB's own chart and manifests, from its published Go module, with images that the lab's nodes have. */
+/**
+ * MetalLB's own chart and manifests, from its published Go module, with images that the lab's nodes
+ * have.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheFolder, LabUnavailable } from "../../lab/programs.ts";
@@ -7,7 +10,11 @@ import { metalLbImages, metalLbVersion } from "./images.ts";
 /** Namespace of MetalLB's manifests, and Herald's default. */
 export const METALLB_NAMESPACE = "metallb-system";
 
-/** Directory of MetalLB's chart. @throws LabUnavailable when it's missing */
+/**
+ * Directory of MetalLB's chart.
+ *
+ * @throws LabUnavailable when it's missing
+ */
 export function metalLbChart(): string {
   return installFile("metallb");
 }
@@ -15,11 +22,21 @@ export function metalLbChart(): string {
 /** Typical values for layer 2, with the lab's images. */
 export function metalLbValues(): object {
   const { controller, speaker } = metalLbImages();
-  const image = (reference: string): object => ({ repository: reference.slice(0, reference.lastIndexOf(":")), tag: reference.slice(reference.lastIndexOf(":") + 1) });
-  return { controller: { image: image(controller.reference) }, speaker: { image: image(speaker.reference), frr: { enabled: false } } };
+  const image = (reference: string): object => ({
+    repository: reference.slice(0, reference.lastIndexOf(":")),
+    tag: reference.slice(reference.lastIndexOf(":") + 1),
+  });
+  return {
+    controller: { image: image(controller.reference) },
+    speaker: { image: image(speaker.reference), frr: { enabled: false } },
+  };
 }
 
-/** The manifests from MetalLB's installation page. @throws LabUnavailable when they are missing */
+/**
+ * The manifests from MetalLB's installation page.
+ *
+ * @throws LabUnavailable when they are missing
+ */
 export function metalLbManifests(): string {
   const { controller, speaker } = metalLbImages();
   return readFileSync(installFile("metallb-native.yaml"), "utf8")
@@ -40,6 +57,10 @@ export function whyNoMetalLb(): string | undefined {
 
 function installFile(name: string): string {
   const path = join(cacheFolder(), "bin", `metallb-${metalLbVersion()}`, "install", name);
-  if (!existsSync(path)) throw new LabUnavailable("This needs MetalLB's chart and manifests, which are not on this machine: run 'scripts/setup peers'.");
+  if (!existsSync(path)) {
+    throw new LabUnavailable(
+      "This needs MetalLB's chart and manifests, which are not on this machine: run 'scripts/setup peers'.",
+    );
+  }
   return path;
 }

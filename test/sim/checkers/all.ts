@@ -17,5 +17,12 @@ export interface AllCheckers {
 }
 
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
-  return { oneLeader: new OneLeader(), overlap: new Overlap(), growth: new Growth(keys), sticky: new Sticky(), deaf: new Deaf(), flap: new Flap() };
+  return {
+    oneLeader: new OneLeader(),
+    overlap: new Overlap(),
+    growth: new Growth(keys),
+    sticky: new Sticky(),
+    deaf: new Deaf(),
+    flap: new Flap(),
+  };
 }

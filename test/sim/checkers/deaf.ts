@@ -1,12 +1,11 @@
 /** A node that receives nothing doesn't take any address. */
 
-import { nodeName } from "../events.ts";
-import type { NodeId, SimEvent } from "../events.ts";
+import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
 /**
- * Takeovers that began before can still finish. With the default profile, a node without power is noticed after 1.24 s, and
- * then the candidates wait for their turn.
+ * Takeovers that began before can still finish. With the default profile, a node without power is
+ * noticed after 1.24 s, and then the candidates wait for their turn.
  */
 export const GRACE_MS = 1300;
 /** The same if all other nodes worked when it lost its connection. */
@@ -16,7 +15,10 @@ export class Deaf implements Checker {
   readonly rule = "a node that receives nothing takes no address";
   /** Nodes that received nothing for longer than this time. */
   applied = 0;
-  readonly #since = new Map<NodeId, { readonly at: number; readonly graceMs: number; isCounted: boolean }>();
+  readonly #since = new Map<
+    NodeId,
+    { readonly at: number; readonly graceMs: number; isCounted: boolean }
+  >();
 
   tick(world: World): void {
     for (const node of world.nodes) {
@@ -25,8 +27,13 @@ export class Deaf implements Checker {
         continue;
       }
       const known = this.#since.get(node.id);
-      if (known === undefined) this.#since.set(node.id, { at: world.now, graceMs: this.#isElsewhereQuiet(world) ? QUIET_GRACE_MS : GRACE_MS, isCounted: false });
-      else if (!known.isCounted && world.now - known.at > known.graceMs) {
+      if (known === undefined) {
+        this.#since.set(node.id, {
+          at: world.now,
+          graceMs: this.#isElsewhereQuiet(world) ? QUIET_GRACE_MS : GRACE_MS,
+          isCounted: false,
+        });
+      } else if (!known.isCounted && world.now - known.at > known.graceMs) {
         known.isCounted = true;
         this.applied += 1;
       }
@@ -37,7 +44,10 @@ export class Deaf implements Checker {
     if (event.kind !== "leads" || !event.taken) return;
     const since = this.#since.get(event.node);
     if (since === undefined || world.now - since.at <= since.graceMs) return;
-    world.fail(this.rule, `${nodeName(event.node)} has received nothing for ${(world.now - since.at).toFixed(0)} ms and takes ${event.address} (${event.reason})`);
+    world.fail(
+      this.rule,
+      `${nodeName(event.node)} has received nothing for ${(world.now - since.at).toFixed(0)} ms and takes ${event.address} (${event.reason})`,
+    );
   }
 
   #isElsewhereQuiet(world: World): boolean {

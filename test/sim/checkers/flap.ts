@@ -1,7 +1,6 @@
 /** If only one node's link goes down and up again, only the addresses of that node move. */
 
-import { nodeName } from "../events.ts";
-import type { NodeId, SimEvent } from "../events.ts";
+import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
 /** Time after the flap in which it can still cause moves. */
@@ -18,13 +17,25 @@ export class Flap implements Checker {
   #lastActiveAt = Number.NEGATIVE_INFINITY;
 
   tick(world: World): void {
-    const cutOff = world.nodes.filter((node) => node.state === "running" && world.isIsolated(node.id)).map((node) => node.id);
+    const cutOff = world.nodes
+      .filter((node) => node.state === "running" && world.isIsolated(node.id))
+      .map((node) => node.id);
     const quietSince = world.quietSince(["flap"]);
-    const isQuiet = quietSince !== undefined && world.now - quietSince > AFTER_MS && world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id));
+    const isQuiet =
+      quietSince !== undefined &&
+      world.now - quietSince > AFTER_MS &&
+      world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id));
     if (this.#flapper === undefined) {
       const [node, another] = cutOff;
       // With two nodes, the flap affects both, because neither can know whose link it was.
-      if (node === undefined || another !== undefined || !isQuiet || world.now - this.#lastActiveAt < AFTER_MS) return;
+      if (
+        node === undefined ||
+        another !== undefined ||
+        !isQuiet ||
+        world.now - this.#lastActiveAt < AFTER_MS
+      ) {
+        return;
+      }
       this.#begin(world, node);
       return;
     }
@@ -36,9 +47,19 @@ export class Flap implements Checker {
   }
 
   event(event: SimEvent, world: World): void {
-    if (this.#flapper === undefined || this.#isSpoilt || event.kind !== "lost" || event.node === this.#flapper) return;
+    if (
+      this.#flapper === undefined ||
+      this.#isSpoilt ||
+      event.kind !== "lost" ||
+      event.node === this.#flapper
+    ) {
+      return;
+    }
     if (event.reason === "Removed" || this.#leader.get(event.address) !== event.node) return;
-    world.fail(this.rule, `${nodeName(event.node)} lost ${event.address} (${event.reason}) ${(world.now - this.#beganAt).toFixed(0)} ms after ${nodeName(this.#flapper)}'s link flapped`);
+    world.fail(
+      this.rule,
+      `${nodeName(event.node)} lost ${event.address} (${event.reason}) ${(world.now - this.#beganAt).toFixed(0)} ms after ${nodeName(this.#flapper)}'s link flapped`,
+    );
   }
 
   #begin(world: World, node: NodeId): void {

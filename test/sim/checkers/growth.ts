@@ -1,6 +1,6 @@
 /**
- * Terms only grow. A leader's terms of an address grow unless its clock was set back. The term of a new claim is higher than all
- * known ones, unless a network failure hid them.
+ * Terms only grow. A leader's terms of an address grow unless its clock was set back. The term of a
+ * new claim is higher than all known ones, unless a network failure hid them.
  */
 
 import type { SimNode } from "../node.ts";
@@ -8,13 +8,26 @@ import { Wiretap } from "../wiretap.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
 
 /** Failures that don't delay messages between nodes. */
-const HARMLESS: readonly FaultKind[] = ["pause", "machinePause", "kill", "stop", "powerOff", "apiAway", "apiHung", "apiLag", "rows"];
+const HARMLESS: readonly FaultKind[] = [
+  "pause",
+  "machinePause",
+  "kill",
+  "stop",
+  "powerOff",
+  "apiAway",
+  "apiHung",
+  "apiLag",
+  "rows",
+];
 /** If the network works, all nodes know a claim of this age. */
 const KNOWN_AFTER_MS = 1000;
 /** Time after a network failure in which its sides can lack each other's claims. */
 const HEALED_AFTER_MS = 4000;
 
-/** Wall clocks that differ by more aren't compared. If all nodes have lost their memory, terms follow the clocks. */
+/**
+ * Wall clocks that differ by more aren't compared. If all nodes have lost their memory, terms
+ * follow the clocks.
+ */
 const SAME_CLOCK_MS = 250;
 
 interface Term {
@@ -55,16 +68,34 @@ export class Growth implements Checker {
     const before = leaders.get(node.name);
     if (before !== undefined && before.term === term) return;
     const { wallOffsetMs } = node.clock;
-    if (before !== undefined && term < before.term && wallOffsetMs >= before.wallOffsetMs) world.fail(this.rule, `${node.name} claims ${address} with term ${term} after ${before.term}`);
-    leaders.set(node.name, { term, leader: node, boot: node.bootUnixMs, wallOffsetMs, madeAt: world.now });
+    if (before !== undefined && term < before.term && wallOffsetMs >= before.wallOffsetMs) {
+      world.fail(
+        this.rule,
+        `${node.name} claims ${address} with term ${term} after ${before.term}`,
+      );
+    }
+    leaders.set(node.name, {
+      term,
+      leader: node,
+      boot: node.bootUnixMs,
+      wallOffsetMs,
+      madeAt: world.now,
+    });
     const quietSince = world.quietSince(HARMLESS);
-    if (quietSince === undefined || (quietSince > 0 && world.now - quietSince < HEALED_AFTER_MS)) return;
+    if (quietSince === undefined || (quietSince > 0 && world.now - quietSince < HEALED_AFTER_MS)) {
+      return;
+    }
     this.applied += 1;
     for (const other of leaders.values()) {
       if (other.leader === node || world.now - other.madeAt < KNOWN_AFTER_MS) continue;
       const isRemembered = other.leader.hasProcess && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;
-      if (term <= other.term) world.fail(this.rule, `${node.name} claims ${address} with term ${term}; ${other.leader.name} had ${other.term} ${(world.now - other.madeAt).toFixed(0)} ms ago`);
+      if (term <= other.term) {
+        world.fail(
+          this.rule,
+          `${node.name} claims ${address} with term ${term}; ${other.leader.name} had ${other.term} ${(world.now - other.madeAt).toFixed(0)} ms ago`,
+        );
+      }
     }
   }
 }

@@ -1,12 +1,11 @@
 /**
- * If all links work and all nodes have the same data, every client gets the same node for an address. This node forwards
- * traffic and is a candidate, and all addresses of a group are on one node. This must be true some time after the last
- * failure, and stay true.
+ * If all links work and all nodes have the same data, every client gets the same node for an
+ * address. This node forwards traffic and is a candidate, and all addresses of a group are on one
+ * node. This must be true some time after the last failure, and stay true.
  */
 
 import type { AddressRow } from "../../../speaker/election/claims/claims-protocol.ts";
-import { nodeIdOf, nodeName } from "../events.ts";
-import type { NodeId } from "../events.ts";
+import { type NodeId, nodeIdOf, nodeName } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
 /** Time after the last failure, the last start of a process, and the last change of a row. */
@@ -20,7 +19,10 @@ export class OneLeader implements Checker {
 
   tick(world: World): void {
     const quietSince = world.quietSince();
-    if (quietSince === undefined || !world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id))) {
+    if (
+      quietSince === undefined ||
+      !world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id))
+    ) {
       this.#unsettledAt = world.now;
       return;
     }
@@ -36,15 +38,31 @@ export class OneLeader implements Checker {
     for (const { address, candidates } of rows) {
       const told = [...world.told(address)];
       const names = told.map(nodeName);
-      const able = candidates.filter(({ node }) => world.nodes[nodeIdOf(node)]?.state === "running");
-      if (told.length > 1 || (told.length === 0 && able.length > 0)) world.fail(this.rule, `clients get ${told.length} nodes for ${address} of group ${group} (${names.join(", ")}); ${able.length} speakers can have it`);
+      const able = candidates.filter(
+        ({ node }) => world.nodes[nodeIdOf(node)]?.state === "running",
+      );
+      if (told.length > 1 || (told.length === 0 && able.length > 0)) {
+        world.fail(
+          this.rule,
+          `clients get ${told.length} nodes for ${address} of group ${group} (${names.join(", ")}); ${able.length} speakers can have it`,
+        );
+      }
       for (const node of told) {
         // Without any candidate that can answer, clients remember the last node for a while.
-        if (able.length > 0 && !candidates.some((candidate) => candidate.node === nodeName(node))) world.fail(this.rule, `${nodeName(node)} leads ${address}, but isn't a candidate`);
-        if (world.nodes[node]?.forwards !== true) world.fail(this.rule, `clients get ${nodeName(node)} for ${address}, but it has failed`);
+        if (able.length > 0 && !candidates.some((candidate) => candidate.node === nodeName(node))) {
+          world.fail(this.rule, `${nodeName(node)} leads ${address}, but isn't a candidate`);
+        }
+        if (world.nodes[node]?.forwards !== true) {
+          world.fail(this.rule, `clients get ${nodeName(node)} for ${address}, but it has failed`);
+        }
         leaders.add(node);
       }
     }
-    if (leaders.size > 1) world.fail(this.rule, `the addresses of group ${group} have different leaders: ${[...leaders].map(nodeName).join(", ")}`);
+    if (leaders.size > 1) {
+      world.fail(
+        this.rule,
+        `the addresses of group ${group} have different leaders: ${[...leaders].map(nodeName).join(", ")}`,
+      );
+    }
   }
 }

@@ -1,23 +1,28 @@
 /**
- * Two nodes with the same address notice each other within a limited time, if they can. They can if packets get through
- * between them in both directions, or between each of them and a third speaker.
+ * Two nodes with the same address notice each other within a limited time, if they can. They can if
+ * packets get through between them in both directions, or between each of them and a third
+ * speaker.
  *
- * The time of a pair begins when both run, both answer, and they can notice each other. It ends when one of these ends.
+ * The time of a pair begins when both run, both answer, and they can notice each other. It ends
+ * when one of these ends.
  */
 
-import { nodeName } from "../events.ts";
-import type { NodeId } from "../events.ts";
+import { type NodeId, nodeName } from "../events.ts";
 import type { SimNode } from "../node.ts";
 import type { Checker, World } from "../world.ts";
 
 /**
- * Without loss. Each node sends a ping to one absent peer every 250 ms, so the sides of a split usually find each other within a
- * second. Claims follow at once, or after a heartbeat and an exchange over TCP.
+ * Without loss. Each node sends a ping to one absent peer every 250 ms, so the sides of a split
+ * usually find each other within a second. Claims follow at once, or after a heartbeat and an
+ * exchange over TCP.
  */
 export const OVERLAP_BOUND_MS = 2000;
 /** Through a third speaker, whose heartbeats each report a few other lists. */
 export const RELAYED_OVERLAP_BOUND_MS = 3000;
-/** With loss. Each step can need several attempts, and a lost segment of a stream takes 200, 400, ... ms. */
+/**
+ * With loss. Each step can need several attempts, and a lost segment of a stream takes 200, 400,
+ * ... ms.
+ */
 export const LOSSY_OVERLAP_BOUND_MS = 3000;
 
 export class Overlap implements Checker {
@@ -35,17 +40,33 @@ export class Overlap implements Checker {
     if (world.loss > 0) this.#lossyAt = world.now;
     const present = new Set<string>();
     for (const address of world.contested()) {
-      const leaders = [...world.leaders(address)].filter((node) => world.nodes[node]?.names(address) === node);
+      const leaders = [...world.leaders(address)].filter(
+        (node) => world.nodes[node]?.names(address) === node,
+      );
       for (const [index, left] of leaders.entries()) {
-        for (const right of leaders.slice(index + 1)) this.#pair(world, { address, left, right }, present);
+        for (const right of leaders.slice(index + 1)) {
+          this.#pair(world, { address, left, right }, present);
+        }
       }
     }
     for (const key of this.#since.keys()) if (!present.has(key)) this.#since.delete(key);
   }
 
-  #pair(world: World, { address, left, right }: { readonly address: string; readonly left: NodeId; readonly right: NodeId }, present: Set<string>): void {
+  #pair(
+    world: World,
+    {
+      address,
+      left,
+      right,
+    }: { readonly address: string; readonly left: NodeId; readonly right: NodeId },
+    present: Set<string>,
+  ): void {
     const isDirect = world.areConnected(left, right);
-    const isRelay = ({ id, state, isSettled }: SimNode): boolean => state === "running" && isSettled && world.areConnected(id, left) && world.areConnected(id, right);
+    const isRelay = ({ id, state, isSettled }: SimNode): boolean =>
+      state === "running" &&
+      isSettled &&
+      world.areConnected(id, left) &&
+      world.areConnected(id, right);
     if (!isDirect && !world.nodes.some(isRelay)) return;
     const key = `${isDirect ? "direct" : "relayed"} ${address} ${Math.min(left, right)} ${Math.max(left, right)}`;
     present.add(key);
@@ -59,7 +80,14 @@ export class Overlap implements Checker {
     const isLossy = this.#lossyAt >= since;
     if (isLossy) this.longestLossyMs = Math.max(this.longestLossyMs, lasted);
     else if (isDirect) this.longestMs = Math.max(this.longestMs, lasted);
-    const bound = (isLossy ? LOSSY_OVERLAP_BOUND_MS : isDirect ? OVERLAP_BOUND_MS : RELAYED_OVERLAP_BOUND_MS) + 2 * world.transitMs;
-    if (lasted > bound) world.fail(this.rule, `${nodeName(left)} and ${nodeName(right)} both answer for ${address} since ${lasted.toFixed(0)} ms, at most ${bound.toFixed(0)}`);
+    const bound =
+      (isLossy ? LOSSY_OVERLAP_BOUND_MS : isDirect ? OVERLAP_BOUND_MS : RELAYED_OVERLAP_BOUND_MS) +
+      2 * world.transitMs;
+    if (lasted > bound) {
+      world.fail(
+        this.rule,
+        `${nodeName(left)} and ${nodeName(right)} both answer for ${address} since ${lasted.toFixed(0)} ms, at most ${bound.toFixed(0)}`,
+      );
+    }
   }
 }

@@ -1,10 +1,9 @@
 /**
- * Only a failed node loses its addresses. Nothing moves when speakers pause, crash, or are replaced, when machines pause for
- * up to 900 ms, or when the switch forwards nothing for a while.
+ * Only a failed node loses its addresses. Nothing moves when speakers pause, crash, or are
+ * replaced, when machines pause for up to 900 ms, or when the switch forwards nothing for a while.
  */
 
-import { nodeName } from "../events.ts";
-import type { NodeId, SimEvent } from "../events.ts";
+import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
 
 /** Longest pause of a machine that moves nothing, with the default profile. */
@@ -28,16 +27,24 @@ export class Sticky implements Checker {
   }
 
   event(event: SimEvent, world: World): void {
-    if (event.kind === "fault" && event.text.endsWith("over") && this.#holds(world)) this.applied += 1;
+    if (event.kind === "fault" && event.text.endsWith("over") && this.#holds(world)) {
+      this.applied += 1;
+    }
     if (event.kind === "lost") this.#lost(event, world);
     if (event.kind !== "leads" || !event.taken) return;
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
     if (before === undefined || before === event.node || !this.#holds(world)) return;
-    world.fail(this.rule, `${nodeName(event.node)} takes ${event.address} from ${nodeName(before)} (${event.reason})`);
+    world.fail(
+      this.rule,
+      `${nodeName(event.node)} takes ${event.address} from ${nodeName(before)} (${event.reason})`,
+    );
   }
 
-  /** If there are two leaders, one gives way to the other, whichever came last. The other one can be a node without a speaker. */
+  /**
+   * If there are two leaders, one gives way to the other, whichever came last. The other one can be
+   * a node without a speaker.
+   */
   #lost({ address, node, reason }: Extract<SimEvent, { kind: "lost" }>, world: World): void {
     const [other] = world.leaders(address);
     if (world.row(address) === undefined) this.#leader.delete(address);
@@ -48,13 +55,27 @@ export class Sticky implements Checker {
 
   #holds(world: World): boolean {
     const quietSince = world.quietSince(HARMLESS);
-    return quietSince !== undefined && this.#mustHold(world) && world.now - Math.max(quietSince, this.#excusedAt) >= REST_MS;
+    return (
+      quietSince !== undefined &&
+      this.#mustHold(world) &&
+      world.now - Math.max(quietSince, this.#excusedAt) >= REST_MS
+    );
   }
 
   #mustHold(world: World): boolean {
-    const isLong = world.nodes.some(({ state, since }) => (state === "frozen" && world.now - since > SHORT_MACHINE_PAUSE_MS + 1) || (state !== "running" && world.now - since > LONGEST_ABSENCE_MS));
+    const isLong = world.nodes.some(
+      ({ state, since }) =>
+        (state === "frozen" && world.now - since > SHORT_MACHINE_PAUSE_MS + 1) ||
+        (state !== "running" && world.now - since > LONGEST_ABSENCE_MS),
+    );
     // When the last speaker with this knowledge has ended, no speaker knows the leaders any more.
-    const isRemembered = world.nodes.some(({ state, isSettled }) => isSettled && state === "running");
-    return !isLong && isRemembered && world.nodes.every((node) => !node.isSettled || world.hasCurrentView(node.id));
+    const isRemembered = world.nodes.some(
+      ({ state, isSettled }) => isSettled && state === "running",
+    );
+    return (
+      !isLong &&
+      isRemembered &&
+      world.nodes.every((node) => !node.isSettled || world.hasCurrentView(node.id))
+    );
   }
 }

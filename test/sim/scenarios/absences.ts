@@ -1,15 +1,13 @@
 /**
- * The kernel forwards traffic without the speaker. These scenarios check a node without a speaker, and which of its
- * addresses move.
+ * The kernel forwards traffic without the speaker. These scenarios check a node without a speaker,
+ * and which of its addresses move.
  */
 
 import { strict as assert } from "node:assert";
-
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
 import { START_UP_MS } from "../schedule.ts";
-import { Stage, describeMove } from "./stage.ts";
-import type { Scenario } from "./stage.ts";
+import { describeMove, type Scenario, Stage } from "./stage.ts";
 
 /** Longest time without an answer after a speaker has ended: two heartbeat intervals. */
 const UNANSWERED_MS = 600;
@@ -20,9 +18,17 @@ function expectSteady(stage: Stage, before: ReadonlyMap<string, NodeId>, ms: num
   for (let passed = 0; passed < ms; passed += 10) {
     stage.run(10);
     const told = stage.addresses().map((address) => ({ address, nodes: stage.leaders(address) }));
-    for (const { address, nodes } of told) assert.ok(nodes.every((node) => node === before.get(address)), `clients get ${nodes.join(", ")} for ${address}`);
+    for (const { address, nodes } of told) {
+      assert.ok(
+        nodes.every((node) => node === before.get(address)),
+        `clients get ${nodes.join(", ")} for ${address}`,
+      );
+    }
     unansweredMs = told.some(({ nodes }) => nodes.length === 0) ? unansweredMs + 10 : 0;
-    assert.ok(unansweredMs <= UNANSWERED_MS, `there was no answer for some address for ${unansweredMs} ms`);
+    assert.ok(
+      unansweredMs <= UNANSWERED_MS,
+      `there was no answer for some address for ${unansweredMs} ms`,
+    );
   }
 }
 
@@ -44,7 +50,12 @@ const killed: Scenario = {
 const rollout: Scenario = {
   name: "a rolling update of all speakers moves nothing, and clients get the same nodes all the time",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2 + (seed % 4), groups: 20, ...(machine && { machine }) });
+    const stage = new Stage({
+      seed,
+      nodes: 2 + (seed % 4),
+      groups: 20,
+      ...(machine && { machine }),
+    });
     const [before, begin] = [stage.map(), stage.cluster.now];
     for (const node of stage.cluster.nodes) {
       faults.restart(stage.cluster, node.id, 1500, "update");
@@ -80,7 +91,9 @@ const severalAtOnce: Scenario = {
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
     const [before, begin] = [stage.map(), stage.cluster.now];
-    for (const { id } of stage.cluster.nodes.slice(1)) faults.restart(stage.cluster, id, 300 + 900 * stage.cluster.random.next());
+    for (const { id } of stage.cluster.nodes.slice(1)) {
+      faults.restart(stage.cluster, id, 300 + 900 * stage.cluster.random.next());
+    }
     expectSteady(stage, before, 8000);
     stage.expectNoMoves(begin);
   },
@@ -111,10 +124,21 @@ const notAllowedMeanwhile: Scenario = {
     stage.run(3000);
     stage.expectNoMoves(begin);
     const changed = stage.cluster.fault("rows", "it isn't a candidate any more");
-    for (const row of stage.cluster.rows()) stage.cluster.api.upsert({ ...row, candidates: row.candidates.filter((candidate) => candidate.node !== node.name) }, stage.cluster.now);
+    for (const row of stage.cluster.rows()) {
+      stage.cluster.api.upsert(
+        { ...row, candidates: row.candidates.filter((candidate) => candidate.node !== node.name) },
+        stage.cluster.now,
+      );
+    }
     stage.run(2000);
     changed();
-    assert.deepEqual(stage.movesSince(begin).map(({ address }) => address).sort(), mine.sort());
+    assert.deepEqual(
+      stage
+        .movesSince(begin)
+        .map(({ address }) => address)
+        .sort(),
+      mine.sort(),
+    );
     stage.cluster.boot(node.id);
     const end = stage.cluster.now;
     stage.run(5000);
@@ -131,14 +155,19 @@ const standInDies: Scenario = {
     faults.killForGood(stage.cluster, node);
     stage.run(1000);
     const mine = [...before].flatMap(([address, leader]) => (leader === node ? [address] : []));
-    const proxyMac = stage.cluster.nodes.find(({ state, names }) => state === "running" && mine.some((address) => names(address) === node));
+    const proxyMac = stage.cluster.nodes.find(
+      ({ state, names }) => state === "running" && mine.some((address) => names(address) === node),
+    );
     assert.ok(proxyMac !== undefined, "an answer for it");
     faults.powerOffForGood(stage.cluster, proxyMac.id);
     stage.run(UNANSWERED_MS);
     for (const address of mine) assert.deepEqual(stage.leaders(address), [node]);
     stage.run(3000);
     const moves = stage.movesSince(START_UP_MS).filter(({ from }) => from !== undefined);
-    assert.deepEqual(moves.filter(({ address }) => before.get(address) !== proxyMac.id).map(describeMove), []);
+    assert.deepEqual(
+      moves.filter(({ address }) => before.get(address) !== proxyMac.id).map(describeMove),
+      [],
+    );
   },
 };
 
@@ -162,4 +191,13 @@ const splitMeanwhile: Scenario = {
   },
 };
 
-export const absenceScenarios: readonly Scenario[] = [killed, rollout, quickCrashes, severalAtOnce, powerCutMeanwhile, notAllowedMeanwhile, standInDies, splitMeanwhile];
+export const absenceScenarios: readonly Scenario[] = [
+  killed,
+  rollout,
+  quickCrashes,
+  severalAtOnce,
+  powerCutMeanwhile,
+  notAllowedMeanwhile,
+  standInDies,
+  splitMeanwhile,
+];

@@ -12,4 +12,12 @@ import { wireScenarios } from "./wire.ts";
 /** Seeds of a scenario without its own. */
 export const SEEDS: readonly number[] = [1, 2, 3];
 
-export const scenarios: readonly Scenario[] = [...termScenarios, ...absenceScenarios, ...deathScenarios, ...viewScenarios, ...spreadScenarios, ...wireScenarios, ...realNetworkScenarios];
+export const scenarios: readonly Scenario[] = [
+  ...termScenarios,
+  ...absenceScenarios,
+  ...deathScenarios,
+  ...viewScenarios,
+  ...spreadScenarios,
+  ...wireScenarios,
+  ...realNetworkScenarios,
+];

@@ -1,11 +1,9 @@
 /** Networks and nodes as people have them: routers with ARP caches, bonds, and busy CPUs. */
 import { strict as assert } from "node:assert";
-
 import { groupRows } from "../draw.ts";
 import { macOf } from "../events.ts";
 import * as faults from "../faults.ts";
-import { Stage } from "./stage.ts";
-import type { Scenario } from "./stage.ts";
+import { type Scenario, Stage } from "./stage.ts";
 
 const healedPartition: Scenario = {
   name: "after a partition heals, the router's ARP cache has the leader of each VIP",
@@ -17,7 +15,11 @@ const healedPartition: Scenario = {
     heal();
     stage.run(6_000);
     for (const address of stage.addresses()) {
-      assert.equal(cluster.network.cachedMac(cluster.gateway, address), macOf(stage.leader(address)), address);
+      assert.equal(
+        cluster.network.cachedMac(cluster.gateway, address),
+        macOf(stage.leader(address)),
+        address,
+      );
     }
   },
 };
@@ -56,7 +58,10 @@ const balanceAlb: Scenario = {
     stage.untilLed(3_000);
     node.receive({ kind: "holder", address: row.address, mac: portMac }, cluster.now);
     stage.run(1_000);
-    assert.deepEqual(stage.events.filter(({ kind }) => kind === "lost" || kind === "inUse"), []);
+    assert.deepEqual(
+      stage.events.filter(({ kind }) => kind === "lost" || kind === "inUse"),
+      [],
+    );
   },
 };
 
@@ -75,7 +80,10 @@ const lateAnnouncement: Scenario = {
     assert.ok(rival !== undefined);
     cluster.perform({ kind: "broadcast", from: rival.id, address, mac: macOf(rival.id) });
     stage.run(1_000);
-    assert.deepEqual(stage.events.filter((event) => event.kind === "lost" && event.node === leader), []);
+    assert.deepEqual(
+      stage.events.filter((event) => event.kind === "lost" && event.node === leader),
+      [],
+    );
   },
 };
 
@@ -85,7 +93,10 @@ const manyAddresses: Scenario = {
     const stage = new Stage({ seed, nodes: 3, ...(machine && { machine }) });
     const { cluster } = stage;
     const node = cluster.node(stage.aLeader());
-    node.addAddresses(Array.from({ length: 70 }, (_, index) => `203.0.113.${index}`), cluster.now);
+    node.addAddresses(
+      Array.from({ length: 70 }, (_, index) => `203.0.113.${index}`),
+      cluster.now,
+    );
     stage.run(1_000);
     const candidates = stage.everyone().filter((candidate) => candidate.node !== node.name);
     for (const row of cluster.rows()) cluster.api.upsert({ ...row, candidates }, cluster.now);
@@ -94,4 +105,10 @@ const manyAddresses: Scenario = {
   },
 };
 
-export const realNetworkScenarios: readonly Scenario[] = [healedPartition, stallingSurvivors, balanceAlb, lateAnnouncement, manyAddresses];
+export const realNetworkScenarios: readonly Scenario[] = [
+  healedPartition,
+  stallingSurvivors,
+  balanceAlb,
+  lateAnnouncement,
+  manyAddresses,
+];

@@ -1,14 +1,12 @@
 /** Checks that claims arrive soon, and need few bytes. */
 
 import { strict as assert } from "node:assert";
-
 import { Election } from "../../../speaker/election/election.ts";
 import { groupRows } from "../draw.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
 import type { SimNode } from "../node.ts";
-import { Stage } from "./stage.ts";
-import type { Scenario } from "./stage.ts";
+import { type Scenario, Stage } from "./stage.ts";
 
 /** Maximum time until all nodes know a new claim. */
 const KNOWN_MS = 200;
@@ -25,7 +23,11 @@ function known(stage: Stage, node: NodeId, leader: SimNode): number {
 /** Gives one node this number of groups that no other node can have. */
 function giveTo(stage: Stage, leader: NodeId, groups: number): void {
   const candidates = [{ node: stage.cluster.node(leader).name, score: 0 }];
-  for (let index = 1000; index < 1000 + groups; index++) for (const row of groupRows(index, candidates)) stage.cluster.api.upsert(row, stage.cluster.now);
+  for (let index = 1000; index < 1000 + groups; index++) {
+    for (const row of groupRows(index, candidates)) {
+      stage.cluster.api.upsert(row, stage.cluster.now);
+    }
+  }
 }
 
 function thousandOf(nodes: number): Scenario {
@@ -39,7 +41,9 @@ function thousandOf(nodes: number): Scenario {
       giveTo(stage, leader.id, 1000);
       while (stage.led(leader.id).length < 1000) stage.run(1);
       stage.run(KNOWN_MS);
-      for (const { id, name } of stage.cluster.nodes) assert.equal(known(stage, id, leader), 1000, `known to ${name}`);
+      for (const { id, name } of stage.cluster.nodes) {
+        assert.equal(known(stage, id, leader), 1000, `known to ${name}`);
+      }
     },
   };
 }

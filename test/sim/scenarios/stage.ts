@@ -1,17 +1,17 @@
-/** A cluster for one scenario. It starts, the scenario causes failures, and then checks the addresses. */
+/**
+ * A cluster for one scenario. It starts, the scenario causes failures, and then checks the
+ * addresses.
+ */
 
 import { strict as assert } from "node:assert";
-
 import type { AddressRow, LeadReason } from "../../../speaker/election/claims/claims-protocol.ts";
-import { PROFILES } from "../../../speaker/election/failure-detector/profiles.ts";
 import type { DetectionProfile } from "../../../speaker/election/failure-detector/failure-detector-protocol.ts";
+import { PROFILES } from "../../../speaker/election/failure-detector/profiles.ts";
 import type { Instant } from "../../../speaker/machine.ts";
 import { allCheckers } from "../checkers/all.ts";
-import { Cluster } from "../cluster.ts";
-import type { ClusterOptions, MachineFactory } from "../cluster.ts";
+import { Cluster, type ClusterOptions, type MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
-import { nodeName } from "../events.ts";
-import type { NodeId, SimEvent } from "../events.ts";
+import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import { machines } from "../machines.ts";
 import { START_UP_MS } from "../schedule.ts";
 
@@ -27,7 +27,9 @@ export interface Move {
   readonly reason: LeadReason;
 }
 
-export interface StageOptions extends Partial<Pick<ClusterOptions, "failback" | "offAtStart" | "isBare" | "keys" | "startWithinMs">> {
+export interface StageOptions extends Partial<
+  Pick<ClusterOptions, "failback" | "offAtStart" | "isBare" | "keys" | "startWithinMs">
+> {
   readonly seed: number;
   readonly nodes: number;
   /** Groups with one address each. Every node is a candidate for all of them. */
@@ -44,11 +46,28 @@ export class Stage {
   readonly events: SimEvent[] = [];
   readonly #lastOwner = new Map<string, NodeId>();
 
-  constructor({ seed, nodes, groups = 12, profile = "default", machine = machines["agreement"], startUpMs = START_UP_MS, ...others }: StageOptions) {
+  constructor({
+    seed,
+    nodes,
+    groups = 12,
+    profile = "default",
+    machine = machines["agreement"],
+    startUpMs = START_UP_MS,
+    ...others
+  }: StageOptions) {
     assert.ok(machine !== undefined);
-    this.cluster = new Cluster({ seed, nodes, profile: PROFILES[profile], machine, checkers: Object.values(allCheckers(others.keys)), ...others });
+    this.cluster = new Cluster({
+      seed,
+      nodes,
+      profile: PROFILES[profile],
+      machine,
+      checkers: Object.values(allCheckers(others.keys)),
+      ...others,
+    });
     this.cluster.onEvent = (event) => this.#note(event);
-    for (let index = 0; index < groups; index++) for (const row of groupRows(index, this.everyone())) this.cluster.api.upsert(row, 0);
+    for (let index = 0; index < groups; index++) {
+      for (const row of groupRows(index, this.everyone())) this.cluster.api.upsert(row, 0);
+    }
     const begun = this.cluster.fault("rows", "the cluster starts");
     this.cluster.at(STARTED_MS, begun);
     this.cluster.run(startUpMs);
@@ -75,7 +94,10 @@ export class Stage {
   /** The only node that clients get. */
   leader(address: string): NodeId {
     const [leader, ...more] = this.leaders(address);
-    assert.ok(leader !== undefined && more.length === 0, `${address} has leaders [${[leader, ...more].join(", ")}] at ${this.cluster.now.toFixed(0)} ms`);
+    assert.ok(
+      leader !== undefined && more.length === 0,
+      `${address} has leaders [${[leader, ...more].join(", ")}] at ${this.cluster.now.toFixed(0)} ms`,
+    );
     return leader;
   }
 
@@ -104,11 +126,19 @@ export class Stage {
     assert.deepEqual(this.movesSince(since).map(describeMove), [], "nothing moves");
   }
 
-  /** Waits until each address has one leader that answers. Returns the time that it took. The time is limited. */
+  /**
+   * Waits until each address has one leader that answers. Returns the time that it took. The time
+   * is limited.
+   */
   untilLed(mostMs: number): number {
     const begin = this.cluster.now;
     while (!this.addresses().every((address) => this.leaders(address).length === 1)) {
-      assert.ok(this.cluster.now - begin < mostMs, `not every address has one leader after ${mostMs} ms: ${this.addresses().filter((address) => this.leaders(address).length !== 1).join(", ")}`);
+      assert.ok(
+        this.cluster.now - begin < mostMs,
+        `not every address has one leader after ${mostMs} ms: ${this.addresses()
+          .filter((address) => this.leaders(address).length !== 1)
+          .join(", ")}`,
+      );
       this.cluster.run(5);
     }
     return this.cluster.now - begin;
@@ -117,14 +147,23 @@ export class Stage {
   #note(event: SimEvent): void {
     this.events.push(event);
     if (event.kind === "lost" && event.node === this.#lastOwner.get(event.address)) {
-      // If two nodes announced the address, it stays with the other one, even if that one began first.
+      // If two nodes announced the address, it stays with the other one, even if that one began
+      // first.
       const [other] = this.cluster.leaders(event.address);
       if (other !== undefined) this.#lastOwner.set(event.address, other);
     }
     if (event.kind !== "leads" || !event.taken) return;
     const from = this.#lastOwner.get(event.address);
     this.#lastOwner.set(event.address, event.node);
-    if (from !== event.node) this.moves.push({ at: event.at, address: event.address, from, to: event.node, reason: event.reason });
+    if (from !== event.node) {
+      this.moves.push({
+        at: event.at,
+        address: event.address,
+        from,
+        to: event.node,
+        reason: event.reason,
+      });
+    }
   }
 }
 
@@ -132,7 +171,11 @@ export function describeMove({ at, address, from, to, reason }: Move): string {
   return `${at.toFixed(0)} ms: ${address} ${from === undefined ? "nobody" : nodeName(from)} -> ${nodeName(to)} (${reason})`;
 }
 
-/** A test: a sentence, and the function that runs with each of a few seeds. @throws Violation, AssertionError when it fails */
+/**
+ * A test: a sentence, and the function that runs with each of a few seeds.
+ *
+ * @throws Violation, AssertionError when it fails
+ */
 export interface Scenario {
   /** The expected behavior, as a sentence. */
   readonly name: string;

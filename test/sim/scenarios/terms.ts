@@ -1,10 +1,8 @@
 /** Terms, splits, and flapping links: which claim wins when two sides are connected again? */
 
 import { strict as assert } from "node:assert";
-
 import * as faults from "../faults.ts";
-import { Stage, describeMove } from "./stage.ts";
-import type { Scenario } from "./stage.ts";
+import { describeMove, type Scenario, Stage } from "./stage.ts";
 
 const fullRestart: Scenario = {
   name: "terms continue after a full restart, and a forgotten survivor takes nothing",
@@ -13,11 +11,18 @@ const fullRestart: Scenario = {
     const survivor = stage.aLeader();
     const end = faults.unplug(stage.cluster, survivor, { uplink: true, kind: "partition" });
     stage.run(3000);
-    for (const { id } of stage.cluster.nodes) if (id !== survivor) faults.restart(stage.cluster, id, 500);
+    for (const { id } of stage.cluster.nodes) {
+      if (id !== survivor) faults.restart(stage.cluster, id, 500);
+    }
     // In the first minute, leaders share with speakers that start.
     stage.run(62_000);
-    const before = stage.addresses().map((address) => stage.leaders(address).filter((node) => node !== survivor)[0]);
-    assert.ok(before.every((leader) => leader !== undefined), "the others own everything by themselves");
+    const before = stage
+      .addresses()
+      .map((address) => stage.leaders(address).filter((node) => node !== survivor)[0]);
+    assert.ok(
+      before.every((leader) => leader !== undefined),
+      "the others own everything by themselves",
+    );
     end();
     stage.run(4000);
     const after = stage.addresses().map((address) => stage.leader(address));
@@ -33,7 +38,10 @@ const split: Scenario = {
     const end = faults.partition(stage.cluster, [0, 1, 2, 3, 4, gateway], [5, 6, 7, 8, 9, client]);
     // Longer than memberlist sends gossip to failed members.
     stage.run(40_000);
-    assert.ok(stage.addresses().every((address) => stage.leaders(address).length === 2), "each side serves its own segment");
+    assert.ok(
+      stage.addresses().every((address) => stage.leaders(address).length === 2),
+      "each side serves its own segment",
+    );
     end();
     stage.untilLed(2000);
     const healed = stage.cluster.now;
@@ -57,7 +65,10 @@ const flap: Scenario = {
       const moves = stage.movesSince(begin);
       assert.deepEqual(moves.filter(({ address }) => !mine.has(address)).map(describeMove), []);
       assert.equal(moves.length, mine.size, moves.map(describeMove).join("; "));
-      assert.ok(stage.addresses().every((address) => !mine.has(address) || stage.leader(address) !== node), "it does not get them back");
+      assert.ok(
+        stage.addresses().every((address) => !mine.has(address) || stage.leader(address) !== node),
+        "it does not get them back",
+      );
     }
   },
 };
@@ -73,7 +84,12 @@ export const cutOff: Scenario = {
     assert.equal(stage.led(node).length, before.size, "it serves its side");
     end();
     stage.run(5000);
-    for (const [address, leader] of stage.map()) assert.ok(before.get(address) === node ? leader !== node : leader === before.get(address), `${address} is with ${leader}`);
+    for (const [address, leader] of stage.map()) {
+      assert.ok(
+        before.get(address) === node ? leader !== node : leader === before.get(address),
+        `${address} is with ${leader}`,
+      );
+    }
   },
 };
 
@@ -113,4 +129,11 @@ const twoMembers: Scenario = {
   },
 };
 
-export const termScenarios: readonly Scenario[] = [fullRestart, split, flap, cutOff, daysApart, twoMembers];
+export const termScenarios: readonly Scenario[] = [
+  fullRestart,
+  split,
+  flap,
+  cutOff,
+  daysApart,
+  twoMembers,
+];

@@ -1,18 +1,16 @@
 /**
- * The network decides who leads an address. In these scenarios, speakers can't talk to each other although clients reach all of
- * their nodes, or another machine has an address of the pool.
+ * The network decides who leads an address. In these scenarios, speakers can't talk to each other
+ * although clients reach all of their nodes, or another machine has an address of the pool.
  */
 import { strict as assert } from "node:assert";
-
+import type { ElectionOutput } from "../../../speaker/election/election-protocol.ts";
 import { Election } from "../../../speaker/election/election.ts";
 import type { MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
-import type { ElectionOutput } from "../../../speaker/election/election-protocol.ts";
 import { type ElectionMachine, SECOND } from "../node.ts";
-import { Stage } from "./stage.ts";
-import type { Scenario } from "./stage.ts";
+import { type Scenario, Stage } from "./stage.ts";
 
 /** Time for which two nodes may answer, because a claim and an announcement travel. */
 const BOTH_MS = 60;
@@ -26,7 +24,10 @@ function withOneAnswer(stage: Stage, ms: number, stepMs = 20): void {
       const told = stage.cluster.told(address);
       if (told.size < 2) since.delete(address);
       else since.set(address, since.get(address) ?? at);
-      assert.ok(at - (since.get(address) ?? at) <= BOTH_MS, `clients get nodes ${[...told].join(" and ")} for ${address}`);
+      assert.ok(
+        at - (since.get(address) ?? at) <= BOTH_MS,
+        `clients get nodes ${[...told].join(" and ")} for ${address}`,
+      );
     }
   }
 }
@@ -41,7 +42,13 @@ const closedAtStart: Scenario = {
   run(seed, machine) {
     for (const nodes of [2, 5]) {
       const last = nodes - 1;
-      const stage = new Stage({ seed, nodes, groups: 20, offAtStart: [last], ...(machine && { machine }) });
+      const stage = new Stage({
+        seed,
+        nodes,
+        groups: 20,
+        offAtStart: [last],
+        ...(machine && { machine }),
+      });
       const [before, begin] = [stage.map(), stage.cluster.now];
       stage.cluster.network.firewalled.add(last);
       stage.cluster.fault("partition", "the port of one node is closed");
@@ -49,10 +56,20 @@ const closedAtStart: Scenario = {
       withOneAnswer(stage, 30_000);
       assert.deepEqual(movedFrom(stage, before), []);
       stage.expectNoMoves(begin);
-      for (let index = 500; index < 510; index++) for (const row of groupRows(index, stage.everyone())) stage.cluster.api.upsert(row, stage.cluster.now);
+      for (let index = 500; index < 510; index++) {
+        for (const row of groupRows(index, stage.everyone())) {
+          stage.cluster.api.upsert(row, stage.cluster.now);
+        }
+      }
       withOneAnswer(stage, 5_000);
       stage.untilLed(1);
-      assert.deepEqual(stage.events.filter((event) => event.kind === "inUse" && event.mac !== undefined && event.by === undefined), [], "no node looks like a foreign machine");
+      assert.deepEqual(
+        stage.events.filter(
+          (event) => event.kind === "inUse" && event.mac !== undefined && event.by === undefined,
+        ),
+        [],
+        "no node looks like a foreign machine",
+      );
     }
   },
 };
@@ -78,8 +95,15 @@ const otherKey: Scenario = {
   name: "with a new key, a rolling restart gives no address two leaders",
   run(seed) {
     let key = 1;
-    const machine: MachineFactory = (options, random, wallMs) => new Election({ ...options, keys: [new Uint8Array(32).fill(key)] }, random, wallMs);
-    const stage = new Stage({ seed, nodes: 5, groups: 20, machine, keys: [new Uint8Array(32).fill(key)] });
+    const machine: MachineFactory = (options, random, wallMs) =>
+      new Election({ ...options, keys: [new Uint8Array(32).fill(key)] }, random, wallMs);
+    const stage = new Stage({
+      seed,
+      nodes: 5,
+      groups: 20,
+      machine,
+      keys: [new Uint8Array(32).fill(key)],
+    });
     stage.cluster.fault("partition", "speakers have different keys");
     key = 2;
     for (const { id } of stage.cluster.nodes) {
@@ -95,12 +119,21 @@ function nextVersion(machine: ElectionMachine): ElectionMachine {
   const change = (bytes: Uint8Array): Uint8Array[] => {
     const text = Buffer.from(bytes).toString("latin1");
     if (!text.includes('{"reads":1,')) return [bytes];
-    const changed = text.replace('{"reads":1,', '{"reads":2,"color":{"deep":[1]},').replace('"state":"claim"', '"state":"claim","weight":3');
+    const changed = text
+      .replace('{"reads":1,', '{"reads":2,"color":{"deep":[1]},')
+      .replace('"state":"claim"', '"state":"claim","weight":3');
     const unknown = changed.replace(/"body":.*/s, '"body":{"kind":"song","text":"la"}}');
     return [changed, unknown].map((each) => Buffer.from(each, "latin1"));
   };
   return {
-    handle: (input, now) => machine.handle(input, now).flatMap((output): ElectionOutput[] => (output.kind === "datagram" ? change(output.bytes).map((bytes) => ({ ...output, bytes })) : [output])),
+    handle: (input, now) =>
+      machine
+        .handle(input, now)
+        .flatMap((output): ElectionOutput[] =>
+          output.kind === "datagram"
+            ? change(output.bytes).map((bytes) => ({ ...output, bytes }))
+            : [output],
+        ),
     nextTimeout: () => machine.nextTimeout(),
     proxyMac: (address, index) => machine.proxyMac?.(address, index),
   };
@@ -110,7 +143,8 @@ const twoVersions: Scenario = {
   name: "an upgrade to a version with new fields and messages moves nothing",
   run(seed) {
     let isNext = false;
-    const machine: MachineFactory = (...args) => (isNext ? nextVersion(new Election(...args)) : new Election(...args));
+    const machine: MachineFactory = (...args) =>
+      isNext ? nextVersion(new Election(...args)) : new Election(...args);
     const stage = new Stage({ seed, nodes: 4, groups: 20, machine });
     const begin = stage.cluster.now;
     isNext = true;
@@ -157,9 +191,25 @@ const newAddress: Scenario = {
     withOneAnswer(stage, 10_000);
     changed();
     stage.expectNoMoves(begin);
-    for (const [address, node] of stage.map()) if (node !== 2) stage.cluster.api.upsert({ address, group: address, interfaces: "all", candidates: [{ node: stage.cluster.node(2).name, score: 0 }] }, stage.cluster.now);
+    for (const [address, node] of stage.map()) {
+      if (node !== 2) {
+        stage.cluster.api.upsert(
+          {
+            address,
+            group: address,
+            interfaces: "all",
+            candidates: [{ node: stage.cluster.node(2).name, score: 0 }],
+          },
+          stage.cluster.now,
+        );
+      }
+    }
     stage.run(5_000);
-    assert.deepEqual(new Set(stage.map().values()), new Set([2]), "the others hand addresses over to it");
+    assert.deepEqual(
+      new Set(stage.map().values()),
+      new Set([2]),
+      "the others hand addresses over to it",
+    );
   },
 };
 
@@ -168,21 +218,45 @@ const twoClusters: Scenario = {
   run(seed) {
     const isFirst = (node: string): boolean => node < nodeName(3);
     const machine: MachineFactory = (options, random, wallMs) => {
-      const agreement = new Election({ ...options, keys: [new Uint8Array(32).fill(isFirst(options.node) ? 1 : 2)] }, random, wallMs);
-      const ofCluster = <T extends { readonly node: string }>(all: readonly T[]): T[] => all.filter(({ node }) => isFirst(node) === isFirst(options.node));
+      const agreement = new Election(
+        { ...options, keys: [new Uint8Array(32).fill(isFirst(options.node) ? 1 : 2)] },
+        random,
+        wallMs,
+      );
+      const ofCluster = <T extends { readonly node: string }>(all: readonly T[]): T[] =>
+        all.filter(({ node }) => isFirst(node) === isFirst(options.node));
       return {
-        handle: (input, now) => agreement.handle(input.kind === "peers" ? { ...input, peers: ofCluster(input.peers) } : input.kind === "row" ? { ...input, row: { ...input.row, candidates: ofCluster(input.row.candidates) } } : input, now),
+        handle: (input, now) =>
+          agreement.handle(
+            input.kind === "peers"
+              ? { ...input, peers: ofCluster(input.peers) }
+              : input.kind === "row"
+                ? { ...input, row: { ...input.row, candidates: ofCluster(input.row.candidates) } }
+                : input,
+            now,
+          ),
         nextTimeout: () => agreement.nextTimeout(),
         proxyMac: (address, index) => agreement.proxyMac(address, index),
       };
     };
-    const stage = new Stage({ seed, nodes: 6, groups: 20, machine, keys: [new Uint8Array(32).fill(1)], offAtStart: [3, 4, 5] });
+    const stage = new Stage({
+      seed,
+      nodes: 6,
+      groups: 20,
+      machine,
+      keys: [new Uint8Array(32).fill(1)],
+      offAtStart: [3, 4, 5],
+    });
     const begin = stage.cluster.now;
     stage.cluster.fault("partition", "two clusters");
     for (const node of [3, 4, 5]) stage.cluster.boot(node);
     withOneAnswer(stage, 20_000);
     stage.expectNoMoves(begin);
-    const reported = stage.events.flatMap((event) => (event.kind === "inUse" && event.node >= 3 && event.mac !== undefined && event.by === undefined ? [event.address] : []));
+    const reported = stage.events.flatMap((event) =>
+      event.kind === "inUse" && event.node >= 3 && event.mac !== undefined && event.by === undefined
+        ? [event.address]
+        : [],
+    );
     assert.equal(new Set(reported).size, 20);
   },
 };
@@ -205,7 +279,13 @@ const speakersCutOff: Scenario = {
 const coldAndClosed: Scenario = {
   name: "after a power cut with all ports closed, each address gets one leader",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, groups: 50, startUpMs: 0, ...(machine && { machine }) });
+    const stage = new Stage({
+      seed,
+      nodes: 5,
+      groups: 50,
+      startUpMs: 0,
+      ...(machine && { machine }),
+    });
     for (const { id } of stage.cluster.nodes) stage.cluster.network.firewalled.add(id);
     stage.cluster.fault("partition", "all ports are closed");
     withOneAnswer(stage, 20_000);
@@ -230,8 +310,13 @@ const foreignMachine: Scenario = {
     }
     assert.ok(network.questions - asked < 60, `${network.questions - asked} questions in a minute`);
     // A node ends its report when another one asks for the address instead.
-    const reports = stage.events.filter((event) => event.kind === "inUse" && event.address === row.address && event.mac !== undefined);
-    assert.deepEqual(new Set(reports.map((event) => event.kind === "inUse" && event.mac)), new Set([macOf(client)]));
+    const reports = stage.events.filter(
+      (event) => event.kind === "inUse" && event.address === row.address && event.mac !== undefined,
+    );
+    assert.deepEqual(
+      new Set(reports.map((event) => event.kind === "inUse" && event.mac)),
+      new Set([macOf(client)]),
+    );
     network.foreign.clear();
     stage.untilLed(7_000);
     used();
@@ -244,14 +329,23 @@ const metalLb: Scenario = {
     const stage = new Stage({ seed, nodes: 5, groups: 0, ...(machine && { machine }) });
     const { api, network } = stage.cluster;
     const running = stage.cluster.fault("partition", "MetalLB runs");
-    const rows = Array.from({ length: 20 }, (_, index) => groupRows(index, stage.everyone())).flat();
-    for (const { id } of stage.cluster.nodes) network.foreign.set(id, new Set(rows.filter((_, index) => index % 5 === id).map(({ address }) => address)));
+    const rows = Array.from({ length: 20 }, (_, index) =>
+      groupRows(index, stage.everyone()),
+    ).flat();
+    for (const { id } of stage.cluster.nodes) {
+      network.foreign.set(
+        id,
+        new Set(rows.filter((_, index) => index % 5 === id).map(({ address }) => address)),
+      );
+    }
     for (const row of rows) api.upsert(row, stage.cluster.now);
     withOneAnswer(stage, 1_500);
     network.foreign.clear();
     running();
     withOneAnswer(stage, 10_000);
-    for (const [index, { address }] of rows.entries()) assert.equal(stage.leader(address), index % 5, address);
+    for (const [index, { address }] of rows.entries()) {
+      assert.equal(stage.leader(address), index % 5, address);
+    }
   },
 };
 
@@ -267,7 +361,10 @@ const stranger: Scenario = {
     stage.cluster.perform({ kind: "broadcast", from: client, address, mac: macOf(client) });
     stage.run(10_000);
     stage.expectNoMoves(begin);
-    assert.ok(stage.events.some((event) => event.kind === "inUse" && event.address === address), "it's reported");
+    assert.ok(
+      stage.events.some((event) => event.kind === "inUse" && event.address === address),
+      "it's reported",
+    );
   },
 };
 
@@ -292,10 +389,15 @@ const shortCarrier: Scenario = {
 
 /** Addresses in a second network, to which these nodes have an interface. */
 function addSecondNetwork(stage: Stage, nodes: readonly NodeId[]): void {
-  for (const node of nodes) stage.cluster.node(node).setCarrier(true, stage.cluster.now, SECOND.interface);
+  for (const node of nodes) {
+    stage.cluster.node(node).setCarrier(true, stage.cluster.now, SECOND.interface);
+  }
   for (let last = 100; last < 112; last++) {
     const address = `${SECOND.prefix}${last}`;
-    stage.cluster.api.upsert({ address, group: address, interfaces: "all", candidates: stage.everyone() }, stage.cluster.now);
+    stage.cluster.api.upsert(
+      { address, group: address, interfaces: "all", candidates: stage.everyone() },
+      stage.cluster.now,
+    );
   }
   stage.run(2_000);
 }
@@ -334,4 +436,20 @@ const onlyOneInNetwork: Scenario = {
   },
 };
 
-export const wireScenarios: readonly Scenario[] = [publicInterface, onlyOneInNetwork, closedAtStart, closedLater, otherKey, twoVersions, addressLost, newAddress, twoClusters, speakersCutOff, coldAndClosed, foreignMachine, metalLb, stranger, shortCarrier];
+export const wireScenarios: readonly Scenario[] = [
+  publicInterface,
+  onlyOneInNetwork,
+  closedAtStart,
+  closedLater,
+  otherKey,
+  twoVersions,
+  addressLost,
+  newAddress,
+  twoClusters,
+  speakersCutOff,
+  coldAndClosed,
+  foreignMachine,
+  metalLb,
+  stranger,
+  shortCarrier,
+];
