@@ -6,9 +6,9 @@
 import { formerPool, readServiceAnnotations } from "../lib/config/annotations.ts";
 import type { Labels } from "../lib/config/config.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
-import { type EventBody, type EventRecorder, referenceTo } from "../lib/kube/event-recorder.ts";
-import { type Change, type Informer, keyOf } from "../lib/kube/informer.ts";
-import { type Service, services } from "../lib/kube/objects.ts";
+import { type EventRecorder, referenceTo } from "../lib/kube/event-recorder.ts";
+import { type Change, type Informer } from "../lib/kube/informer.ts";
+import { type EventBody, keyOf, type Service, services } from "../lib/kube/objects.ts";
 import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../lib/runtime/clock.ts";

@@ -12,9 +12,7 @@ import {
   unknownAnnotation,
 } from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
-import type { EventBody } from "../../lib/kube/event-recorder.ts";
-import { keyOf } from "../../lib/kube/informer.ts";
-import type { Service } from "../../lib/kube/objects.ts";
+import { type EventBody, keyOf, type Service } from "../../lib/kube/objects.ts";
 import {
   formatIpAddress,
   includesAddress,

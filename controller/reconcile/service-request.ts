@@ -5,8 +5,7 @@ import {
   readServiceAnnotations,
 } from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
-import { keyOf } from "../../lib/kube/informer.ts";
-import type { Service } from "../../lib/kube/objects.ts";
+import { keyOf, type Service } from "../../lib/kube/objects.ts";
 import { type IpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";

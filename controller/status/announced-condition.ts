@@ -3,8 +3,7 @@
  * docs/reference/conditions-and-events.md lists all reasons.
  */
 import { isOnPurpose, type Reachability } from "../../lib/diagnosis/reachability.ts";
-import type { EventBody } from "../../lib/kube/event-recorder.ts";
-import type { Condition, Service } from "../../lib/kube/objects.ts";
+import type { Condition, EventBody, Service } from "../../lib/kube/objects.ts";
 import {
   ANNOUNCED,
   clipMessage,

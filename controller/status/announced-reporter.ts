@@ -14,7 +14,7 @@ import {
 } from "../../lib/diagnosis/speaker-statuses.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
-import { type Change, Informer, keyOf } from "../../lib/kube/informer.ts";
+import { type Change, Informer } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import {
   bgpAdvertisements,
@@ -22,6 +22,7 @@ import {
   type CustomResource,
   type EndpointSlice,
   endpointSlices,
+  keyOf,
   type KubeObject,
   l2Advertisements,
   type Node,

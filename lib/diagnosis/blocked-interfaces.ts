@@ -4,7 +4,8 @@
  */
 import { advertisementsFor } from "../placement/eligibility.ts";
 import { type ClusterView, type ServiceEntry, subjectKey } from "./cluster-view.ts";
-import { type Explanation, poolOfService } from "./reachability.ts";
+import { type Explanation } from "./explanation.ts";
+import { poolOfService } from "./reachability.ts";
 import { listOf } from "./wording.ts";
 
 export function explainInterfaces(

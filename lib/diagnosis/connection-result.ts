@@ -4,7 +4,7 @@
  * clients but not nodes.
  */
 import type { ServiceInfo } from "../placement/eligibility.ts";
-import type { Explanation } from "./reachability.ts";
+import type { Explanation } from "./explanation.ts";
 import type { LeaderStatus, ConnectionTestStatus } from "./speaker-statuses.ts";
 import { listOf } from "./wording.ts";
 

@@ -8,7 +8,7 @@ import {
   type Serving,
 } from "../placement/eligibility.ts";
 import { nextHopKey } from "../placement/next-hops.ts";
-import type { Explanation, UnreachableReason } from "./reachability.ts";
+import type { Explanation } from "./explanation.ts";
 import type { LeaderStatus } from "./speaker-statuses.ts";
 import { countOf, listOf } from "./wording.ts";
 
@@ -139,7 +139,7 @@ export function explainNextHops(
   { facts, serving, address, pool }: Routed,
   hops: readonly NextHop[],
   config: Config,
-): string | (Explanation & { readonly reason: UnreachableReason }) {
+): string | (Explanation & { readonly reason: "NoNextHop" | "NextHopWithoutPods" }) {
   const able = new Set(
     advertisementsFor(facts, pool, config.l2Advertisements).flatMap(
       ({ nextHops = [] }) => nextHops,

@@ -7,7 +7,7 @@ import {
 } from "../config/annotations.ts";
 import type { Service } from "../kube/objects.ts";
 import type { ClusterInfo } from "./cluster-info.ts";
-import type { Explanation } from "./reachability.ts";
+import type { Explanation } from "./explanation.ts";
 
 const ABOUT_ADDRESS = [
   "AddressNotInPool",

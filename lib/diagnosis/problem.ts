@@ -1,5 +1,5 @@
 /** Something that is wrong, and what to do about it. */
-import type { Explanation } from "./reachability.ts";
+import type { Explanation } from "./explanation.ts";
 
 export interface Problem extends Explanation {
   /** `error`: something doesn't work. `warning`: it works, but won't for long, or not as you asked. */

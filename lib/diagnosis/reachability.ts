@@ -20,6 +20,7 @@ import {
 import { endpointInfo, serviceInfo } from "../placement/object-info.ts";
 import type { ClusterInfo } from "./cluster-info.ts";
 import { type Proof, type TestFailure, verdictOf } from "./connection-result.ts";
+import type { Explanation } from "./explanation.ts";
 import { explainNextHops } from "./next-hops.ts";
 import { describeObstacles, obstacleOf, type ObstacleQuestion } from "./node-obstacles.ts";
 import type { LeaderStatus, RouteStatus } from "./speaker-statuses.ts";
@@ -40,17 +41,6 @@ export type UnreachableReason =
   | "NoSpeaker"
   | "NoBgpSession"
   | "NotAnnouncedYet";
-
-/** What is wrong, in words. */
-export interface Explanation {
-  /** For programs. Stays the same between releases. */
-  readonly reason: string;
-  /** What happened, and why. */
-  readonly message: string;
-  readonly nextStep: string;
-  /** A command that helps. It is safe to run as it is. */
-  readonly command?: string;
-}
 
 /**
  * `reachable`: a connection from another node worked. `announced`: a node announces the address,

@@ -6,8 +6,9 @@ import { explainInterfaces } from "./blocked-interfaces.ts";
 import { addressConflict } from "./checks/network-problems.ts";
 import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "./cluster-view.ts";
 import type { Proof } from "./connection-result.ts";
+import { splitAdvice, type Explanation } from "./explanation.ts";
 import { pendingFix } from "./pending-fix.ts";
-import { type Explanation, poolOfService, reachabilityOf } from "./reachability.ts";
+import { poolOfService, reachabilityOf } from "./reachability.ts";
 import type { LeaderStatus } from "./speaker-statuses.ts";
 
 export interface ServiceReport {
@@ -140,13 +141,6 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
 /** The controller's condition about the address. */
 export function assignmentOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
-}
-
-/** Herald's messages end with a sentence about what to do. */
-export function splitAdvice(message: string): Pick<Explanation, "message" | "nextStep"> {
-  const [, what = message, advice = ""] =
-    /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];
-  return { message: what, nextStep: advice };
 }
 
 function layer2Report({ node, since, reason, mac, interfaces }: LeaderStatus): Layer2Report {

@@ -5,8 +5,8 @@ import type { CustomResource, KubeObject } from "../kube/objects.ts";
  */
 import { clusterNetworkOf, type ClusterNetworks } from "../placement/cluster-networks.ts";
 import type { ClusterReport } from "./cluster-report.ts";
+import { splitAdvice } from "./explanation.ts";
 import type { Problem } from "./problem.ts";
-import { splitAdvice } from "./service-report.ts";
 
 export interface Surroundings {
   /** Herald's resources in other namespaces. */

@@ -4,14 +4,8 @@ import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { FakeKubeClient } from "./client-fake.ts";
 import { KubeError } from "./client.ts";
-import {
-  EventRecorder,
-  maxQueuedEvents,
-  referenceTo,
-  repeatWindowMs,
-  type EventBody,
-} from "./event-recorder.ts";
-import { events, nodes, services } from "./objects.ts";
+import { EventRecorder, maxQueuedEvents, referenceTo, repeatWindowMs } from "./event-recorder.ts";
+import { type EventBody, events, nodes, services } from "./objects.ts";
 
 const assigned: EventBody = {
   type: "Normal",

@@ -6,7 +6,13 @@ import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { KubeError, type KubeClient } from "./client.ts";
-import { events, type CoreEvent, type KubeObject, type ResourceType } from "./objects.ts";
+import {
+  type EventBody,
+  events,
+  type CoreEvent,
+  type KubeObject,
+  type ResourceType,
+} from "./objects.ts";
 
 /** The object that an event is about. */
 export type ObjectReference = CoreEvent["involvedObject"];
@@ -20,14 +26,6 @@ export interface EventRecorderOptions {
   readonly component: string;
   /** `source.host`: the name of the node or pod. */
   readonly host?: string;
-}
-
-export interface EventBody {
-  readonly type: "Normal" | "Warning";
-  /** CamelCase. */
-  readonly reason: string;
-  /** The API takes 1,024 characters; the rest is cut off. */
-  readonly message: string;
 }
 
 /** Events that wait to be written; further ones are dropped. */

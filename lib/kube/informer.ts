@@ -6,7 +6,7 @@ import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { KubeError, type KubeClient, type ListOptions, type WatchEvent } from "./client.ts";
-import type { KubeObject, ResourceType } from "./objects.ts";
+import { keyOf, type KubeObject, type ResourceType } from "./objects.ts";
 import { stripFor } from "./strip.ts";
 
 /**
@@ -314,10 +314,4 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> 
  */
 function needsRelist(failure: unknown): boolean {
   return !(failure instanceof KubeError) || ![0, 429, 502, 503].includes(failure.code);
-}
-
-/** "namespace/name", or "name" for cluster-scoped kinds. */
-export function keyOf(object: KubeObject): string {
-  const { namespace, name } = object.metadata;
-  return namespace === undefined ? name : `${namespace}/${name}`;
 }

@@ -2,8 +2,8 @@
  * Finds the objects of one kind that belong to a Service. The objects are those of the informer's
  * cache, not copies.
  */
-import { type Change, keyOf } from "./informer.ts";
-import type { KubeObject } from "./objects.ts";
+import { type Change } from "./informer.ts";
+import { keyOf, type KubeObject } from "./objects.ts";
 
 export class ObjectsByService<T extends KubeObject> {
   readonly #serviceOf: (object: T) => string | undefined;

@@ -282,3 +282,17 @@ export const serviceL2Statuses = metallb("servicel2statuses", "ServiceL2Status")
 export const serviceBgpStatuses = metallb("servicebgpstatuses", "ServiceBGPStatus");
 export const bgpSessionStates = metallb("bgpsessionstates", "BGPSessionState");
 export const configurationStates = metallb("configurationstates", "ConfigurationState");
+
+/** "namespace/name", or "name" for cluster-scoped kinds. */
+export function keyOf(object: KubeObject): string {
+  const { namespace, name } = object.metadata;
+  return namespace === undefined ? name : `${namespace}/${name}`;
+}
+
+export interface EventBody {
+  readonly type: "Normal" | "Warning";
+  /** CamelCase. */
+  readonly reason: string;
+  /** The API takes 1,024 characters; the rest is cut off. */
+  readonly message: string;
+}

@@ -32,7 +32,7 @@ describe("docs/reference", () => {
 
 describe("the pages that are written by hand", () => {
   const root = join(import.meta.dirname, "../..");
-  const sources = globSync("{controller,explain,speaker,kube}/**/*.ts", {
+  const sources = globSync("{controller,speaker,lib}/**/*.ts", {
     cwd: root,
     exclude: (name) => name.endsWith(".test.ts"),
   })

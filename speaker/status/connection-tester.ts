@@ -9,10 +9,11 @@
 import type { Histogram, Registry } from "prom-client";
 import type { Config } from "../../lib/config/config.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
-import { type Change, type Informer, keyOf } from "../../lib/kube/informer.ts";
+import { type Change, type Informer } from "../../lib/kube/informer.ts";
 import {
   type CustomResource,
   type EndpointSlice,
+  keyOf,
   type Service,
   serviceL2Statuses,
 } from "../../lib/kube/objects.ts";

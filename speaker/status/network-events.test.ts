@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { EventBody } from "../../lib/kube/event-recorder.ts";
+import type { EventBody } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
 

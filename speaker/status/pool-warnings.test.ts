@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseConfig } from "../../lib/config/parse-config.ts";
-import type { EventBody } from "../../lib/kube/event-recorder.ts";
+import type { EventBody } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { SysError } from "../linux/sys-error.ts";

@@ -1,6 +1,6 @@
-import { type EventBody, type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
+import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import type { Informer } from "../../lib/kube/informer.ts";
-import { type Service, services } from "../../lib/kube/objects.ts";
+import { type EventBody, type Service, services } from "../../lib/kube/objects.ts";
 /**
  * The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from
  * them.

@@ -4,9 +4,9 @@
  * Service. A change of a Node or the configuration checks all Services once.
  */
 import type { Config } from "../../lib/config/config.ts";
-import { type Change, type Informer, keyOf } from "../../lib/kube/informer.ts";
+import { type Change, type Informer } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
-import type { EndpointSlice, Node, Service } from "../../lib/kube/objects.ts";
+import { type EndpointSlice, keyOf, type Node, type Service } from "../../lib/kube/objects.ts";
 import type { AddressTable, TableChange } from "../../lib/placement/address-table.ts";
 import {
   Coverage,

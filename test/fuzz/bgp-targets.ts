@@ -3,7 +3,7 @@
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { BgpSession } from "../../speaker/bgp/session.ts";
 import { loadVectors } from "../vectors/load.ts";
-import type { FuzzTarget } from "./targets.ts";
+import type { FuzzTarget } from "./fuzz-target.ts";
 
 /**
  * Most answers to one input: a KEEPALIVE, the routes of two families, their ends, and a

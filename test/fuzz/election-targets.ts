@@ -6,7 +6,7 @@ import { Envelopes } from "../../speaker/election/membership/envelope.ts";
 import type { Body } from "../../speaker/election/membership/message.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
-import type { FuzzTarget } from "./targets.ts";
+import type { FuzzTarget } from "./fuzz-target.ts";
 
 const BOOT = 1_800_000_000_000;
 const LARGE_LIST = 24;

@@ -2,7 +2,7 @@
 
 import { type Random, seededRandom } from "../../lib/runtime/random.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
-import type { FuzzTarget } from "./targets.ts";
+import type { FuzzTarget } from "./fuzz-target.ts";
 
 export interface FuzzResult {
   readonly runs: number;

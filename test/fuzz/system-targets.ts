@@ -25,7 +25,7 @@ import {
 import { ByteWriter } from "../../speaker/wire/byte-writer.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
-import type { FuzzTarget } from "./targets.ts";
+import type { FuzzTarget } from "./fuzz-target.ts";
 
 function check(holds: boolean, what: string): void {
   if (!holds) throw new Error(what);

@@ -20,17 +20,8 @@ import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { loadVectors } from "../vectors/load.ts";
 import { bgpTargets } from "./bgp-targets.ts";
 import { electionTargets } from "./election-targets.ts";
+import type { FuzzTarget } from "./fuzz-target.ts";
 import { systemTargets } from "./system-targets.ts";
-
-export interface FuzzTarget {
-  readonly name: string;
-  /** Valid examples. */
-  readonly seeds: () => readonly Uint8Array[];
-  /** Tries one input. DecodeError means that the input is invalid. Any other error is a bug. */
-  readonly run: (bytes: Uint8Array) => void;
-  /** A target with a bug on purpose. It shows that the fuzzer can find bugs. */
-  readonly isCanary?: boolean;
-}
 
 function arpSeeds(): readonly Uint8Array[] {
   return loadVectors("arp").map(({ bytes }) => bytes);

@@ -4,9 +4,9 @@
  */
 import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
 import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "../cluster-view.ts";
+import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import { poolOfService } from "../reachability.ts";
-import { splitAdvice } from "../service-report.ts";
 import { podsOf } from "../speaker-settings.ts";
 
 /**

@@ -5,10 +5,10 @@ import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
  * pools.
  */
 import { type ClusterView, subjectKey, timeOf } from "../cluster-view.ts";
+import { splitAdvice } from "../explanation.ts";
 import type { PoolReport, PoolUse } from "../pool-report.ts";
 import type { Problem } from "../problem.ts";
 import { createAdvertisement } from "../reachability.ts";
-import { splitAdvice } from "../service-report.ts";
 
 /** The speakers repeat a warning every 5 minutes while it is true (milliseconds). */
 const WARNING_LASTS_MS = 11 * 60_000;

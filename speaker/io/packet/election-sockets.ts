@@ -3,7 +3,7 @@
  * takes outputs of the agreement and returns what the network does as inputs.
  */
 
-import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
+import type { ElectionInput } from "../../election/election-protocol.ts";
 import type { Poller } from "../../linux/poll.ts";
 import type { TcpProbe } from "../../linux/probes/tcp-probe.ts";
 import type { IcmpSocket, IcmpSocketOptions } from "../../linux/sockets/icmp-socket.ts";
@@ -13,7 +13,7 @@ import { SysError } from "../../linux/sys-error.ts";
 import type { Instant } from "../../machine.ts";
 import { LivenessProber } from "./liveness-prober.ts";
 import { NetworkFailures } from "./network-failures.ts";
-import type { ElectionIo } from "./packet-loop-system.ts";
+import type { ElectionIo, ElectionIoOutput } from "./packet-loop-system.ts";
 
 /**
  * The system calls that the sockets need. Tests pass fakes. Every function that opens something
@@ -35,9 +35,6 @@ export interface ElectionSocketsOptions {
   /** Tells our echo replies from those of other programs on this host. 16 bits, preferably random. */
   readonly icmpIdentifier: number;
 }
-
-/** The outputs that this class performs. The driver performs the others. */
-export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;
 
 /**
  * Datagrams read per turn, so that a flood of them doesn't delay ARP. Answering an encrypted ping

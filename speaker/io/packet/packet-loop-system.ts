@@ -2,7 +2,7 @@
 
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
-import type { ElectionInput, Elector } from "../../election/election-protocol.ts";
+import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
 import type { EventFd } from "../../linux/event-fd.ts";
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
 import type { Poller } from "../../linux/poll.ts";
@@ -10,7 +10,6 @@ import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
 import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import type { BfdSockets } from "./bfd-sockets.ts";
-import type { ElectionIoOutput } from "./election-sockets.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
@@ -71,3 +70,6 @@ export interface PacketLoopSystem {
   /** Only with membership. */
   readonly agreement?: ElectionIo | undefined;
 }
+
+/** The outputs that the sockets perform. The driver performs the others. */
+export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;

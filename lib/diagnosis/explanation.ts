@@ -1,0 +1,19 @@
+/** What is wrong, as programs and people read it. */
+
+/** What is wrong, in words. */
+export interface Explanation {
+  /** For programs. Stays the same between releases. */
+  readonly reason: string;
+  /** What happened, and why. */
+  readonly message: string;
+  readonly nextStep: string;
+  /** A command that helps. It is safe to run as it is. */
+  readonly command?: string;
+}
+
+/** Herald's messages end with a sentence about what to do. */
+export function splitAdvice(message: string): Pick<Explanation, "message" | "nextStep"> {
+  const [, what = message, advice = ""] =
+    /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];
+  return { message: what, nextStep: advice };
+}
