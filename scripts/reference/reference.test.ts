@@ -77,7 +77,7 @@ describe("the pages that are written by hand", () => {
       .join("\n");
     const reasons = [
       ...model.matchAll(
-        /\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\("(\w+)"/g,
+        /\breason: (?:ready \? )?"([A-Z]\w+)"(?: : "(\w+)")?|\bunreachable\(\s*"(\w+)"/g,
       ),
     ].flatMap(([, ...names]) => names.filter((name) => name !== undefined));
     expect(reasons).toEqual(
