@@ -87,8 +87,8 @@ try {
       node: "node1",
       excludeInterfaces: [],
       entry: new URL("../speaker/packet-thread.ts", import.meta.url),
-      onFact: (fact) => {
-        if (fact.kind === "leads" && --missing === 0) owned.resolve();
+      onMessage: (message) => {
+        if (message.kind === "leads" && --missing === 0) owned.resolve();
       },
       onExit: (error) => owned.reject(error ?? new Error("the packet thread ended")),
     }),

@@ -40,11 +40,11 @@ export class FakePacketThread {
   silentMs = 0;
   stopped = false;
   readonly #node: string;
-  readonly #onFact: (fact: FromPacketThread) => void;
+  readonly #onMessage: (message: FromPacketThread) => void;
 
-  constructor(node: string, onFact: (fact: FromPacketThread) => void) {
+  constructor(node: string, onMessage: (message: FromPacketThread) => void) {
     this.#node = node;
-    this.#onFact = onFact;
+    this.#onMessage = onMessage;
   }
 
   send(message: ToPacketThread): void {
@@ -56,7 +56,7 @@ export class FakePacketThread {
         gratuitousSent: 5,
       }));
       queueMicrotask(() =>
-        this.#onFact({
+        this.#onMessage({
           kind: "counters",
           addresses,
           dropped: { notOwner: 7 },
@@ -77,7 +77,7 @@ export class FakePacketThread {
       for (const address of [...message.remove, ...message.upsert.map((row) => row.address)]) {
         this.#elect(address);
       }
-      this.#onFact({ kind: "tableApplied" });
+      this.#onMessage({ kind: "tableApplied" });
     });
   }
 
@@ -85,11 +85,11 @@ export class FakePacketThread {
     const row = this.rows.get(address);
     const mine = row !== undefined && rank(row.group, row.candidates)[0] === this.#node;
     if (mine && row.interfaces !== "all" && !row.interfaces.includes("eth0")) {
-      this.#onFact({ kind: "blocked", address, wanted: row.interfaces });
+      this.#onMessage({ kind: "blocked", address, wanted: row.interfaces });
     } else if (mine && !this.led.has(address)) {
       this.led.add(address);
       const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
-      this.#onFact({
+      this.#onMessage({
         kind: "leads",
         address,
         sinceUnixMs: Date.UTC(2026, 0, 1),
@@ -97,7 +97,7 @@ export class FakePacketThread {
         interfaces,
       });
     } else if (!mine && this.led.delete(address)) {
-      this.#onFact({
+      this.#onMessage({
         kind: "lost",
         address,
         reason: row === undefined ? "Removed" : "NotFirstInRank",
@@ -105,9 +105,9 @@ export class FakePacketThread {
     }
   }
 
-  /** Sends the main thread a fact that the test chooses. */
-  tell(fact: FromPacketThread): void {
-    this.#onFact(fact);
+  /** Sends the main thread a message that the test chooses. */
+  tell(message: FromPacketThread): void {
+    this.#onMessage(message);
   }
 
   lastTurnAgoMs(): number {
@@ -221,8 +221,8 @@ export class Cluster {
         // The threads report no networks, so there are no tests.
         openTestSockets: () => [new FakeSegment().open(), new FakeSegment().open()],
         listeners: [],
-        startPacketThread: (onFact) => {
-          const thread = new FakePacketThread(node, onFact);
+        startPacketThread: (onMessage) => {
+          const thread = new FakePacketThread(node, onMessage);
           this.threads.set(node, thread);
           return thread;
         },

@@ -9,8 +9,8 @@ import {
   services,
 } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace, setPool } from "./cluster-fake.ts";
-import { stuckThreadMs } from "./speaker.ts";
-import { LOOK_MS } from "./status/pool-warnings.ts";
+import { STUCK_THREAD_MS } from "./speaker.ts";
+import { CHECK_INTERVAL_MS } from "./status/pool-warnings.ts";
 
 let cluster = new Cluster();
 async function started(): Promise<Cluster> {
@@ -350,10 +350,10 @@ describe("Speaker", () => {
     setPool(api, ["172.20.255.200-172.20.255.250", "172.20.0.0/24"]);
     await clock.advance(3_000);
     expect(warnings()).toEqual([1]);
-    await clock.advance(2 * LOOK_MS);
+    await clock.advance(2 * CHECK_INTERVAL_MS);
     expect(warnings()).toEqual([3]);
     setPool(api, ["172.20.255.200-172.20.255.250"]);
-    await clock.advance(2 * LOOK_MS);
+    await clock.advance(2 * CHECK_INTERVAL_MS);
     expect(warnings()).toEqual([3]);
   });
 
@@ -361,21 +361,21 @@ describe("Speaker", () => {
     const { api, clock } = await started();
     const thread = cluster.threads.get(cluster.theLeader("172.20.255.200"));
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:77", usable: true }];
-    const fact = {
+    const leads = {
       kind: "leads",
       address: "172.20.255.200",
       reason: "InterfacesChanged",
       interfaces,
     } as const;
-    thread?.tell({ ...fact, sinceUnixMs: Date.UTC(2026, 0, 1) });
+    thread?.tell({ ...leads, sinceUnixMs: Date.UTC(2026, 0, 1) });
     await clock.advance(3_000);
     expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
       reason: "FirstInRank",
       since: "2026-01-01T00:00:00Z",
       mac: "02:00:00:00:00:77",
     });
-    thread?.tell({ kind: "lost", address: fact.address, reason: "NoUsableInterface" });
-    thread?.tell({ ...fact, sinceUnixMs: Date.UTC(2026, 0, 2) });
+    thread?.tell({ kind: "lost", address: leads.address, reason: "NoUsableInterface" });
+    thread?.tell({ ...leads, sinceUnixMs: Date.UTC(2026, 0, 2) });
     await clock.advance(3_000);
     expect(api.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
       reason: "InterfacesChanged",
@@ -396,7 +396,7 @@ describe("Speaker", () => {
     await started();
     const thread = cluster.threads.get("node1");
     expect(cluster.speakers.get("node1")?.liveness()).toBeUndefined();
-    if (thread !== undefined) thread.silentMs = stuckThreadMs + 1;
+    if (thread !== undefined) thread.silentMs = STUCK_THREAD_MS + 1;
     expect(cluster.speakers.get("node1")?.liveness()).toMatch(/packet thread/);
   });
 

@@ -56,20 +56,20 @@ import { TableReconciler } from "./table/table-reconciler.ts";
  * A packet thread that is silent for longer counts as stuck, and the process should be restarted
  * (milliseconds).
  */
-export const stuckThreadMs = 5_000;
+export const STUCK_THREAD_MS = 5_000;
 /** How often to look for this speaker's Pod, and how long to wait in between (milliseconds). */
-const podAttempts = 3;
-const podRetryMs = 500;
+const POD_ATTEMPTS = 3;
+const POD_RETRY_MS = 500;
 /**
  * Longest wait for the ServiceL2Statuses after all else is known (milliseconds). During a
  * migration, they say which nodes MetalLB has chosen.
  */
-const leadersWithinMs = 15_000;
+const LEADERS_WITHIN_MS = 15_000;
 /**
  * For this long after a failed liveness probe, a request to stop counts as a restart by that probe
  * (milliseconds).
  */
-const livenessBlamedMs = 120_000;
+const LIVENESS_RESTART_MS = 120_000;
 
 export interface SpeakerOptions {
   readonly node: string;
@@ -102,14 +102,16 @@ export interface SpeakerOptions {
   /** For BGP. The packet thread has its own. */
   readonly forwarding: ForwardingWait;
   readonly openTestSockets: TestSystem["openTestSockets"];
-  readonly startPacketThread: (onFact: (fact: FromPacketThread) => void) => PacketThreadHandle;
+  readonly startPacketThread: (
+    onMessage: (message: FromPacketThread) => void,
+  ) => PacketThreadHandle;
   /** Other parts that need the facts of the packet thread. */
-  readonly listeners: readonly FactListener[];
+  readonly listeners: readonly ThreadListener[];
 }
 
 /** A part that takes the facts of the packet thread, and picks those that concern it. */
-interface FactListener {
-  take(fact: FromPacketThread): void;
+interface ThreadListener {
+  take(message: FromPacketThread): void;
 }
 
 /** A part that watches something from `start` to `stop`. */
@@ -150,9 +152,9 @@ export class Speaker {
     const common = { client, clock, random, log };
     const own = { ...common, namespace };
 
-    const listeners: FactListener[] = [];
-    const thread = options.startPacketThread((fact) => {
-      for (const listener of listeners) listener.take(fact);
+    const listeners: ThreadListener[] = [];
+    const thread = options.startPacketThread((message) => {
+      for (const listener of listeners) listener.take(message);
     });
     const informers = {
       services: new Informer({ ...common, type: services, transform: stripServiceForSpeaker }),
@@ -228,7 +230,7 @@ export class Speaker {
       services: informers.services,
       nodeOfMetalLb: (service) => leaderStatuses.nodeOfMetalLb(service),
       send: (message) => thread.send(message),
-      onJudged: (keys) => (announced.review(keys), bgp.changed()),
+      onReconciled: (keys) => (announced.review(keys), bgp.changed()),
     });
     const configReconciler = new ConfigReconciler({
       clock,
@@ -276,7 +278,7 @@ export class Speaker {
         ...bgp.announcedAddresses(),
       ],
       layer2Addresses: () => table.rows().length,
-      counters: () => counters.ask(),
+      counters: () => counters.fetch(),
       lastTurnAgoMs: () => thread.lastTurnAgoMs(),
     });
 
@@ -304,7 +306,7 @@ export class Speaker {
       counters,
       bgp,
       frozenNodes,
-      { take: (fact) => this.#take(fact) },
+      { take: (message) => this.#take(message) },
       ...options.listeners,
     );
 
@@ -346,10 +348,10 @@ export class Speaker {
     // Older custom resource definitions of MetalLB lack this kind. Clients don't need it.
     await Promise.race([
       this.#leaders.whenSynced(),
-      sleep(this.#options.clock, leadersWithinMs, this.#abort.signal),
+      sleep(this.#options.clock, LEADERS_WITHIN_MS, this.#abort.signal),
     ]);
     if (this.#abort.signal.aborted) return;
-    this.#configReconciler.judge();
+    this.#configReconciler.reconcile();
     this.#tableReconciler.start();
     void this.#startWriting();
     void this.#bgp.start(() => this.#tableReconciler.view());
@@ -358,8 +360,8 @@ export class Speaker {
   /** For /healthz: the problem, or undefined. */
   liveness(): string | undefined {
     const ago = this.#thread.lastTurnAgoMs();
-    if (ago > stuckThreadMs) this.#unhealthyAt = this.#options.clock.now();
-    return ago > stuckThreadMs
+    if (ago > STUCK_THREAD_MS) this.#unhealthyAt = this.#options.clock.now();
+    return ago > STUCK_THREAD_MS
       ? `the packet thread has been silent for ${Math.round(ago)} ms`
       : undefined;
   }
@@ -406,13 +408,13 @@ export class Speaker {
    */
   async #handsOver(): Promise<boolean> {
     const { client, clock, namespace, podName } = this.#options;
-    if (clock.now() - this.#unhealthyAt < livenessBlamedMs) return false;
+    if (clock.now() - this.#unhealthyAt < LIVENESS_RESTART_MS) return false;
     if (podName === undefined) return true;
     // The API server can be too slow to answer in time.
     if (this.#speakerPods?.isDeleted(podName) === true) return false;
     const pod = await Promise.race([
       client.get(pods, { namespace, name: podName }).catch(() => undefined),
-      sleep(clock, STOP_STEPS_MS.look),
+      sleep(clock, STOP_STEPS_MS.podLookup),
     ]);
     return pod?.metadata.deletionTimestamp === undefined;
   }
@@ -431,17 +433,17 @@ export class Speaker {
    */
   async #startWriting(): Promise<void> {
     const { podName, clock, log, namespace } = this.#options;
-    for (let attempt = 1; attempt <= podAttempts; attempt += 1) {
+    for (let attempt = 1; attempt <= POD_ATTEMPTS; attempt += 1) {
       const problem = podName === undefined ? undefined : await this.#findOwner(podName);
       if (problem === undefined) break;
-      if (attempt === podAttempts) {
+      if (attempt === POD_ATTEMPTS) {
         log.warn("ownPodNotFound", {
           msg: "Couldn't read this pod, so its status objects will stay when Herald is uninstalled",
           key: `${namespace}/${podName}`,
           reason: problem,
         });
       } else {
-        await sleep(clock, podRetryMs, this.#abort.signal);
+        await sleep(clock, POD_RETRY_MS, this.#abort.signal);
       }
     }
     if (this.#abort.signal.aborted) return;

@@ -5,7 +5,7 @@
  */
 export const STOP_STEPS_MS = {
   /** The API server says whether another speaker follows on this node. */
-  look: 1_000,
+  podLookup: 1_000,
   /** BFD outlasts the BGP connections, so that a router notices first that they were closed. */
   bfd: 100,
   /** The packet thread hands over its addresses and leaves. */

@@ -50,7 +50,7 @@ function answerTo(
 }
 
 describe("NDP responder", () => {
-  test("answers from the address itself, with the interface's own MAC, to the asker alone", () => {
+  test("answers from the address itself, with the interface's own MAC, to the requester alone", () => {
     expect(handle(plain)).toMatchObject({ address: VIP });
     expect(answerTo({})).toEqual({
       kind: "advertisement",
@@ -78,7 +78,7 @@ describe("NDP responder", () => {
     expect(answerTo(probe)).toMatchObject({ ...expected, linkLayerAddress: OWN });
   });
 
-  test("answers a question sent to it alone, as a neighbor's kernel asks whether it is still there", () => {
+  test("answers a unicast solicitation (neighbor unreachability detection)", () => {
     expect(
       answerTo({
         ethernetDestination: OWN,
@@ -89,7 +89,7 @@ describe("NDP responder", () => {
   });
 
   test.each([
-    ["the MAC that the asker names", NAMED, NAMED],
+    ["the MAC that the requester names", NAMED, NAMED],
     ["the frame's sender when that is a group's", parseMacAddress("33:33:00:00:00:01"), ASKER],
     ["the frame's sender if that address isn't valid", ZERO_MAC, ASKER],
   ])("answers to %s", (_name, named, expected) => {
@@ -155,7 +155,7 @@ describe("NDP responder", () => {
     });
   });
 
-  test("names the other node that it stands in for, without replacing what that node said", () => {
+  test("as a proxy responder, answers with the leader's MAC and without Override", () => {
     expect(answerTo({}, { macFor: () => OTHER_OWN })).toMatchObject({
       ethernetSource: OWN,
       override: false,

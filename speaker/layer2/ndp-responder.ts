@@ -46,12 +46,12 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
   if (answered === undefined) return { kind: "dropped", reason: "notOwner" };
   if (source.value === target.value) return { kind: "dropped", reason: "announcement", address };
   if (answered === "elsewhere") return { kind: "dropped", reason: "notOnInterface", address };
-  const asker = macOfAsker(solicitation);
-  if (asker === undefined) return { kind: "dropped", reason: "malformed", address };
+  const requester = macOfRequester(solicitation);
+  if (requester === undefined) return { kind: "dropped", reason: "malformed", address };
   const isProbe = source.value === 0n;
   const advertisement = encodeNeighborMessage({
     kind: "advertisement",
-    ethernetDestination: isProbe ? multicastMac(ALL_NODES) : asker,
+    ethernetDestination: isProbe ? multicastMac(ALL_NODES) : requester,
     ethernetSource: mac,
     source: target,
     destination: isProbe ? ALL_NODES : source,
@@ -66,14 +66,14 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
 }
 
 /** The sender's MAC from the message, or from the frame. Undefined if neither belongs to one host. */
-function macOfAsker({
+function macOfRequester({
   linkLayerAddress,
   ethernetSource,
 }: NeighborSolicitation): MacAddress | undefined {
-  return [linkLayerAddress, ethernetSource].find((mac) => mac !== undefined && isStation(mac));
+  return [linkLayerAddress, ethernetSource].find((mac) => mac !== undefined && isUnicastMac(mac));
 }
 
 /** Whether the address belongs to one host, so it's neither multicast nor unknown. */
-export function isStation(mac: MacAddress): boolean {
+export function isUnicastMac(mac: MacAddress): boolean {
   return mac !== ZERO_MAC && ((macAddressToBytes(mac)[0] ?? 1) & 1) === 0;
 }

@@ -9,7 +9,7 @@ import { isLinkLocal, multicastMac, solicitedNodeGroup } from "../wire/ipv6-mult
 import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
-import { isStation } from "./ndp-responder.ts";
+import { isUnicastMac } from "./ndp-responder.ts";
 
 /** An address of this host, with a test whether another address is in its subnet. */
 export interface Subnet {
@@ -17,7 +17,7 @@ export interface Subnet {
   readonly mask: bigint;
 }
 
-export interface Question {
+export interface NeighborRequest {
   readonly target: IpAddress;
   /** MAC and addresses of the interface that sends the question. */
   readonly mac: MacAddress;
@@ -27,7 +27,7 @@ export interface Question {
 }
 
 /** The content of an answer: `target` is at `mac`. */
-export interface NeighborAnswer {
+export interface NeighborReply {
   readonly ethernetDestination: MacAddress;
   readonly target: IpAddress;
   readonly mac: MacAddress;
@@ -65,8 +65,8 @@ export function ownAddressFor(
  * Neighbor discovery uses the link-local address, because a probe could make a starting host give
  * up its address (RFC 4862 §5.4.3). Undefined if an interface has no IPv6 address.
  */
-export function encodeQuestion(question: Question): Uint8Array | undefined {
-  const { target, mac, subnets, to } = question;
+export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | undefined {
+  const { target, mac, subnets, to } = request;
   const own = ownAddressFor(subnets, target);
   if (target.family === "IPv4") {
     return encodeArpPacket({
@@ -95,7 +95,7 @@ export function encodeQuestion(question: Question): Uint8Array | undefined {
 }
 
 /** The answer in a frame, if it's a valid one. The frame can contain anything. */
-export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighborAnswer | undefined {
+export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): NeighborReply | undefined {
   // Most frames are questions, which don't need to be decoded here.
   if (
     isIpv6
@@ -112,7 +112,7 @@ export function decodeAnswer(bytes: Uint8Array, isIpv6: boolean): NeighborAnswer
   }
 }
 
-function replyIn(bytes: Uint8Array): NeighborAnswer | undefined {
+function replyIn(bytes: Uint8Array): NeighborReply | undefined {
   const {
     operation,
     ethernetDestination,
@@ -129,11 +129,11 @@ function replyIn(bytes: Uint8Array): NeighborAnswer | undefined {
  * Only solicited answers count. Without a MAC of its own, the answer comes from the announced
  * address (RFC 4861 §4.4).
  */
-function advertisementIn(bytes: Uint8Array): NeighborAnswer | undefined {
+function advertisementIn(bytes: Uint8Array): NeighborReply | undefined {
   const message = decodeNeighborMessage(bytes);
   if (message.kind !== "advertisement" || !message.solicited) return undefined;
   const mac = message.linkLayerAddress ?? message.ethernetSource;
-  return isStation(mac)
+  return isUnicastMac(mac)
     ? { ethernetDestination: message.ethernetDestination, target: message.target, mac }
     : undefined;
 }

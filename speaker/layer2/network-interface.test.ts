@@ -28,9 +28,9 @@ test.each<[string | undefined, LinkState]>([
   ["noMac", { ...good, mac: ZERO_MAC }],
   ["excluded", { ...good, name: "veth7", up: false }],
 ])("reason %s", (reason, link) => {
-  const [fact] = networkInterfaces([link], [/^lo$/, /veth/]);
-  expect(fact?.reason).toBe(reason);
-  expect(fact?.usable).toBe(reason === undefined);
+  const [nic] = networkInterfaces([link], [/^lo$/, /veth/]);
+  expect(nic?.reason).toBe(reason);
+  expect(nic?.usable).toBe(reason === undefined);
 });
 
 test("no more interfaces announce than there may be sockets", () => {
@@ -39,7 +39,7 @@ test("no more interfaces announce than there may be sockets", () => {
     index: index + 1,
     name: `eth${index}`,
   }));
-  const facts = networkInterfaces(links, []);
-  expect(facts.filter(({ usable }) => usable)).toHaveLength(MAX_ANNOUNCING_INTERFACES);
-  expect(facts.at(-1)?.reason).toBe("tooMany");
+  const interfaces = networkInterfaces(links, []);
+  expect(interfaces.filter(({ usable }) => usable)).toHaveLength(MAX_ANNOUNCING_INTERFACES);
+  expect(interfaces.at(-1)?.reason).toBe("tooMany");
 });

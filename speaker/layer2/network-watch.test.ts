@@ -51,9 +51,9 @@ function answer(mac: MacAddress): Uint8Array {
   });
 }
 
-/** Where the questions go that are sent now. */
+/** Where the probes go that are sent now. */
 function asked(now: number): string[] {
-  return watch.askGateway(now).map(({ interfaceIndex, bytes }) => {
+  return watch.probeGateway(now).map(({ interfaceIndex, bytes }) => {
     const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =
       decodeArpPacket(bytes);
     return `${interfaceIndex} ${formatIpAddress(senderProtocolAddress)} asks ${ethernetDestination} for ${formatIpAddress(targetProtocolAddress)}`;
@@ -89,7 +89,7 @@ describe("the gateway", () => {
   test("is asked by neighbor discovery if it has an IPv6 address", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: "fe80::fe" });
     const destinations = (now: number): MacAddress[] =>
-      watch.askGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
+      watch.probeGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
     expect(destinations(0)).toEqual(["33:33:ff:00:00:fe"]);
     const [source, destination] = [parseIpAddress("fe80::fe"), parseIpAddress("fe80::a")];
     watch.frame(
@@ -136,7 +136,7 @@ describe("a frame of another host", () => {
 
   test("can contain anything", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
-    watch.askGateway(0);
+    watch.probeGateway(0);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void watch.frame(ETH0, bytes, 0)),
     );

@@ -7,17 +7,17 @@
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { Instant } from "../machine.ts";
 import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
-import { decodeAnswer, encodeQuestion, subnetOf } from "./neighbor-frames.ts";
+import { decodeNeighborReply, encodeNeighborRequest, subnetOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
 /** The next hop of the default route. `address`: canonical text. */
-export interface SegmentGateway {
+export interface Gateway {
   readonly interfaceIndex: number;
   readonly address: string;
 }
 
 /** A question to send. */
-export interface QuestionFrame {
+export interface OutgoingFrame {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
 }
@@ -46,11 +46,11 @@ export class NetworkWatch {
   #nodeInterface: number | undefined;
   #ownMacs: ReadonlySet<MacAddress> = new Set();
   #reportedAt: Instant = -Infinity;
-  #gateway: SegmentGateway | undefined;
+  #gateway: Gateway | undefined;
   #gatewayMac: MacAddress | undefined;
   /** Questions since the gateway's last answer. */
   #unanswered = 0;
-  #askedAt: Instant = -Infinity;
+  #probedAt: Instant = -Infinity;
 
   /** The usable interfaces of this node. */
   setInterfaces(interfaces: readonly NetworkInterface[]): void {
@@ -60,7 +60,7 @@ export class NetworkWatch {
   }
 
   /** The default gateway, undefined when there is none. */
-  setGateway(gateway: SegmentGateway | undefined): void {
+  setGateway(gateway: Gateway | undefined): void {
     if (
       gateway?.address === this.#gateway?.address &&
       gateway?.interfaceIndex === this.#gateway?.interfaceIndex
@@ -69,7 +69,7 @@ export class NetworkWatch {
     }
     this.#gateway = gateway;
     this.#gatewayMac = undefined;
-    this.#askedAt = -Infinity;
+    this.#probedAt = -Infinity;
   }
 
   /**
@@ -97,12 +97,12 @@ export class NetworkWatch {
   }
 
   /** A question to the gateway. None if there is no gateway, or if it was asked a moment ago. */
-  askGateway(now: Instant): QuestionFrame[] {
-    if (this.#gateway === undefined || now - this.#askedAt < MIN_GATEWAY_INTERVAL_MS) return [];
-    this.#askedAt = now;
+  probeGateway(now: Instant): OutgoingFrame[] {
+    if (this.#gateway === undefined || now - this.#probedAt < MIN_GATEWAY_INTERVAL_MS) return [];
+    this.#probedAt = now;
     const from = this.#interfaces.find(({ index }) => index === this.#gateway?.interfaceIndex);
     if (from === undefined) return [];
-    const bytes = encodeQuestion({
+    const bytes = encodeNeighborRequest({
       target: parseIpAddress(this.#gateway.address),
       mac: parseMacAddress(from.mac),
       subnets: (from.addresses ?? []).map(({ address, prefixLength }) =>
@@ -115,11 +115,11 @@ export class NetworkWatch {
   }
 
   nextTimeout(): Instant | undefined {
-    return this.#gateway === undefined ? undefined : this.#askedAt + GATEWAY_INTERVAL_MS;
+    return this.#gateway === undefined ? undefined : this.#probedAt + GATEWAY_INTERVAL_MS;
   }
 
   #readAnswer(gateway: IpAddress, bytes: Uint8Array): void {
-    const answer = decodeAnswer(bytes, gateway.family === "IPv6");
+    const answer = decodeNeighborReply(bytes, gateway.family === "IPv6");
     if (answer === undefined || formatIpAddress(answer.target) !== this.#gateway?.address) return;
     this.#gatewayMac = answer.mac;
     this.#unanswered = 0;

@@ -27,7 +27,7 @@ function ask(change: Partial<ArpPacket> = {}, receiver: Partial<Receiver> = {}):
 }
 
 describe("responder", () => {
-  test("answers a request with the interface's own MAC, to the asker alone", () => {
+  test("answers a request with the interface's own MAC, to the requester alone", () => {
     const output = ask();
     if (output.kind !== "frame") throw new Error(`no answer: ${JSON.stringify(output)}`);
     expect(output.address).toBe(VIP);
@@ -88,7 +88,7 @@ describe("responder", () => {
     });
   });
 
-  test("names the other node that it stands in for, but sends from its own MAC", () => {
+  test("as a proxy responder, answers with the leader's MAC but sends from its own", () => {
     const answer = ask({}, { macFor: () => OTHER_OWN });
     expect(answer.kind === "frame" && decodeArpPacket(answer.bytes)).toMatchObject({
       ethernetSource: OWN,

@@ -1,19 +1,19 @@
 import { beforeEach, expect, test } from "vitest";
-import { ASK_EVERY_MS, ForwardingWait, WAIT_AT_MOST_MS } from "./forwarding-wait.ts";
+import { PROBE_INTERVAL_MS, ForwardingWait, WAIT_AT_MOST_MS } from "./forwarding-wait.ts";
 
 const API_SERVER = { address: "10.96.0.1", port: 443 };
 const WEB = { protocol: "TCP", port: 80, clients: [] } as const;
 
 let forwarded: Set<string>;
-let asked: string[];
+let probed: string[];
 let wait: ForwardingWait;
 
 beforeEach(() => {
   forwarded = new Set([API_SERVER.address]);
-  asked = [];
+  probed = [];
   wait = new ForwardingWait({
     isForwarded: ({ address, from }) => (
-      asked.push(`${address} from ${from}`),
+      probed.push(`${address} from ${from}`),
       forwarded.has(address)
     ),
     apiServer: API_SERVER,
@@ -23,7 +23,7 @@ beforeEach(() => {
 test("an address whose traffic is forwarded doesn't wait", () => {
   forwarded.add("192.0.2.80");
   wait.begin("192.0.2.80", WEB, 0);
-  expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout(), asked.length]).toEqual([
+  expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout(), probed.length]).toEqual([
     false,
     undefined,
     1,
@@ -32,10 +32,12 @@ test("an address whose traffic is forwarded doesn't wait", () => {
 
 test("an address waits until its traffic is forwarded", () => {
   wait.begin("192.0.2.80", WEB, 0);
-  expect(wait.timeout(ASK_EVERY_MS)).toEqual([]);
+  expect(wait.timeout(PROBE_INTERVAL_MS)).toEqual([]);
   expect(wait.isWaiting("192.0.2.80")).toBe(true);
   forwarded.add("192.0.2.80");
-  expect(wait.timeout(2 * ASK_EVERY_MS)).toEqual([{ address: "192.0.2.80", isForwarded: true }]);
+  expect(wait.timeout(2 * PROBE_INTERVAL_MS)).toEqual([
+    { address: "192.0.2.80", isForwarded: true },
+  ]);
   expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout()]).toEqual([false, undefined]);
 });
 
@@ -45,11 +47,15 @@ test("without kube-proxy, no address waits", () => {
   expect(wait.isWaiting("192.0.2.80")).toBe(false);
 });
 
-test("an address that is lost isn't asked about any more", () => {
+test("an address that is lost isn't probed about any more", () => {
   wait.begin("192.0.2.80", WEB, 0);
   wait.end("192.0.2.80");
-  asked = [];
-  expect([wait.timeout(ASK_EVERY_MS), asked, wait.nextTimeout()]).toEqual([[], [], undefined]);
+  probed = [];
+  expect([wait.timeout(PROBE_INTERVAL_MS), probed, wait.nextTimeout()]).toEqual([
+    [],
+    [],
+    undefined,
+  ]);
 });
 
 test("many addresses that are never forwarded don't hold up another one, and each waits for the same time", () => {
@@ -59,9 +65,9 @@ test("many addresses that are never forwarded don't hold up another one, and eac
   const over = new Map<string, number>();
   let most = 0;
   for (let now = 0; wait.nextTimeout() !== undefined; now = wait.nextTimeout() ?? now) {
-    asked = [];
+    probed = [];
     for (const { address } of wait.timeout(now)) over.set(address, now);
-    most = Math.max(most, asked.length);
+    most = Math.max(most, probed.length);
   }
   expect(most).toBeLessThan(10);
   expect(over.get("192.0.2.80")).toBeLessThan(200);
@@ -72,7 +78,7 @@ test("asks as a client that may use the Service, of the address's family", () =>
   const sample = { ...WEB, clients: ["10.0.0.0", "fd00::"] };
   for (const address of ["192.0.2.80", "fd00:1::80"]) wait.begin(address, sample, 0);
   wait.begin("192.0.2.81", WEB, 0);
-  expect(asked.filter((question) => !question.startsWith(API_SERVER.address))).toEqual([
+  expect(probed.filter((probe) => !probe.startsWith(API_SERVER.address))).toEqual([
     "192.0.2.80 from 10.0.0.0",
     "fd00:1::80 from fd00::",
     "192.0.2.81 from 192.0.2.1",

@@ -10,14 +10,14 @@ import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
 import { type Instant, isDue } from "../machine.ts";
 
 /** Time between two questions about the addresses that wait. */
-export const ASK_EVERY_MS = 20;
+export const PROBE_INTERVAL_MS = 20;
 /** After this time, the address is announced anyway. */
 export const WAIT_AT_MOST_MS = 3_000;
 /**
  * kube-proxy writes the rules of many Services at once. So after some negative answers, the other
  * questions can wait.
  */
-const MOST_REFUSALS = 8;
+const MAX_FAILED_PROBES = 8;
 /** Addresses for documentation, which no client has (RFC 5737, RFC 3849). */
 const ANY_CLIENT = { IPv4: "192.0.2.1", IPv6: "2001:db8::1" } as const;
 
@@ -48,7 +48,7 @@ interface Waiting {
 export class ForwardingWait {
   readonly #system: ForwardingWaitSystem;
   readonly #waiting = new Map<string, Waiting>();
-  #askAt: Instant | undefined;
+  #probeAt: Instant | undefined;
 
   constructor(system: ForwardingWaitSystem) {
     this.#system = system;
@@ -59,7 +59,7 @@ export class ForwardingWait {
     const connection = connectionTo(address, sample);
     if (this.#system.isForwarded(connection) || !this.#hasKubeProxy()) return;
     this.#waiting.set(address, { connection, until: now + WAIT_AT_MOST_MS });
-    this.#askAt ??= now + ASK_EVERY_MS;
+    this.#probeAt ??= now + PROBE_INTERVAL_MS;
   }
 
   isWaiting(address: string): boolean {
@@ -73,30 +73,30 @@ export class ForwardingWait {
 
   /** Asks again, and returns the addresses that needn't wait any longer. */
   timeout(now: Instant): { readonly address: string; readonly isForwarded: boolean }[] {
-    if (!isDue(this.#askAt, now)) return [];
+    if (!isDue(this.#probeAt, now)) return [];
     const over: { readonly address: string; readonly isForwarded: boolean }[] = [];
     let refusals = 0;
     // A copy, because the loop moves entries to the end.
     const all = [...this.#waiting];
     for (const [address, waiting] of all) {
-      const isAsked = refusals < MOST_REFUSALS;
-      const isForwarded = isAsked && this.#system.isForwarded(waiting.connection);
-      if (isAsked && !isForwarded) refusals += 1;
+      const isProbed = refusals < MAX_FAILED_PROBES;
+      const isForwarded = isProbed && this.#system.isForwarded(waiting.connection);
+      if (isProbed && !isForwarded) refusals += 1;
       if (isForwarded || isDue(waiting.until, now)) {
         this.#waiting.delete(address);
         over.push({ address, isForwarded });
-      } else if (isAsked) {
+      } else if (isProbed) {
         // Now it comes last, so the next questions are about the others.
         this.#waiting.delete(address);
         this.#waiting.set(address, waiting);
       }
     }
-    this.#askAt = this.#waiting.size === 0 ? undefined : now + ASK_EVERY_MS;
+    this.#probeAt = this.#waiting.size === 0 ? undefined : now + PROBE_INTERVAL_MS;
     return over;
   }
 
   nextTimeout(): Instant | undefined {
-    return this.#askAt;
+    return this.#probeAt;
   }
 
   #hasKubeProxy(): boolean {

@@ -45,39 +45,39 @@ export class AnnouncedServices {
     this.#isStopped = true;
   }
 
-  take(fact: FromPacketThread): void {
+  take(message: FromPacketThread): void {
     const { clock, log, table, events } = this.#options;
-    switch (fact.kind) {
+    switch (message.kind) {
       case "nodeDead":
-        this.#silentSince = clock.now() - fact.silentForMs;
+        this.#silentSince = clock.now() - message.silentForMs;
         return;
       case "leads": {
-        const before = this.#led.get(fact.address);
+        const before = this.#led.get(message.address);
         // If this node had the address already, only the interfaces have changed.
-        this.#led.set(fact.address, {
-          sinceUnixMs: fact.sinceUnixMs,
-          reason: before?.reason ?? fact.reason,
-          interfaces: fact.interfaces,
+        this.#led.set(message.address, {
+          sinceUnixMs: message.sinceUnixMs,
+          reason: before?.reason ?? message.reason,
+          interfaces: message.interfaces,
         });
-        return this.review(table.servicesOf(fact.address));
+        return this.review(table.servicesOf(message.address));
       }
       case "lost":
         if (this.#isStopped) return;
-        this.#led.delete(fact.address);
-        return this.review(table.servicesOf(fact.address));
+        this.#led.delete(message.address);
+        return this.review(table.servicesOf(message.address));
       case "blocked":
-        this.#led.delete(fact.address);
-        for (const key of table.servicesOf(fact.address)) {
-          if (table.addressesOf(key)[0] !== fact.address) continue;
+        this.#led.delete(message.address);
+        for (const key of table.servicesOf(message.address)) {
+          if (table.addressesOf(key)[0] !== message.address) continue;
           log.warn("announceFailed", {
             msg: "This node leads this Service, but has no usable interface for it",
             key,
             reason: "noUsableInterface",
-            interfaces: fact.wanted,
+            interfaces: message.wanted,
           });
-          events.announceFailed(key, fact.wanted);
+          events.announceFailed(key, message.wanted);
         }
-        return this.review(table.servicesOf(fact.address));
+        return this.review(table.servicesOf(message.address));
     }
   }
 

@@ -41,13 +41,13 @@ const NEW_MS = 1_000;
  */
 const CHANGED_MS = 2_500;
 /** Time between two tests without a change. */
-const AGAIN_MS = 600_000;
+const INTERVAL_MS = 600_000;
 /**
  * The same after a failure that can end without a change: an application begins to listen, or
  * kube-proxy was slow.
  */
 const FAILED_MS = 30_000;
-const PASSING: readonly TestResult[] = [
+const TRANSIENT: readonly TestResult[] = [
   "Refused",
   "NotForwarded",
   "NoHost",
@@ -61,7 +61,7 @@ const PASSING: readonly TestResult[] = [
  * for which a leader may not answer.
  */
 const CONFIRM_MS = 1_000;
-const CONFIRMED: readonly TestResult[] = ["Refused", "NoHost", "OtherHost", "NoRoute"];
+const NEEDS_CONFIRMATION: readonly TestResult[] = ["Refused", "NoHost", "OtherHost", "NoRoute"];
 /** Most tests of all speakers together. */
 const TESTS_PER_SECOND = 20;
 /**
@@ -69,7 +69,7 @@ const TESTS_PER_SECOND = 20;
  * client sends it. The node may not forward it any more, and says so. Later in a circle, Linux
  * sends no such message, because it has just sent a redirect.
  */
-const CIRCLE_HOPS = 2;
+const LOOP_PROBE_TTL = 2;
 /** Services rarely have this port ("discard"). */
 const UNUSED_PORT = 9;
 
@@ -121,11 +121,12 @@ export class ConnectionTester {
     this.#timer?.cancel();
   }
 
-  take(fact: FromPacketThread): void {
-    if (fact.kind === "started" || fact.kind === "interfaces") this.#interfaces = fact.interfaces;
-    if (fact.kind !== "member") return;
-    if (fact.state === "alive") this.#others.add(fact.node);
-    else this.#others.delete(fact.node);
+  take(message: FromPacketThread): void {
+    if (message.kind === "started" || message.kind === "interfaces")
+      this.#interfaces = message.interfaces;
+    if (message.kind !== "member") return;
+    if (message.state === "alive") this.#others.add(message.node);
+    else this.#others.delete(message.node);
   }
 
   /** Takes a change of any ServiceL2Status. */
@@ -139,7 +140,7 @@ export class ConnectionTester {
       if (statusOf(object).test === undefined) {
         this.#test(service, NEW_MS);
       } else if (this.#due.get(service) === undefined) {
-        this.#test(service, AGAIN_MS * this.#options.random.next());
+        this.#test(service, INTERVAL_MS * this.#options.random.next());
       }
     } else if (this.#statuses.get(service) === key) {
       this.#statuses.delete(service);
@@ -190,7 +191,7 @@ export class ConnectionTester {
     ) {
       // What has changed since this test began can have made its result wrong.
       const isRunning = this.#running.has(service);
-      this.#due.set(service, now + (isRunning ? CHANGED_MS : AGAIN_MS));
+      this.#due.set(service, now + (isRunning ? CHANGED_MS : INTERVAL_MS));
       const object = statuses.get(this.#statuses.get(service) ?? "");
       const leader = object === undefined ? undefined : statusOf(object).node;
       const speakers = this.#speakersFor(service);
@@ -225,7 +226,7 @@ export class ConnectionTester {
     this.#running.add(service);
     try {
       let outcome = await this.#connect(service, statusOf(object));
-      if (outcome !== undefined && CONFIRMED.includes(outcome.result)) {
+      if (outcome !== undefined && NEEDS_CONFIRMATION.includes(outcome.result)) {
         await sleep(clock, CONFIRM_MS);
         outcome = await this.#connect(service, statusOf(object));
       }
@@ -236,7 +237,7 @@ export class ConnectionTester {
       // If all Services fail, their tests take half of the time. New ones mustn't wait for them.
       const againMs = Math.max(FAILED_MS, (2 * this.#statuses.size * 1000) / TESTS_PER_SECOND);
       // Nothing says when the configuration of a router changes.
-      if (outcome !== undefined && (isHop || PASSING.includes(outcome.result))) {
+      if (outcome !== undefined && (isHop || TRANSIENT.includes(outcome.result))) {
         this.#retest(service, isHop ? FAILED_MS : againMs);
       }
       await this.#write(object, outcome);
@@ -300,7 +301,7 @@ export class ConnectionTester {
           : routedTo(hop, this.config, this.#options.random.next());
       if (target === undefined) return undefined;
       outcome = await runTest(
-        { target, port: UNUSED_PORT, leader: undefined, hops: CIRCLE_HOPS },
+        { target, port: UNUSED_PORT, leader: undefined, hops: LOOP_PROBE_TTL },
         this.#interfaces,
         this.#options,
       );

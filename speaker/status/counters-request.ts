@@ -7,14 +7,14 @@ import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
 
 /** How long to wait before the last known counters are used (milliseconds). */
-const timeoutMs = 1_000;
+const TIMEOUT_MS = 1_000;
 
 /** Asks with `send` and receives the answer with `take`. */
 export class CountersRequest {
   readonly #clock: Clock;
   readonly #send: () => void;
   #last: PacketCounters | undefined;
-  #open: PromiseWithResolvers<void> | undefined;
+  #pending: PromiseWithResolvers<void> | undefined;
 
   constructor(clock: Clock, send: () => void) {
     this.#clock = clock;
@@ -25,19 +25,19 @@ export class CountersRequest {
    * The thread's counters, or the last known ones if it doesn't answer in time. Undefined if it has
    * never answered.
    */
-  async ask(): Promise<PacketCounters | undefined> {
-    if (this.#open === undefined) {
-      this.#open = Promise.withResolvers();
+  async fetch(): Promise<PacketCounters | undefined> {
+    if (this.#pending === undefined) {
+      this.#pending = Promise.withResolvers();
       this.#send();
     }
-    await Promise.race([this.#open.promise, sleep(this.#clock, timeoutMs)]);
+    await Promise.race([this.#pending.promise, sleep(this.#clock, TIMEOUT_MS)]);
     return this.#last;
   }
 
-  take(fact: FromPacketThread): void {
-    if (fact.kind !== "counters") return;
-    this.#last = fact;
-    this.#open?.resolve();
-    this.#open = undefined;
+  take(message: FromPacketThread): void {
+    if (message.kind !== "counters") return;
+    this.#last = message;
+    this.#pending?.resolve();
+    this.#pending = undefined;
   }
 }

@@ -7,8 +7,8 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
-type MemberFact = Extract<FromPacketThread, { kind: "member" }>;
-type MemberState = MemberFact["state"];
+type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
+type MemberState = MemberMessage["state"];
 
 const STATES: readonly MemberState[] = ["alive", "away", "dead"];
 const EVENTS = { alive: "memberAlive", away: "memberAway", dead: "memberDead" } as const;
@@ -99,43 +99,43 @@ export class EventLog {
     );
   }
 
-  take(fact: FromPacketThread): void {
+  take(message: FromPacketThread): void {
     const log = this.#log;
-    switch (fact.kind) {
+    switch (message.kind) {
       case "leads":
         log.info("addressOwned", {
-          msg: `This node answers for ${fact.address}`,
-          address: fact.address,
-          reason: fact.reason,
-          interfaces: fact.interfaces.map(({ name }) => name),
+          msg: `This node answers for ${message.address}`,
+          address: message.address,
+          reason: message.reason,
+          interfaces: message.interfaces.map(({ name }) => name),
         });
-        if (fact.reason !== "InterfacesChanged") this.#taken.inc({ reason: fact.reason });
+        if (message.reason !== "InterfacesChanged") this.#taken.inc({ reason: message.reason });
         return;
       case "lost":
         log.info("addressLost", {
-          msg: `This node no longer answers for ${fact.address}`,
-          address: fact.address,
-          reason: fact.reason,
+          msg: `This node no longer answers for ${message.address}`,
+          address: message.address,
+          reason: message.reason,
         });
-        this.#lost.inc({ reason: fact.reason });
+        this.#lost.inc({ reason: message.reason });
         return;
       case "handingOver":
         log.info("addressHandingOver", {
-          msg: `Handing ${fact.address} over to node ${fact.to}`,
-          address: fact.address,
-          to: fact.to,
+          msg: `Handing ${message.address} over to node ${message.to}`,
+          address: message.address,
+          to: message.to,
         });
         return;
       case "member":
-        return this.#member(fact);
+        return this.#member(message);
       case "unreachable":
-        return this.#reachability(fact);
+        return this.#reachability(message);
       case "nodeDead":
         this.#deaths.inc();
         log.warn("nodeDead", {
-          msg: `Node ${fact.node} doesn't answer. Its addresses move to other nodes`,
-          node: fact.node,
-          silentForMs: Math.round(fact.silentForMs),
+          msg: `Node ${message.node} doesn't answer. Its addresses move to other nodes`,
+          node: message.node,
+          silentForMs: Math.round(message.silentForMs),
         });
         return;
       case "settled":
@@ -143,11 +143,11 @@ export class EventLog {
         return;
       case "started":
       case "interfaces": {
-        const usable = fact.interfaces
+        const usable = message.interfaces
           .filter((each) => each.usable)
           .map(({ name, mac }) => `${name} ${mac}`)
           .join("\n");
-        const interfaces = fact.interfaces.map((each) =>
+        const interfaces = message.interfaces.map((each) =>
           each.usable ? each.name : `${each.name} (${each.reason ?? "not usable"})`,
         );
         // The interfaces of pods come and go all the time, so only a change of those that announce
@@ -160,9 +160,9 @@ export class EventLog {
         return;
       }
       case "warning":
-        log.warn(fact.event, {
+        log.warn(message.event, {
           msg: "Sending or receiving packets failed on this node",
-          ...fact.fields,
+          ...message.fields,
         });
         return;
       case "stopped":
@@ -187,7 +187,7 @@ export class EventLog {
     }
   }
 
-  #member({ node, state, before }: MemberFact): void {
+  #member({ node, state, before }: MemberMessage): void {
     if (this.#states.has(node) || this.#states.size < MAX_MEMBERS) this.#states.set(node, state);
     this.#changes.inc({ state });
     const fields = {

@@ -53,9 +53,9 @@ export class NetworkEvents {
     this.#startedAt = options.clock.now();
   }
 
-  take(fact: FromPacketThread): void {
-    if (fact.kind === "unreachable") this.#reachability(fact);
-    if (fact.kind === "inUse") this.#inUse(fact);
+  take(message: FromPacketThread): void {
+    if (message.kind === "unreachable") this.#reachability(message);
+    if (message.kind === "inUse") this.#inUse(message);
   }
 
   stop(): void {

@@ -29,7 +29,7 @@ import { isLinkLocal } from "../wire/ipv6-multicast.ts";
  * Time between two checks (milliseconds). Short enough for the recorder to count a repeated event
  * instead of adding another.
  */
-export const LOOK_MS = 300_000;
+export const CHECK_INTERVAL_MS = 300_000;
 /** Most gateways of each family to check. A node with BGP can have many. */
 const MAX_GATEWAYS = 8;
 
@@ -60,7 +60,7 @@ export class PoolWarnings {
   /** Compares the pools now, and again until `stop` or the next call. */
   review(config: Config): void {
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(LOOK_MS, () => this.review(config));
+    this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.review(config));
     const { pools } = config;
     const own = (this.#options.ownNode()?.status?.addresses ?? [])
       .filter(({ type }) => type === "InternalIP" || type === "ExternalIP")

@@ -19,9 +19,9 @@ import type { SharedMetrics } from "../../lib/server/metrics.ts";
  * Resources often change in bursts, such as one `kubectl apply`. Only the state after a burst is
  * checked (milliseconds).
  */
-const settleMs = 20;
+const DEBOUNCE_MS = 20;
 /** How often to check whether Services without a pool have moved (milliseconds). */
-const waitMs = 500;
+const RECHECK_MS = 500;
 
 export interface ConfigReconcilerOptions {
   readonly clock: Clock;
@@ -50,11 +50,11 @@ export class ConfigReconciler {
 
   /** A resource has changed. Checks all resources soon. */
   changed(): void {
-    this.#judgeIn(settleMs);
+    this.#reconcileIn(DEBOUNCE_MS);
   }
 
   /** Checks the resources now. */
-  judge(): void {
+  reconcile(): void {
     this.stop();
     const { config: next, errors } = parseConfig(this.#options.resources(), this.#running);
     const problems = errors.map(describeFieldError);
@@ -78,7 +78,7 @@ export class ConfigReconciler {
         outside.slice(0, 5).join(", ") +
         (outside.length > 5 ? ` and ${outside.length - 5} more` : "");
       problems.push(`no pool holds the addresses of ${named}, which are still announced`);
-      this.#judgeIn(waitMs);
+      this.#reconcileIn(RECHECK_MS);
     }
     this.#conclude(problems);
   }
@@ -104,11 +104,11 @@ export class ConfigReconciler {
    * The earliest call counts. Otherwise resources that change all the time would delay the check
    * indefinitely.
    */
-  #judgeIn(ms: number): void {
+  #reconcileIn(ms: number): void {
     const at = this.#options.clock.now() + ms;
     if (this.#planned !== undefined && this.#planned.at <= at) return;
     this.stop();
-    this.#planned = { at, timer: this.#options.clock.after(ms, () => this.judge()) };
+    this.#planned = { at, timer: this.#options.clock.after(ms, () => this.reconcile()) };
   }
 
   #conclude(problems: readonly string[]): void {

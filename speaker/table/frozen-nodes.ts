@@ -39,9 +39,9 @@ export class FrozenNodes {
     this.#options = options;
   }
 
-  take(fact: FromPacketThread): void {
-    if (fact.kind !== "member") return;
-    const { node, state } = fact;
+  take(message: FromPacketThread): void {
+    if (message.kind !== "member") return;
+    const { node, state } = message;
     this.#silences.get(node)?.timer?.cancel();
     this.#silences.delete(node);
     if (state === "alive") this.#note(node, false);

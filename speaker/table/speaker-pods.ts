@@ -33,7 +33,7 @@ export interface SpeakerPodsOptions {
 export class SpeakerPods {
   readonly #options: SpeakerPodsOptions;
   readonly #informer: Informer<Pod>;
-  #told: string | undefined;
+  #lastSent: string | undefined;
 
   constructor(options: SpeakerPodsOptions) {
     this.#options = options;
@@ -89,8 +89,8 @@ export class SpeakerPods {
     const { node, family, onPeers, log } = this.#options;
     const peers = peersOf(this.#informer.list(), { node, family });
     const text = JSON.stringify(peers);
-    if (text === this.#told) return;
-    this.#told = text;
+    if (text === this.#lastSent) return;
+    this.#lastSent = text;
     log.info("peers", {
       msg: `There are ${peers.length} other speakers`,
       peers: peers.map((peer) => `${peer.node} ${peer.address}`),

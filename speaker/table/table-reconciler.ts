@@ -50,7 +50,7 @@ export interface TableReconcilerOptions {
   readonly nodeOfMetalLb: (service: string) => string | undefined;
   readonly send: (message: ToPacketThread) => void;
   /** The announcements of these Services were checked again, and the packet thread has the changes. */
-  readonly onJudged: (keys: readonly string[]) => void;
+  readonly onReconciled: (keys: readonly string[]) => void;
 }
 
 /** Turns changes of the cluster into changes of the table. Sends nothing before `start`. */
@@ -99,7 +99,7 @@ export class TableReconciler {
   /** Takes a new valid configuration. */
   setConfig(config: Config): void {
     this.#config = config;
-    this.#judgeAll();
+    this.#invalidateAll();
   }
 
   serviceChanged(change: Change<Service>): void {
@@ -126,7 +126,7 @@ export class TableReconciler {
     const { name } = change.object.metadata;
     this.#noteReadiness(name, change.kind !== "deleted" && isNotReady(change.object));
     if (change.kind === "deleted") {
-      if (this.#nodes.delete(name)) this.#judgeAll();
+      if (this.#nodes.delete(name)) this.#invalidateAll();
       return;
     }
     const facts = nodeFacts(change.object);
@@ -137,14 +137,14 @@ export class TableReconciler {
       before.networkUnavailable !== facts.networkUnavailable ||
       !sameLabels(before.labels, facts.labels)
     ) {
-      this.#judgeAll();
+      this.#invalidateAll();
     }
   }
 
   /** Takes the nodes whose programs hang. */
   setFrozen(nodes: ReadonlySet<string>): void {
     this.#frozen = nodes;
-    this.#judgeAll();
+    this.#invalidateAll();
   }
 
   #noteReadiness(node: string, notReady: boolean): void {
@@ -152,7 +152,7 @@ export class TableReconciler {
     if (notReady) this.#notReady.add(node);
     else this.#notReady.delete(node);
     this.#options.send({ kind: "notReady", nodes: [...this.#notReady] });
-    this.#judgeAll();
+    this.#invalidateAll();
   }
 
   /**
@@ -201,7 +201,7 @@ export class TableReconciler {
     return outside.sort();
   }
 
-  #judgeAll(): void {
+  #invalidateAll(): void {
     this.#coverage = undefined;
     this.#allDirty = true;
     this.#schedule();
@@ -236,7 +236,7 @@ export class TableReconciler {
     const changes: TableChange[] = [];
     const judged: string[] = [];
     for (const key of keys) {
-      const eligibility = isNextHop(key) ? this.#nextHops.get(key) : this.#judge(key);
+      const eligibility = isNextHop(key) ? this.#nextHops.get(key) : this.#evaluate(key);
       this.#note(key, eligibility);
       changes.push([key, eligibility?.kind === "announce" ? eligibility : undefined]);
       judged.push(key);
@@ -249,11 +249,11 @@ export class TableReconciler {
       this.#isFirst = false;
       this.#options.send({ kind: "table", upsert, remove });
     }
-    this.#options.onJudged(judged);
+    this.#options.onReconciled(judged);
   }
 
   /** Undefined if there is no such Service, or no configuration yet. */
-  #judge(key: string): Eligibility | undefined {
+  #evaluate(key: string): Eligibility | undefined {
     const service = this.#options.services.get(key);
     if (service === undefined || this.#config === undefined) return undefined;
     const eligibility = eligibilityOf(

@@ -21,7 +21,7 @@ const PROFILE = {
 class End {
   readonly address: string;
   readonly queues = new Map<string, ReceivedBfdPacket[]>();
-  readonly facts: FromPacketThread[] = [];
+  readonly posted: FromPacketThread[] = [];
   readonly dropped: string[] = [];
   openError: string | undefined;
   /** Sockets from before a change can't send any more. */
@@ -64,15 +64,17 @@ class End {
         };
       },
       isNeighbor: (other) => other.startsWith("10.9.0."),
-      post: (fact) => this.facts.push(fact),
+      post: (message) => this.posted.push(message),
       dropped: (reason) => this.dropped.push(reason),
       warn: () => {},
     });
   }
 
   get states(): string[] {
-    return this.facts.flatMap((fact) =>
-      fact.kind === "bfd" ? [`${fact.session.state}${fact.isFailure ? " (failure)" : ""}`] : [],
+    return this.posted.flatMap((message) =>
+      message.kind === "bfd"
+        ? [`${message.session.state}${message.isFailure ? " (failure)" : ""}`]
+        : [],
     );
   }
 
@@ -182,12 +184,12 @@ describe("the BFD sessions of a node", () => {
     router.ttl = 249;
     run(3_000);
     expect(node.dropped).toContain("bfdTtl");
-    expect(node.facts.at(-1)).toMatchObject({
+    expect(node.posted.at(-1)).toMatchObject({
       session: { state: "Down", problem: expect.stringContaining("too far away") },
     });
     router.ttl = 250;
     run(3_000);
-    expect(node.facts.at(-1)).toEqual({
+    expect(node.posted.at(-1)).toEqual({
       kind: "bfd",
       session: { address: router.address, vrf: undefined, state: "Up" },
       isFailure: false,
@@ -202,13 +204,13 @@ describe("the BFD sessions of a node", () => {
     expect(node.io.counters()).toMatchObject([{ state: "Up", downEvents: 0 }]);
   });
 
-  it("ignore strangers and nonsense", () => {
+  it("ignore unknown senders and malformed packets", () => {
     node.io.replace([watch("10.9.0.2")], now);
     run(2_000);
     node.queues.get("3784")?.push({ from: "10.9.0.2", ttl: 255, bytes: Uint8Array.of(1, 2, 3) });
     run(10);
     expect(new Set(node.dropped)).toEqual(new Set(["bfdUnknownSession", "bfdMalformed"]));
-    expect(node.facts.at(-1)).toMatchObject({
+    expect(node.posted.at(-1)).toMatchObject({
       session: { problem: expect.stringContaining("authentication") },
     });
   });
@@ -216,7 +218,7 @@ describe("the BFD sessions of a node", () => {
   it("say why they can't start, and start when they can", () => {
     node.openError = "EADDRINUSE";
     node.io.replace([watch(router.address)], now);
-    expect(node.facts).toMatchObject([
+    expect(node.posted).toMatchObject([
       {
         session: {
           state: "Down",
@@ -227,7 +229,7 @@ describe("the BFD sessions of a node", () => {
     run(2_000);
     node.openError = undefined;
     run(8_000);
-    expect(node.facts.at(-1)).toEqual({
+    expect(node.posted.at(-1)).toEqual({
       kind: "bfd",
       session: { address: router.address, vrf: undefined, state: "Up" },
       isFailure: false,

@@ -30,7 +30,7 @@ export interface BfdSocketsSystem extends NetworkFailuresSystem {
   openSender(target: BfdTarget): BfdSender;
   /** Whether this address is on a network of this node, so that no router is in between. */
   isNeighbor(address: string): boolean;
-  post(fact: FromPacketThread): void;
+  post(message: FromPacketThread): void;
 }
 
 /** What a receiving socket listens to. */

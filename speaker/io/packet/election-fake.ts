@@ -12,16 +12,16 @@ export class ScriptedElector implements Elector {
   readonly script = new Map<ElectionInput["kind"], readonly ElectionOutput[]>();
   readonly inputs: ElectionInput[] = [];
   deadline: number | undefined;
-  readonly #heard: (kind: ElectionInput["kind"]) => void;
+  readonly #onInput: (kind: ElectionInput["kind"]) => void;
 
-  /** @param heard receives each input, in order */
-  constructor(heard: (kind: ElectionInput["kind"]) => void) {
-    this.#heard = heard;
+  /** @param onInput receives each input, in order */
+  constructor(onInput: (kind: ElectionInput["kind"]) => void) {
+    this.#onInput = onInput;
   }
 
   handle(input: ElectionInput): ElectionOutput[] {
     this.inputs.push(input);
-    this.#heard(input.kind);
+    this.#onInput(input.kind);
     if (input.kind === "timeout") this.deadline = undefined;
     const outputs = this.script.get(input.kind) ?? [];
     this.script.delete(input.kind);

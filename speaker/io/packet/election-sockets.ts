@@ -47,7 +47,7 @@ export class ElectionSockets implements ElectionIo {
   readonly #failures: NetworkFailures;
   readonly #port: number;
   readonly #udp: UdpSocket;
-  readonly #questions: LivenessProber;
+  readonly #prober: LivenessProber;
   readonly #buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
 
   /**
@@ -63,7 +63,7 @@ export class ElectionSockets implements ElectionIo {
     this.#port = endpoint.port;
     this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
-      this.#questions = opening(
+      this.#prober = opening(
         "ICMP",
         endpoint,
         () =>
@@ -81,7 +81,7 @@ export class ElectionSockets implements ElectionIo {
 
   /** Whether the descriptor belongs to these sockets. If so, call `ready` with it. */
   uses(fd: number): boolean {
-    return fd === this.#udp.fd || this.#questions.uses(fd);
+    return fd === this.#udp.fd || this.#prober.uses(fd);
   }
 
   /**
@@ -89,7 +89,7 @@ export class ElectionSockets implements ElectionIo {
    * more. Does nothing if the descriptor is closed.
    */
   ready(fd: number): ElectionInput[] {
-    return fd === this.#udp.fd ? this.drain() : this.#questions.ready(fd);
+    return fd === this.#udp.fd ? this.drain() : this.#prober.ready(fd);
   }
 
   /**
@@ -119,26 +119,26 @@ export class ElectionSockets implements ElectionIo {
         this.#send(output.to, output.bytes);
         return [];
       case "ask":
-        return this.#questions.ask(output.address, now);
+        return this.#prober.probe(output.address, now);
     }
   }
 
   /** Does what is due. You can call it late, or when nothing is due. */
   timeout(now: Instant): [] {
-    this.#questions.timeout(now);
+    this.#prober.timeout(now);
     return [];
   }
 
   /** When to call `timeout` if nothing else happens before. */
   nextTimeout(): Instant | undefined {
-    return this.#questions.nextTimeout();
+    return this.#prober.nextTimeout();
   }
 
   /** Closes everything. Don't use the object afterwards. */
   close(): void {
     this.#system.poller.remove(this.#udp.fd);
     this.#udp.close();
-    this.#questions.close();
+    this.#prober.close();
   }
 
   #send(to: string, bytes: Uint8Array): void {

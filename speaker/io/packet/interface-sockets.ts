@@ -7,14 +7,14 @@
 
 import { type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { ElectionInput } from "../../election/election-protocol.ts";
-import { encodeQuestion, subnetOf } from "../../layer2/neighbor-frames.ts";
+import { withInterfaceRoles } from "../../layer2/interface-roles.ts";
+import { encodeNeighborRequest, subnetOf } from "../../layer2/neighbor-frames.ts";
 import {
   type NetworkInterface,
   networkInterfaces,
   sameNetworkInterfaces,
 } from "../../layer2/network-interface.ts";
-import { NetworkWatch, type QuestionFrame } from "../../layer2/network-watch.ts";
-import { withSegments } from "../../layer2/own-segments.ts";
+import { NetworkWatch, type OutgoingFrame } from "../../layer2/network-watch.ts";
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
 import type { Poller } from "../../linux/poll.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
@@ -25,13 +25,13 @@ import {
   type FamilyInterface,
   isIpv6Frame,
   Layer2Driver,
-  type Layer2AnswersSystem,
+  type Layer2DriverSystem,
 } from "./layer2-driver.ts";
 import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
 
-export interface InterfaceSocketsSystem extends Omit<Layer2AnswersSystem, "send"> {
+export interface InterfaceSocketsSystem extends Omit<Layer2DriverSystem, "send"> {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
   /**
@@ -40,7 +40,7 @@ export interface InterfaceSocketsSystem extends Omit<Layer2AnswersSystem, "send"
    * @throws SysError
    */
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
-  post(fact: FromPacketThread): void;
+  post(message: FromPacketThread): void;
 }
 
 export interface InterfaceSocketsOptions {
@@ -56,7 +56,7 @@ export const MAX_FRAMES_PER_SOCKET = 64;
 const FRAME_BYTES = 2048;
 
 export class InterfaceSockets implements LoopPart {
-  readonly answers: Layer2Driver;
+  readonly layer2: Layer2Driver;
   readonly #system: InterfaceSocketsSystem;
   readonly #options: InterfaceSocketsOptions;
   /** Only with membership. */
@@ -69,7 +69,7 @@ export class InterfaceSockets implements LoopPart {
   readonly #byFd = new Map<number, FamilyInterface>();
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   readonly #failures: NetworkFailures;
-  #facts: readonly NetworkInterface[] = [];
+  #interfaces: readonly NetworkInterface[] = [];
   #gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"] = [];
 
   constructor(system: InterfaceSocketsSystem, options: InterfaceSocketsOptions) {
@@ -80,7 +80,7 @@ export class InterfaceSockets implements LoopPart {
       dropped: (reason) => system.counters.dropped(reason),
       warn: (event, fields) => system.warn(event, fields),
     });
-    this.answers = new Layer2Driver({
+    this.layer2 = new Layer2Driver({
       ...system,
       send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
     });
@@ -106,12 +106,12 @@ export class InterfaceSockets implements LoopPart {
         length = socket.receive(this.#buffer);
       } catch (error) {
         return isInterfaceDown(this.#failures.record(error, "receive"))
-          ? [...inputs, ...this.#openAgain(at)]
+          ? [...inputs, ...this.#reopen(at)]
           : inputs;
       }
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
-      inputs.push(...this.answers.frame(at.interfaceIndex, bytes));
+      inputs.push(...this.layer2.frame(at.interfaceIndex, bytes));
       if (this.#watch?.frame(at.interfaceIndex, bytes, now) === true) {
         inputs.push({ kind: "frame" });
       }
@@ -125,33 +125,33 @@ export class InterfaceSockets implements LoopPart {
   }
 
   timeout(now: Instant): [] {
-    this.answers.timeout();
-    if (isDue(this.#watch?.nextTimeout(), now)) this.askGateway(now);
+    this.layer2.timeout();
+    if (isDue(this.#watch?.nextTimeout(), now)) this.probeGateway(now);
     return [];
   }
 
   nextTimeout(): Instant {
-    return Math.min(this.answers.nextTimeout() ?? Infinity, this.#watch?.nextTimeout() ?? Infinity);
+    return Math.min(this.layer2.nextTimeout() ?? Infinity, this.#watch?.nextTimeout() ?? Infinity);
   }
 
   close(): void {
-    this.#lowerAllBut("IPv6", new Set());
-    this.#lowerAllBut("IPv4", new Set());
+    this.#closeAllBut("IPv6", new Set());
+    this.#closeAllBut("IPv4", new Set());
   }
 
   /** Asks the default gateway, to find out whether the network works. */
-  askGateway(now: Instant): void {
-    for (const frame of this.#watch?.askGateway(now) ?? []) this.#send(frame);
+  probeGateway(now: Instant): void {
+    for (const frame of this.#watch?.probeGateway(now) ?? []) this.#send(frame);
   }
 
   /** Asks the network who has the address. */
   whoHas(address: string, interfaces: readonly NetworkInterface[]): void {
-    this.answers.ask(address);
+    this.layer2.probed(address);
     for (const { index, mac, addresses = [] } of interfaces) {
       const subnets = addresses.map((own) =>
         subnetOf(parseIpAddress(own.address), own.prefixLength),
       );
-      const bytes = encodeQuestion({
+      const bytes = encodeNeighborRequest({
         target: parseIpAddress(address),
         mac: parseMacAddress(mac),
         subnets,
@@ -170,34 +170,36 @@ export class InterfaceSockets implements LoopPart {
   /** Opens and closes sockets to match the current interfaces, and reports them if anything changed. */
   apply(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
-    const raised = networkInterfaces(this.#system.interfaces.links(), exclude).map((fact) =>
-      fact.usable ? this.#raise(fact) : fact,
+    const opened = networkInterfaces(this.#system.interfaces.links(), exclude).map((link) =>
+      link.usable ? this.#open(link) : link,
     );
-    const facts = nodeAddress === undefined ? raised : withSegments(raised, nodeAddress);
-    const usable = facts.filter((fact) => fact.usable);
-    this.#lowerAllBut("IPv4", new Set(usable.map(({ index }) => index)));
-    this.#lowerAllBut(
+    const current = nodeAddress === undefined ? opened : withInterfaceRoles(opened, nodeAddress);
+    const usable = current.filter((link) => link.usable);
+    this.#closeAllBut("IPv4", new Set(usable.map(({ index }) => index)));
+    this.#closeAllBut(
       "IPv6",
       new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))),
     );
-    if (kind === "interfaces" && sameNetworkInterfaces(this.#facts, facts)) return [];
-    this.#facts = facts;
+    if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
+    this.#interfaces = current;
     this.#watch?.setInterfaces(usable);
     this.#chooseGateway();
-    this.#system.post({ kind, interfaces: facts });
-    return [{ kind: "interfaces", interfaces: facts }];
+    this.#system.post({ kind, interfaces: current });
+    return [{ kind: "interfaces", interfaces: current }];
   }
 
   #chooseGateway(): void {
     const found = this.#gateways.flatMap(({ address, interfaceName }) => {
-      const interfaces = this.#facts.filter(({ usable, name }) => usable && name === interfaceName);
+      const interfaces = this.#interfaces.filter(
+        ({ usable, name }) => usable && name === interfaceName,
+      );
       return interfaces.map(({ index }) => ({ interfaceIndex: index, address }));
     });
     this.#watch?.setGateway(found[0]);
   }
 
   /** Sends a frame. Returns false and counts it if it wasn't sent. */
-  #send({ interfaceIndex, bytes }: QuestionFrame): boolean {
+  #send({ interfaceIndex, bytes }: OutgoingFrame): boolean {
     try {
       const socket = this.#sockets[isIpv6Frame(bytes) ? "IPv6" : "IPv4"].get(interfaceIndex);
       if (socket === undefined) return false;
@@ -214,27 +216,27 @@ export class InterfaceSockets implements LoopPart {
    * lost, and another device can have the same index now. So this reads the interfaces again, and
    * opens a new socket if the interface is usable.
    */
-  #openAgain(at: FamilyInterface): ElectionInput[] {
-    this.#lower(at);
+  #reopen(at: FamilyInterface): ElectionInput[] {
+    this.#close(at);
     this.#system.interfaces.refresh();
     return this.apply("interfaces");
   }
 
   /** Opens the missing sockets of an interface, and reports its MAC address. */
-  #raise(fact: NetworkInterface): NetworkInterface {
-    const before = this.#facts.find(({ index, usable }) => usable && index === fact.index);
-    const isSameMac = before?.mac === fact.mac;
-    if (!this.#raiseFamily({ family: "IPv4", interfaceIndex: fact.index }, fact.mac, isSameMac)) {
+  #open(link: NetworkInterface): NetworkInterface {
+    const before = this.#interfaces.find(({ index, usable }) => usable && index === link.index);
+    const isSameMac = before?.mac === link.mac;
+    if (!this.#openFamily({ family: "IPv4", interfaceIndex: link.index }, link.mac, isSameMac)) {
       // The interface was removed after the kernel reported it. The event for that is on its way.
-      return { ...fact, usable: false, reason: "down" };
+      return { ...link, usable: false, reason: "down" };
     }
     if (
-      fact.linkLocal === undefined ||
-      this.#raiseFamily({ family: "IPv6", interfaceIndex: fact.index }, fact.mac, isSameMac)
+      link.linkLocal === undefined ||
+      this.#openFamily({ family: "IPv6", interfaceIndex: link.index }, link.mac, isSameMac)
     ) {
-      return fact;
+      return link;
     }
-    const { linkLocal: _, ...without } = fact;
+    const { linkLocal: _, ...without } = link;
     return without;
   }
 
@@ -243,7 +245,7 @@ export class InterfaceSockets implements LoopPart {
    *
    * @throws SysError
    */
-  #raiseFamily(at: FamilyInterface, mac: string, isSameMac: boolean): boolean {
+  #openFamily(at: FamilyInterface, mac: string, isSameMac: boolean): boolean {
     const sockets = this.#sockets[at.family];
     if (sockets.has(at.interfaceIndex)) {
       if (isSameMac) return true;
@@ -258,23 +260,23 @@ export class InterfaceSockets implements LoopPart {
         return false;
       }
     }
-    this.answers.up(at, parseMacAddress(mac));
+    this.layer2.up(at, parseMacAddress(mac));
     return true;
   }
 
-  #lowerAllBut(family: IpFamily, kept: ReadonlySet<number>): void {
+  #closeAllBut(family: IpFamily, kept: ReadonlySet<number>): void {
     for (const interfaceIndex of this.#sockets[family].keys()) {
-      if (!kept.has(interfaceIndex)) this.#lower({ family, interfaceIndex });
+      if (!kept.has(interfaceIndex)) this.#close({ family, interfaceIndex });
     }
   }
 
-  #lower(at: FamilyInterface): void {
+  #close(at: FamilyInterface): void {
     const socket = this.#sockets[at.family].get(at.interfaceIndex);
     if (socket === undefined) return;
     this.#sockets[at.family].delete(at.interfaceIndex);
     this.#byFd.delete(socket.fd);
     this.#system.poller.remove(socket.fd);
     socket.close();
-    this.answers.down(at);
+    this.layer2.down(at);
   }
 }

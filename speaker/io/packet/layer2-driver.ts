@@ -15,7 +15,7 @@ import {
 } from "../../layer2/announcer.ts";
 import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
-import { decodeAnswer } from "../../layer2/neighbor-frames.ts";
+import { decodeNeighborReply } from "../../layer2/neighbor-frames.ts";
 import { type Answer, answerArp, type Receiver } from "../../layer2/responder.ts";
 import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
@@ -26,12 +26,12 @@ import type { PacketCounters } from "./packet-counters.ts";
  * Time after a question in which this node follows what others say about the address. Longer than
  * the time between two questions.
  */
-const ASKED_MS = 10_000;
+const WATCH_AFTER_PROBE_MS = 10_000;
 
 /** What a frame says about an address that this node leads or has asked for. */
 type Hint = Extract<ElectionInput, { kind: "holder" | "wanted" }>;
 
-export interface Layer2AnswersSystem {
+export interface Layer2DriverSystem {
   readonly counters: PacketCounters;
   /** If undefined, new addresses are announced at once. */
   readonly forwarding?: ForwardingWait | undefined;
@@ -47,7 +47,7 @@ export interface Layer2AnswersSystem {
 }
 
 export class Layer2Driver {
-  readonly #system: Layer2AnswersSystem;
+  readonly #system: Layer2DriverSystem;
   readonly #announcers: Readonly<Record<IpFamily, Announcer>> = {
     IPv4: new Announcer(gratuitousArp),
     IPv6: new Announcer(unsolicitedAdvertisement),
@@ -59,7 +59,7 @@ export class Layer2Driver {
   /** How to find out whether this node forwards the traffic to an address. */
   readonly #samples = new Map<string, AddressRow["sample"]>();
   /** When this node last asked the network for an address. */
-  readonly #askedAt = new Map<string, Instant>();
+  readonly #probedAt = new Map<string, Instant>();
   /** The MAC address of each interface that carries the family. */
   readonly #carrying: Readonly<Record<IpFamily, Map<number, MacAddress>>> = {
     IPv4: new Map(),
@@ -67,7 +67,7 @@ export class Layer2Driver {
   };
   #warnedOfNoIpv6 = false;
 
-  constructor(system: Layer2AnswersSystem) {
+  constructor(system: Layer2DriverSystem) {
     this.#system = system;
   }
 
@@ -91,7 +91,7 @@ export class Layer2Driver {
   }
 
   /** The table has this row now. */
-  know({ address, sample }: AddressRow): void {
+  setRow({ address, sample }: AddressRow): void {
     this.#samples.set(address, sample);
   }
 
@@ -108,7 +108,7 @@ export class Layer2Driver {
   own(address: string, interfaceIndexes: readonly number[]): void {
     const family = familyOf(address);
     if (family === "IPv6" && !interfaceIndexes.some((index) => this.#carrying.IPv6.has(index))) {
-      this.#noIpv6(address);
+      this.#warnNoIpv6(address);
     }
     this.#system.counters.watch(address);
     const sample = this.#samples.get(address);
@@ -134,7 +134,7 @@ export class Layer2Driver {
   }
 
   /** Announces an address again, from the start of its schedule. */
-  again(address: string): void {
+  reannounce(address: string): void {
     if (!this.#announcedOn.has(address)) return;
     this.#leaving.delete(address);
     this.#announce(familyOf(address), { kind: "lost", address });
@@ -165,13 +165,13 @@ export class Layer2Driver {
   }
 
   /** This node has asked the network for the address. */
-  ask(address: string): void {
+  probed(address: string): void {
     const now = this.#system.now();
-    this.#askedAt.delete(address);
-    this.#askedAt.set(address, now);
-    for (const [old, askedAt] of this.#askedAt) {
-      if (askedAt > now - ASKED_MS) break;
-      this.#askedAt.delete(old);
+    this.#probedAt.delete(address);
+    this.#probedAt.set(address, now);
+    for (const [old, probedAt] of this.#probedAt) {
+      if (probedAt > now - WATCH_AFTER_PROBE_MS) break;
+      this.#probedAt.delete(old);
     }
   }
 
@@ -180,18 +180,18 @@ export class Layer2Driver {
       answer.kind === "dropped" &&
       answer.target !== undefined &&
       answer.sender !== undefined &&
-      this.#askedAt.has(answer.target)
+      this.#probedAt.has(answer.target)
     ) {
       return [{ kind: "wanted", address: answer.target, mac: answer.sender.mac }];
     }
-    const advertised = family === "IPv6" ? decodeAnswer(bytes, true) : undefined;
+    const advertised = family === "IPv6" ? decodeNeighborReply(bytes, true) : undefined;
     const holder =
       advertised === undefined
         ? answer.sender
         : { address: formatIpAddress(advertised.target), mac: advertised.mac };
     if (
       holder === undefined ||
-      !(this.#announcedOn.has(holder.address) || this.#askedAt.has(holder.address))
+      !(this.#announcedOn.has(holder.address) || this.#probedAt.has(holder.address))
     ) {
       return [];
     }
@@ -236,7 +236,7 @@ export class Layer2Driver {
   }
 
   /** Nothing can be sent for the address until one of the interfaces has a link-local address. */
-  #noIpv6(address: string): void {
+  #warnNoIpv6(address: string): void {
     this.#system.counters.dropped("ipv6NotAnnounced");
     if (this.#warnedOfNoIpv6) return;
     this.#warnedOfNoIpv6 = true;

@@ -77,7 +77,7 @@ export class LivenessProber {
   }
 
   /** Asks both questions. Returns the answer if this host's kernel knows it at once. */
-  ask(address: string, now: Instant): Answer[] {
+  probe(address: string, now: Instant): Answer[] {
     try {
       this.#icmp.send(address);
     } catch (error) {

@@ -26,7 +26,7 @@ const PEER_GONE: readonly string[] = [
   "ETIMEDOUT",
 ];
 /** Only a bug in Herald causes these errors, so they are thrown. */
-const OUR_MISTAKE: readonly string[] = ["EBADF", "ENOTSOCK", "EFAULT", "ENOSYS"];
+const PROGRAMMING_ERRORS: readonly string[] = ["EBADF", "ENOTSOCK", "EFAULT", "ENOSYS"];
 
 export interface NetworkFailuresSystem {
   /** Counts something that was dropped. */
@@ -51,7 +51,7 @@ export class NetworkFailures {
    * @throws the error itself if the network can't cause it
    */
   record(error: unknown, what: string): SysError {
-    if (!(error instanceof SysError) || OUR_MISTAKE.includes(error.code)) throw error;
+    if (!(error instanceof SysError) || PROGRAMMING_ERRORS.includes(error.code)) throw error;
     const kind = kindOf(error.code);
     this.#system.dropped(`${what}${kind}`);
     if (kind === "Failed" && !this.#warnedOf.has(`${what} ${error.code}`)) {

@@ -41,14 +41,14 @@ const row: AddressRow = {
 };
 
 let now: number;
-let segment: FakeSegment;
+let network: FakeSegment;
 let client: FakePacketSocket;
 let sockets: Map<string, FakePacketSocket>;
 let openError: SysError | undefined;
 let interfaces: FakeInterfaceMonitor;
 let poller: FakePoller;
 let messages: PacketThreadMessage[];
-let facts: FromPacketThread[];
+let posted: FromPacketThread[];
 
 function start(link: Link): PacketLoop {
   interfaces = new FakeInterfaceMonitor([link]);
@@ -62,12 +62,12 @@ function start(link: Link): PacketLoop {
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket: (_index, family) => {
         if (family === "IPv6" && openError !== undefined) throw openError;
-        const socket = segment.open(family);
+        const socket = network.open(family);
         sockets.set(family, socket);
         return socket;
       },
       receive: () => messages.shift(),
-      post: (fact) => facts.push(fact),
+      post: (message) => posted.push(message),
       sliceTaken: () => {},
       beat: () => {},
       trimHeap: () => {},
@@ -79,12 +79,12 @@ function start(link: Link): PacketLoop {
 
 beforeEach(() => {
   now = 0;
-  segment = new FakeSegment();
-  client = segment.open("IPv6");
+  network = new FakeSegment();
+  client = network.open("IPv6");
   sockets = new Map();
   openError = undefined;
   messages = [];
-  facts = [];
+  posted = [];
   poller = new FakePoller({
     isReadable: (fd) =>
       fd === WAKE_FD
@@ -100,7 +100,7 @@ function turns(loop: PacketLoop, count = 3): void {
   for (let turn = 0; turn < count; turn++) loop.turn();
 }
 
-function heard(): NeighborMessage[] {
+function received(): NeighborMessage[] {
   const buffer = new Uint8Array(200);
   const all: NeighborMessage[] = [];
   for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
@@ -126,7 +126,7 @@ function ask(address = VIP): void {
 
 /** "target S=... to" for each received advertisement. */
 function told(): string[] {
-  return heard().map(
+  return received().map(
     (message) =>
       `${message.kind} ${formatIpAddress(message.target)} ${message.kind === "advertisement" && message.solicited ? "solicited" : "unsolicited"} to ${message.ethernetDestination}`,
   );
@@ -138,15 +138,15 @@ const ANSWER = `advertisement ${VIP} solicited to ${CLIENT_MAC}`;
 function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters" }> {
   messages.push({ kind: "collect" });
   turns(loop, 2);
-  const fact = facts.findLast(({ kind }) => kind === "counters");
-  if (fact?.kind !== "counters") throw new Error("no counters");
-  return fact;
+  const message = posted.findLast(({ kind }) => kind === "counters");
+  if (message?.kind !== "counters") throw new Error("no counters");
+  return message;
 }
 
 test("tells all nodes by the schedule, answers, and counts both", () => {
   const loop = start(eth0);
   turns(loop, 1);
-  expect(facts.filter(({ kind }) => kind === "warning")).toEqual([]);
+  expect(posted.filter(({ kind }) => kind === "warning")).toEqual([]);
   expect(told()).toEqual([UNSOLICITED]);
   turns(loop, 3);
   expect(now).toBe(1000);
@@ -164,7 +164,7 @@ test("tells all nodes by the schedule, answers, and counts both", () => {
 test("an interface without a link-local address has no socket for NDP; when it gets one, the address is announced there", () => {
   const loop = start(withoutIpv6);
   turns(loop, 5);
-  expect(facts.filter(({ kind }) => kind === "warning")).toMatchObject([
+  expect(posted.filter(({ kind }) => kind === "warning")).toMatchObject([
     { event: "ipv6NotAnnounced", fields: { address: VIP } },
   ]);
   expect([...sockets.keys()]).toEqual(["IPv4"]);
@@ -178,7 +178,7 @@ test("an interface without a link-local address has no socket for NDP; when it g
   expect(told()).toContain(ANSWER);
   interfaces.set([withoutIpv6]);
   turns(loop, 1);
-  heard();
+  received();
   ask();
   turns(loop, 10);
   expect(told()).toEqual([]);
@@ -189,25 +189,28 @@ test("an interface that loses IPv6 while its socket is being opened is as one wi
   openError = new SysError({ code: "ENODEV", syscall: "bind" });
   const loop = start(eth0);
   turns(loop, 2);
-  expect(facts[0]).toMatchObject({ kind: "started", interfaces: [{ name: "eth0", usable: true }] });
-  expect(facts[0]?.kind === "started" && facts[0].interfaces[0]?.linkLocal).toBeUndefined();
+  expect(posted[0]).toMatchObject({
+    kind: "started",
+    interfaces: [{ name: "eth0", usable: true }],
+  });
+  expect(posted[0]?.kind === "started" && posted[0].interfaces[0]?.linkLocal).toBeUndefined();
   expect(told()).toEqual([]);
 });
 
 test("an interface that gets another MAC is announced with it", () => {
   const loop = start(eth0);
   turns(loop, 10);
-  heard();
+  received();
   const other = parseMacAddress("02:00:00:00:00:bb");
   interfaces.set([{ ...eth0, mac: other }]);
   turns(loop, 1);
-  expect(heard()).toMatchObject([{ ethernetSource: other, linkLayerAddress: other }]);
+  expect(received()).toMatchObject([{ ethernetSource: other, linkLayerAddress: other }]);
 });
 
 test("an interface that goes takes the address along, and brings it back and announces it", () => {
   const loop = start(eth0);
   turns(loop, 10);
-  heard();
+  received();
   interfaces.set([{ ...withoutIpv6, carrier: false }]);
   turns(loop, 1);
   ask();
@@ -221,7 +224,7 @@ test("an interface that goes takes the address along, and brings it back and ann
 test("a row that goes takes the address along", () => {
   const loop = start(eth0);
   turns(loop, 10);
-  heard();
+  received();
   messages.push({ kind: "slice", upsert: [], remove: [VIP], isLast: false });
   turns(loop, 2);
   ask();

@@ -57,25 +57,25 @@ let now: number;
 /** How long the process is paused during the next wait. */
 let sleepMs: number;
 let story: string[];
-let segment: FakeSegment;
+let network: FakeSegment;
 let client: FakePacketSocket;
 let sockets: FakePacketSocket[];
 let poller: FakePoller;
 let elector: ScriptedElector;
-let door: FakeElectionIo;
+let electionIo: FakeElectionIo;
 let messages: PacketThreadMessage[];
-let facts: FromPacketThread[];
+let posted: FromPacketThread[];
 let counters: PacketCounters;
 let loop: PacketLoop;
 let interfaces: FakeInterfaceMonitor;
 
 beforeEach(() => {
   [now, sleepMs] = [0, 0];
-  [story, messages, facts, sockets] = [[], [], [], []];
-  segment = new FakeSegment();
-  client = segment.open();
+  [story, messages, posted, sockets] = [[], [], [], []];
+  network = new FakeSegment();
+  client = network.open();
   elector = new ScriptedElector((kind) => story.push(kind));
-  door = new FakeElectionIo({ fd: PEERS_FD, spend: (ms) => (now += ms) });
+  electionIo = new FakeElectionIo({ fd: PEERS_FD, spend: (ms) => (now += ms) });
   counters = new PacketCounters();
   interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
   poller = new FakePoller({
@@ -83,7 +83,7 @@ beforeEach(() => {
       fd === WAKE_FD
         ? messages.length > 0
         : fd === PEERS_FD
-          ? door.waiting.length > 0
+          ? electionIo.waiting.length > 0
           : fd === interfaces.fd
             ? interfaces.hasNews
             : sockets.some((socket) => socket.fd === fd && socket.waiting > 0),
@@ -106,26 +106,26 @@ beforeEach(() => {
       interfaces,
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket() {
-        const socket = segment.open();
+        const socket = network.open();
         sockets.push(socket);
         return socket;
       },
       receive: () => messages.shift(),
-      post(fact) {
-        facts.push(fact);
-        story.push(`reported ${fact.kind}`);
+      post(message) {
+        posted.push(message);
+        story.push(`reported ${message.kind}`);
       },
       sliceTaken: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters,
       elector,
-      agreement: door,
+      electionIo,
     },
   );
   loop.turn();
   story = [];
-  facts.length = 0;
+  posted.length = 0;
   elector.inputs.length = 0;
 });
 
@@ -136,7 +136,7 @@ function datagram(): ElectionInput {
 /** Makes the elector answer the next datagram with these outputs, and sends it a datagram. */
 function conclude(...outputs: readonly ElectionOutput[]): boolean {
   elector.script.set("datagram", outputs);
-  door.waiting.push(datagram());
+  electionIo.waiting.push(datagram());
   return loop.turn();
 }
 
@@ -154,7 +154,7 @@ function ask(address = VIP): void {
   );
 }
 
-function heard(): ArpPacket[] {
+function received(): ArpPacket[] {
   const buffer = new Uint8Array(100);
   const packets: ArpPacket[] = [];
   for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
@@ -163,9 +163,9 @@ function heard(): ArpPacket[] {
   return packets;
 }
 
-/** Everything that was sent, as text: answers, announcements and questions. */
+/** Everything that was sent, as text: answers, announcements and probes. */
 function said(): string[] {
-  return heard().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
+  return received().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
     const [sender, target] = [
       formatIpAddress(senderProtocolAddress),
       formatIpAddress(targetProtocolAddress),
@@ -190,7 +190,7 @@ describe("loop with membership", () => {
     said();
     story = [];
     ask();
-    door.waiting.push(datagram());
+    electionIo.waiting.push(datagram());
     elector.deadline = now;
     messages.push({ kind: "fresh", fresh: true });
     loop.turn();
@@ -209,19 +209,19 @@ describe("loop with membership", () => {
   });
 
   test("an input that the sockets give back at once goes to the elector in the same turn", () => {
-    door.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    electionIo.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
     conclude(
       { kind: "ask", address: PEER.address },
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(2) },
     );
-    expect(door.performed).toEqual(["ask", "datagram"]);
+    expect(electionIo.performed).toEqual(["ask", "datagram"]);
     expect(story).toEqual(["datagram", "answer"]);
   });
 
   test("sockets and elector that go round in circles end the thread", () => {
     elector.handle = () => [{ kind: "ask", address: PEER.address }];
-    door.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
-    door.waiting.push(datagram());
+    electionIo.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    electionIo.waiting.push(datagram());
     expect(() => loop.turn()).toThrow("go round in circles");
   });
 
@@ -245,21 +245,21 @@ describe("loop with membership", () => {
     expect(story).toEqual(["row", "ready", "reported tableApplied", "reported tableApplied"]);
   });
 
-  test("facts of the agreement reach the main thread, and reasons are counted", () => {
+  test("reports of the election reach the main thread, and reasons are counted", () => {
     conclude(
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDead", node: "node2", silentForMs: 210 },
       { kind: "dropped", reason: "oldMessage" },
       { kind: "dropped", reason: "oldMessage" },
     );
-    expect(facts).toEqual([
+    expect(posted).toEqual([
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDead", node: "node2", silentForMs: 210 },
     ]);
     expect(dropped()).toEqual({ oldMessage: 2 });
   });
 
-  test("a question to a node goes to the sockets, and the gateway is asked too", () => {
+  test("a probe of a node goes to the sockets, and the gateway is probed too", () => {
     messages.push({
       kind: "gateways",
       gateways: [{ address: "192.0.2.254", interfaceName: "eth0" }],
@@ -270,13 +270,13 @@ describe("loop with membership", () => {
     said();
     conclude({ kind: "ask", address: PEER.address }, { kind: "ask", address: "192.0.2.3" });
     expect(said()).toEqual(["ask 192.0.2.254"]);
-    expect(door.performed).toEqual(["ask", "ask"]);
+    expect(electionIo.performed).toEqual(["ask", "ask"]);
   });
 
   test("while handing over it answers, and announces nothing more", () => {
     conclude(led, { kind: "handingOver", address: VIP, to: "node2" });
     expect(said()).toEqual(["announce 192.0.2.80"]);
-    expect(facts.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
+    expect(posted.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
     for (let turn = 0; turn < 200; turn++) loop.turn();
     ask();
     loop.turn();
@@ -311,7 +311,7 @@ test("the elector learns which interface has the node's address, also after a ch
   expect(marks()).toEqual([undefined, true]);
 });
 
-test("the gateway is asked on the interface that leads to it, and the elector learns of the answer", () => {
+test("the gateway is probed on the interface that leads to it, and the elector learns of the answer", () => {
   messages.push({
     kind: "gateways",
     gateways: [
@@ -339,7 +339,7 @@ test("the gateway is asked on the interface that leads to it, and the elector le
 
 describe("after the process was paused", () => {
   test("the elector learns for how long before it gets the waiting messages", () => {
-    door.waiting.push(datagram(), datagram());
+    electionIo.waiting.push(datagram(), datagram());
     elector.deadline = now + 10;
     sleepMs = 1_500;
     loop.turn();
@@ -355,12 +355,12 @@ describe("after the process was paused", () => {
   });
 
   test("a flood while it catches up does not look like another sleep", () => {
-    door.flood = datagram();
-    door.costMs = 5;
+    electionIo.flood = datagram();
+    electionIo.costMs = 5;
     sleepMs = 2_000;
     loop.turn();
     expect(story.filter((kind) => kind === "datagram")).toHaveLength(
-      CATCH_UP_BUDGET_MS / door.costMs,
+      CATCH_UP_BUDGET_MS / electionIo.costMs,
     );
     loop.turn();
     expect(story.filter((kind) => kind === "woke")).toHaveLength(1);
@@ -373,12 +373,12 @@ describe("after the process was paused", () => {
     elector.script.set("datagram", [
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
     ]);
-    const perform = door.perform.bind(door);
-    door.perform = (output) => {
+    const perform = electionIo.perform.bind(electionIo);
+    electionIo.perform = (output) => {
       now += 3_000;
       return perform(output);
     };
-    door.waiting.push(datagram());
+    electionIo.waiting.push(datagram());
     loop.turn();
     expect(said().filter((what) => what.startsWith("answer"))).toEqual([]);
     story = [];
@@ -395,7 +395,7 @@ describe("stopping", () => {
     return loop.turn();
   };
 
-  test("it answers and listens until the agreement is done with its goodbye", () => {
+  test("it answers and listens until the election is done with its goodbye", () => {
     conclude(led);
     expect(stop()).toBe(true);
     said();
@@ -403,17 +403,17 @@ describe("stopping", () => {
     loop.turn();
     expect(said()).toContain("answer 192.0.2.80");
     expect(conclude(lost, { kind: "stopped" })).toBe(false);
-    expect(facts.slice(-2)).toEqual([
+    expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: VIP, reason: "HandedOver" },
       { kind: "stopped" },
     ]);
-    expect(door.isOpen).toBe(false);
+    expect(electionIo.isOpen).toBe(false);
   });
 
   test("whatever else comes in its last turn meets open sockets", () => {
     stop();
     ask();
-    door.waiting.push(datagram(), datagram());
+    electionIo.waiting.push(datagram(), datagram());
     elector.script.set("datagram", [
       { kind: "stopped" },
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
@@ -421,15 +421,15 @@ describe("stopping", () => {
     ]);
     now += 2_000;
     expect(loop.turn()).toBe(false);
-    expect(door.performed).toEqual(["datagram", "ask"]);
-    expect(facts.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
+    expect(electionIo.performed).toEqual(["datagram", "ask"]);
+    expect(posted.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
   });
 
-  test("an agreement that never gets done does not keep it", () => {
+  test("an election that never gets done does not keep it", () => {
     const begun = now;
     let turns = 0;
     for (let goesOn = stop(); goesOn && turns < 100; turns++) goesOn = loop.turn();
     expect(now - begun).toBe(STOP_WITHIN_MS);
-    expect(facts.at(-1)).toEqual({ kind: "stopped" });
+    expect(posted.at(-1)).toEqual({ kind: "stopped" });
   });
 });

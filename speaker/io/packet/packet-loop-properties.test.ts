@@ -48,16 +48,16 @@ class Scene {
   readonly led = new Set<string>();
   /** Led, and being handed over. */
   readonly leaving = new Set<string>();
-  readonly #segment = new FakeSegment();
-  readonly #client = this.#segment.open();
-  readonly #ipv6Client = this.#segment.open("IPv6");
+  readonly #network = new FakeSegment();
+  readonly #client = this.#network.open();
+  readonly #ipv6Client = this.#network.open("IPv6");
   readonly #sockets: FakePacketSocket[] = [];
   readonly #elector = new ScriptedElector(() => {});
-  readonly #door = new FakeElectionIo({ fd: PEERS_FD, spend: () => {} });
+  readonly #electionIo = new FakeElectionIo({ fd: PEERS_FD, spend: () => {} });
   readonly #poller = new FakePoller({
     isReadable: (fd) =>
       fd === PEERS_FD
-        ? this.#door.waiting.length > 0
+        ? this.#electionIo.waiting.length > 0
         : this.#sockets.some((socket) => socket.fd === fd && socket.waiting > 0),
     onWait: (timeoutMs) => (this.now += timeoutMs),
   });
@@ -84,7 +84,7 @@ class Scene {
         ]),
         wake: { fd: -800, drain: () => {} },
         openSocket: (_index, family) => {
-          const socket = this.#segment.open(family);
+          const socket = this.#network.open(family);
           this.#sockets.push(socket);
           return socket;
         },
@@ -95,7 +95,7 @@ class Scene {
         trimHeap: () => {},
         counters: new PacketCounters(),
         elector: this.#elector,
-        agreement: this.#door,
+        electionIo: this.#electionIo,
       },
     );
   }
@@ -121,7 +121,11 @@ class Scene {
       "datagram",
       [this.#conclusion(taken)].filter((output) => output !== undefined),
     );
-    this.#door.waiting.push({ kind: "datagram", from: "192.0.2.2", bytes: new Uint8Array(0) });
+    this.#electionIo.waiting.push({
+      kind: "datagram",
+      from: "192.0.2.2",
+      bytes: new Uint8Array(0),
+    });
   }
 
   #conclusion(taken: Conclusion): ElectionOutput | undefined {
@@ -154,7 +158,7 @@ class Scene {
   /** The addresses that were answered for. */
   #check(): string[] {
     const answered: string[] = [];
-    for (const { address, isAnswer } of this.#heard()) {
+    for (const { address, isAnswer } of this.#received()) {
       expect(this.led.has(address), `${address} in a frame`).toBe(true);
       if (isAnswer) answered.push(address);
       else expect(this.leaving.has(address), `${address} announced`).toBe(false);
@@ -163,7 +167,7 @@ class Scene {
   }
 
   /** All sent frames of both families. */
-  *#heard(): Generator<{ readonly address: string; readonly isAnswer: boolean }> {
+  *#received(): Generator<{ readonly address: string; readonly isAnswer: boolean }> {
     const buffer = new Uint8Array(100);
     for (
       let length = this.#client.receive(buffer);

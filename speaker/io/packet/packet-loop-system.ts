@@ -55,7 +55,7 @@ export interface PacketLoopSystem {
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
   /** The next message from the main thread, if there is one. */
   receive(): PacketThreadMessage | undefined;
-  post(fact: FromPacketThread): void;
+  post(message: FromPacketThread): void;
   /** A slice of the table has been read, so the main thread can send another. */
   sliceTaken(): void;
   /** Called once a turn, to show that the thread is alive. */
@@ -68,7 +68,7 @@ export interface PacketLoopSystem {
   readonly forwarding?: ForwardingWait | undefined;
   readonly bfd?: BfdIo | undefined;
   /** Only with membership. */
-  readonly agreement?: ElectionIo | undefined;
+  readonly electionIo?: ElectionIo | undefined;
 }
 
 /** The outputs that the sockets perform. The driver performs the others. */

@@ -47,14 +47,14 @@ function row(address: string, change: Partial<AddressRow> = {}): AddressRow {
 let now: number;
 /** Milliseconds that pass each time the clock is read. 0 means a fast machine. */
 let clockStep: number;
-let segment: FakeSegment;
+let network: FakeSegment;
 let client: FakePacketSocket;
 let opened: Map<number, FakePacketSocket>;
 let openError: SysError | undefined;
 let interfaces: FakeInterfaceMonitor;
 let poller: FakePoller;
 let messages: PacketThreadMessage[];
-let facts: FromPacketThread[];
+let posted: FromPacketThread[];
 let slicesTaken: number;
 let beats: number;
 let trims: number;
@@ -69,12 +69,12 @@ function start(): PacketLoop {
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket: (index) => {
         if (openError !== undefined) throw openError;
-        const socket = segment.open();
+        const socket = network.open();
         opened.set(index, socket);
         return socket;
       },
       receive: () => messages.shift(),
-      post: (fact) => facts.push(fact),
+      post: (message) => posted.push(message),
       sliceTaken: () => (slicesTaken += 1),
       beat: () => (beats += 1),
       trimHeap: () => (trims += 1),
@@ -87,13 +87,13 @@ function start(): PacketLoop {
 beforeEach(() => {
   now = 0;
   clockStep = 0;
-  segment = new FakeSegment();
-  client = segment.open();
+  network = new FakeSegment();
+  client = network.open();
   opened = new Map();
   openError = undefined;
   interfaces = new FakeInterfaceMonitor([eth0]);
   messages = [];
-  facts = [];
+  posted = [];
   [slicesTaken, beats, trims] = [0, 0, 0];
   poller = new FakePoller({
     isReadable: (fd) =>
@@ -118,7 +118,7 @@ function turns(loop: PacketLoop, count = 3): void {
   for (let turn = 0; turn < count; turn++) loop.turn();
 }
 
-function heard(): ArpPacket[] {
+function received(): ArpPacket[] {
   const buffer = new Uint8Array(100);
   const packets: ArpPacket[] = [];
   for (let length = client.receive(buffer); length !== undefined; length = client.receive(buffer)) {
@@ -142,21 +142,21 @@ function ask(address: string): void {
 }
 
 function replies(): string[] {
-  return heard()
+  return received()
     .filter(({ operation }) => operation === ArpOperation.reply)
     .map(({ senderProtocolAddress }) => formatIpAddress(senderProtocolAddress));
 }
 
 function kinds(): string[] {
-  return facts.map(({ kind }) => kind);
+  return posted.map(({ kind }) => kind);
 }
 
 function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters" }> {
   messages.push({ kind: "collect" });
   turns(loop, 2);
-  const fact = facts.findLast(({ kind }) => kind === "counters");
-  if (fact?.kind !== "counters") throw new Error("no counters");
-  return fact;
+  const message = posted.findLast(({ kind }) => kind === "counters");
+  if (message?.kind !== "counters") throw new Error("no counters");
+  return message;
 }
 
 describe("loop", () => {
@@ -165,17 +165,17 @@ describe("loop", () => {
     const loop = start();
     loop.turn();
     expect(kinds()).toEqual(["started", "leads", "tableApplied"]);
-    expect(facts[1]).toMatchObject({
+    expect(posted[1]).toMatchObject({
       address: "192.0.2.80",
       reason: "FirstInRank",
       sinceUnixMs: 1_700_000_000_000,
       interfaces: [{ name: "eth0" }],
     });
     expect(slicesTaken).toBe(1);
-    expect(heard()).toHaveLength(1);
+    expect(received()).toHaveLength(1);
   });
 
-  test("waits no longer than the sign of life allows, or the next deadline", () => {
+  test("waits no longer than the heartbeat allows, or the next deadline", () => {
     const loop = start();
     turns(loop);
     expect(poller.waits).toEqual([0, MAX_WAIT_MS, MAX_WAIT_MS]);
@@ -229,14 +229,14 @@ describe("loop", () => {
     clockStep = 0.3;
     const loop = start();
     loop.turn();
-    expect(facts.some(({ kind }) => kind === "tableApplied")).toBe(false);
+    expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
     ask("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual(["192.0.2.80"]);
-    expect(facts.some(({ kind }) => kind === "tableApplied")).toBe(false);
+    expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
     turns(loop, 100);
-    expect(facts.filter(({ kind }) => kind === "leads")).toHaveLength(101);
-    expect(facts.some(({ kind }) => kind === "tableApplied")).toBe(true);
+    expect(posted.filter(({ kind }) => kind === "leads")).toHaveLength(101);
+    expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(true);
   });
 
   test("a flood on one socket leaves the others their turn", () => {
@@ -267,14 +267,14 @@ describe("loop", () => {
       expect(replies()).toContain("192.0.2.80");
     }
     expect(beats).toBe(40);
-    expect(facts).toContainEqual({ kind: "tableApplied" });
+    expect(posted).toContainEqual({ kind: "tableApplied" });
   });
 
   test("opens a socket again and announces the address if the socket reports that its device is gone and netlink doesn't", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 10);
-    heard();
+    received();
     const dead = opened.get(2);
     if (dead === undefined) throw new Error("no socket");
     dead.receive = () => {
@@ -284,7 +284,7 @@ describe("loop", () => {
     turns(loop, 4);
     expect(opened.get(2)).not.toBe(dead);
     expect(poller.descriptors.has(dead.fd)).toBe(false);
-    expect(heard().length).toBeGreaterThan(0);
+    expect(received().length).toBeGreaterThan(0);
     ask("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual(["192.0.2.80"]);
@@ -296,15 +296,15 @@ describe("loop", () => {
     const loop = start();
     loop.turn();
     expect([...opened.keys()]).toEqual([2]);
-    expect(facts[1]).toEqual({ kind: "blocked", address: "192.0.2.80", wanted: ["docker0"] });
+    expect(posted[1]).toEqual({ kind: "blocked", address: "192.0.2.80", wanted: ["docker0"] });
   });
 
   test("an interface that goes takes its addresses along, and brings them back and announces them", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);
-    heard();
-    facts = [];
+    received();
+    posted = [];
     interfaces.set([{ ...eth0, carrier: false }]);
     loop.turn();
     expect(kinds()).toEqual(["interfaces", "lost", "blocked"]);
@@ -312,27 +312,27 @@ describe("loop", () => {
     ask("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual([]);
-    facts = [];
+    posted = [];
     interfaces.set([eth0]);
     loop.turn();
     expect(kinds()).toEqual(["interfaces", "leads"]);
-    expect(facts[1]).toMatchObject({ reason: "InterfacesChanged" });
-    expect(heard()).toHaveLength(1);
+    expect(posted[1]).toMatchObject({ reason: "InterfacesChanged" });
+    expect(received()).toHaveLength(1);
   });
 
   test("an interface that gets another MAC is announced with it, and the address keeps its age", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 3);
-    heard();
+    received();
     const other = parseMacAddress("02:00:00:00:00:bb");
     interfaces.set([{ ...eth0, mac: other }]);
     loop.turn();
-    expect(heard().map(({ senderHardwareAddress }) => senderHardwareAddress)).toEqual([other]);
-    expect(facts.at(-1)).toMatchObject({ kind: "leads", sinceUnixMs: 1_700_000_000_000 });
+    expect(received().map(({ senderHardwareAddress }) => senderHardwareAddress)).toEqual([other]);
+    expect(posted.at(-1)).toMatchObject({ kind: "leads", sinceUnixMs: 1_700_000_000_000 });
     ask("192.0.2.80");
     loop.turn();
-    expect(heard().at(-1)).toMatchObject({
+    expect(received().at(-1)).toMatchObject({
       operation: ArpOperation.reply,
       senderHardwareAddress: other,
     });
@@ -355,7 +355,7 @@ describe("loop", () => {
   test("an interface that goes while its socket is being opened counts as down", () => {
     openError = new SysError({ code: "ENODEV", syscall: "bind" });
     start();
-    expect(facts).toMatchObject([
+    expect(posted).toMatchObject([
       { kind: "started", interfaces: [{ name: "eth0", usable: false, reason: "down" }] },
     ]);
   });
@@ -371,7 +371,7 @@ describe("loop", () => {
     turns(loop, 1);
     const socket = opened.get(2);
     if (socket === undefined) throw new Error("no socket");
-    segment.setDown(socket, true);
+    network.setDown(socket, true);
     ask("192.0.2.80");
     loop.turn();
     expect(counters(loop)).toMatchObject({
@@ -392,7 +392,7 @@ describe("loop", () => {
     ask("192.0.2.80");
     ask("192.0.2.80");
     loop.turn();
-    expect(facts.filter(({ kind }) => kind === "warning")).toEqual([
+    expect(posted.filter(({ kind }) => kind === "warning")).toEqual([
       { kind: "warning", event: "sendFailed", fields: { code: "EPERM", syscall: "send" } },
     ]);
     expect(counters(loop)).toMatchObject({ dropped: { sendFailed: 2 } });
@@ -412,7 +412,7 @@ describe("loop", () => {
     turns(loop, 1);
     slice([], ["192.0.2.80"], true);
     turns(loop, 1);
-    expect(facts.slice(-2)).toEqual([
+    expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: "192.0.2.80", reason: "Removed" },
       { kind: "tableApplied" },
     ]);
@@ -424,7 +424,7 @@ describe("loop", () => {
     messages.push({ kind: "stop", handsOver: true });
     const loop = start();
     expect(loop.turn()).toBe(false);
-    expect(facts.slice(-2)).toEqual([
+    expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: "192.0.2.80", reason: "Stopping" },
       { kind: "stopped" },
     ]);

@@ -41,8 +41,8 @@ const MAX_FOLLOW_UPS = 10_000;
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
-  readonly #segments: InterfaceSockets;
-  readonly #answers: Layer2Driver;
+  readonly #interfaces: InterfaceSockets;
+  readonly #layer2: Layer2Driver;
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
   readonly #sinceUnixMs = new Map<string, number>();
@@ -65,7 +65,7 @@ export class PacketLoop {
     this.#system = system;
     this.#elector = system.elector;
     this.#counters = system.counters;
-    this.#segments = new InterfaceSockets(
+    this.#interfaces = new InterfaceSockets(
       {
         poller: system.poller,
         interfaces: system.interfaces,
@@ -74,17 +74,17 @@ export class PacketLoop {
         now: () => system.clock.now(),
         openSocket: (interfaceIndex, family) => system.openSocket(interfaceIndex, family),
         proxyMac: (address, interfaceIndex) => this.#elector.proxyMac?.(address, interfaceIndex),
-        post: (fact) => system.post(fact),
+        post: (message) => system.post(message),
         warn: (event, fields) => system.post({ kind: "warning", event, fields }),
       },
       options,
     );
-    this.#answers = this.#segments.answers;
-    this.#parts = [system.bfd, system.agreement, this.#segments].filter(
+    this.#layer2 = this.#interfaces.layer2;
+    this.#parts = [system.bfd, system.electionIo, this.#interfaces].filter(
       (part) => part !== undefined,
     );
     system.poller.add(system.wake.fd);
-    this.#elect(...this.#segments.apply("started"));
+    this.#elect(...this.#interfaces.apply("started"));
   }
 
   /**
@@ -98,7 +98,7 @@ export class PacketLoop {
 
   /** One turn: waits, works, and returns whether there is another turn. */
   turn(): boolean {
-    const { clock, poller, bfd, agreement } = this.#system;
+    const { clock, poller, bfd, electionIo } = this.#system;
     const before = clock.now();
     const waitMs = this.#waitMs(before);
     const ready = poller.wait(waitMs);
@@ -107,10 +107,10 @@ export class PacketLoop {
     this.#serve(bfd, ready);
     const begin = clock.now();
     this.#catchUp(Math.max(begin - before - waitMs, this.#lastTurnMs), begin);
-    this.#serve(agreement, ready);
+    this.#serve(electionIo, ready);
     if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect({ kind: "timeout" });
     // If this process was paused during this turn, frames wait for the next one.
-    if (clock.now() - begin < WOKE_AFTER_MS) this.#serve(this.#segments, ready);
+    if (clock.now() - begin < WOKE_AFTER_MS) this.#serve(this.#interfaces, ready);
     this.#takeMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -152,9 +152,9 @@ export class PacketLoop {
     if (lagMs < WOKE_AFTER_MS) return;
     this.#counters.dropped("woke");
     this.#elect({ kind: "woke", lagMs });
-    const { agreement, clock } = this.#system;
+    const { electionIo, clock } = this.#system;
     do {
-      const inputs = agreement?.drain() ?? [];
+      const inputs = electionIo?.drain() ?? [];
       if (inputs.length === 0) return;
       this.#elect(...inputs);
     } while (clock.now() - now < CATCH_UP_BUDGET_MS);
@@ -197,7 +197,7 @@ export class PacketLoop {
         this.#system.bfd?.replace(message.peers, this.#system.clock.now());
         return;
       case "gateways":
-        this.#segments.setGateways(message.gateways);
+        this.#interfaces.setGateways(message.gateways);
         return;
       case "collect":
         this.#system.post({ ...this.#counters.collect(), bfd: this.#system.bfd?.counters() ?? [] });
@@ -217,9 +217,9 @@ export class PacketLoop {
     const row = upsert[at - remove.length];
     if (removed !== undefined) {
       this.#elect({ kind: "removeRow", address: removed });
-      this.#answers.forget(removed);
+      this.#layer2.forget(removed);
     } else if (row !== undefined) {
-      this.#answers.know(row);
+      this.#layer2.setRow(row);
       this.#elect({ kind: "row", row });
     }
     if (current.position < remove.length + upsert.length) return;
@@ -246,28 +246,28 @@ export class PacketLoop {
   }
 
   #perform(output: ElectionOutput): ElectionInput[] {
-    const { clock, agreement, post } = this.#system;
+    const { clock, electionIo, post } = this.#system;
     switch (output.kind) {
       case "leads":
         this.#own(output);
         return [];
       case "lost":
         this.#sinceUnixMs.delete(output.address);
-        this.#answers.disown(output.address);
+        this.#layer2.disown(output.address);
         post(output);
         return [];
       case "reannounce":
-        this.#answers.again(output.address);
+        this.#layer2.reannounce(output.address);
         return [];
       case "handingOver":
-        this.#answers.handOver(output.address);
+        this.#layer2.handOver(output.address);
         post(output);
         return [];
       case "whoHas":
-        this.#segments.whoHas(output.address, output.interfaces);
+        this.#interfaces.whoHas(output.address, output.interfaces);
         return [];
       case "readFrames":
-        return this.#segments.readAll(clock.now());
+        return this.#interfaces.readAll(clock.now());
       case "inUse":
       case "member":
       case "blocked":
@@ -284,10 +284,10 @@ export class PacketLoop {
         this.#stopped = true;
         return [];
       case "ask":
-        this.#segments.askGateway(clock.now());
-        return agreement?.perform(output, clock.now()) ?? [];
+        this.#interfaces.probeGateway(clock.now());
+        return electionIo?.perform(output, clock.now()) ?? [];
       case "datagram":
-        return agreement?.perform(output, clock.now()) ?? [];
+        return electionIo?.perform(output, clock.now()) ?? [];
     }
   }
 
@@ -295,7 +295,7 @@ export class PacketLoop {
     const { clock, post } = this.#system;
     const sinceUnixMs = (taken ? undefined : this.#sinceUnixMs.get(address)) ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);
-    this.#answers.own(
+    this.#layer2.own(
       address,
       interfaces.map(({ index }) => index),
     );

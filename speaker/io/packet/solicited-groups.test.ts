@@ -28,17 +28,17 @@ const eth1: NetworkInterface = {
 };
 
 let clock: FakeClock;
-let door: FakeMulticastGroups;
+let kernel: FakeMulticastGroups;
 let warnings: unknown[];
 let groups: SolicitedGroups;
 beforeEach(() => {
   clock = new FakeClock();
-  door = new FakeMulticastGroups([2, 3]);
+  kernel = new FakeMulticastGroups([2, 3]);
   warnings = [];
   groups = new SolicitedGroups({
     clock,
     log: { warn: (event, fields) => warnings.push([event, fields?.["reason"]]) },
-    groups: door,
+    groups: kernel,
   });
   groups.take({ kind: "started", interfaces: [eth0, eth1] });
 });
@@ -59,7 +59,7 @@ function drop(address: string): void {
 
 async function members(): Promise<string[]> {
   await clock.advance(10);
-  return door.members();
+  return kernel.members();
 }
 
 test("joins the group of an address on its interfaces, and leaves it with the address", async () => {
@@ -79,7 +79,7 @@ test("addresses that end alike share a group until the last one goes", async () 
   want("fd00:1::1:2345");
   drop("fd00::1:2345");
   expect(await members()).toEqual(["2 ff02::1:ff01:2345"]);
-  expect(door.joins).toBe(1);
+  expect(kernel.joins).toBe(1);
   drop("fd00:1::1:2345");
   expect(await members()).toEqual([]);
 });
@@ -99,8 +99,8 @@ test("an interface without a link-local address joins nothing until it has one",
 test("joins again on an interface that was removed and added in one update", async () => {
   want("fd00::1");
   await members();
-  door.setInterface(2, false);
-  door.setInterface(2, true);
+  kernel.setInterface(2, false);
+  kernel.setInterface(2, true);
   groups.take({ kind: "interfaces", interfaces: [{ ...eth0, usable: false, reason: "down" }] });
   groups.take({ kind: "interfaces", interfaces: [eth0] });
   expect(await members()).toEqual(["2 ff02::1:ff00:1"]);
@@ -111,28 +111,28 @@ test("works a batch at a time, so that others have their turn", async () => {
   const counting = {
     after: (ms: number, callback: () => void) =>
       clock.after(ms, () => {
-        const before = door.joins;
+        const before = kernel.joins;
         callback();
-        batches.push(door.joins - before);
+        batches.push(kernel.joins - before);
       }),
   };
-  groups = new SolicitedGroups({ clock: counting, log: { warn: () => {} }, groups: door });
+  groups = new SolicitedGroups({ clock: counting, log: { warn: () => {} }, groups: kernel });
   groups.take({ kind: "started", interfaces: [eth0] });
   for (let number = 1; number <= 2 * GROUPS_PER_BATCH + 1; number++) {
     want(`fd00::${number.toString(16)}`);
   }
-  expect(door.members()).toEqual([]);
+  expect(kernel.members()).toEqual([]);
   await members();
   expect(batches).toEqual([GROUPS_PER_BATCH, GROUPS_PER_BATCH, 1]);
 });
 
 test("reports each reason of the kernel for a refusal once, and tries again", async () => {
-  door.setInterface(2, false);
+  kernel.setInterface(2, false);
   want("fd00::1");
   want("fd00::2");
   expect(await members()).toEqual([]);
   expect(warnings).toEqual([["groupNotJoined", "ENODEV"]]);
-  door.setInterface(2, true);
+  kernel.setInterface(2, true);
   await clock.advance(RETRY_AFTER_MS);
   expect(await members()).toEqual(["2 ff02::1:ff00:1", "2 ff02::1:ff00:2"]);
   expect(clock.timers).toBe(0);
@@ -147,7 +147,7 @@ test("beyond the maximum nothing is joined until something is left", async () =>
   drop(address(0));
   await clock.advance(RETRY_AFTER_MS);
   expect(await members()).toHaveLength(MAX_MEMBERSHIPS);
-  expect(door.members()).toContain(
+  expect(kernel.members()).toContain(
     `2 ${formatIpAddress(solicitedNodeGroup(parseIpAddress(address(MAX_MEMBERSHIPS))))}`,
   );
 });
@@ -164,8 +164,8 @@ test("whatever happens, in the end the groups are those of the table where IPv6 
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       clock = new FakeClock();
-      door = new FakeMulticastGroups([2, 3]);
-      groups = new SolicitedGroups({ clock, log: { warn: () => {} }, groups: door });
+      kernel = new FakeMulticastGroups([2, 3]);
+      groups = new SolicitedGroups({ clock, log: { warn: () => {} }, groups: kernel });
       const led = new Map<string, readonly NetworkInterface[]>();
       let carrying: readonly NetworkInterface[] = [eth0, eth1];
       groups.take({ kind: "started", interfaces: carrying });
@@ -183,9 +183,9 @@ test("whatever happens, in the end the groups are those of the table where IPv6 
           await clock.advance(5);
         }
       }
-      const wanted = [...led].flatMap(([text, facts]) =>
-        facts
-          .filter((fact) => carrying.includes(fact))
+      const wanted = [...led].flatMap(([text, links]) =>
+        links
+          .filter((link) => carrying.includes(link))
           .map(
             ({ index }) => `${index} ${formatIpAddress(solicitedNodeGroup(parseIpAddress(text)))}`,
           ),

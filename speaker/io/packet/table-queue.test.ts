@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { MAX_ROWS_PER_SLICE, MAX_SLICES_UNDER_WAY, TableQueue } from "./table-queue.ts";
+import { MAX_ROWS_PER_SLICE, MAX_SLICES_IN_FLIGHT, TableQueue } from "./table-queue.ts";
 
 function row(address: string, score = 0): AddressRow {
   return { address, group: address, interfaces: "all", candidates: [{ node: "node1", score }] };
@@ -27,7 +27,7 @@ describe("table queue", () => {
       queue.push({ kind: "table", upsert: [row(`${score % 10}`, score)], remove: [] });
       queue.take();
     }
-    for (let count = 0; count < MAX_SLICES_UNDER_WAY; count++) queue.taken();
+    for (let count = 0; count < MAX_SLICES_IN_FLIGHT; count++) queue.taken();
     const slice = queue.take();
     expect(slice?.upsert.map(({ candidates }) => candidates[0]?.score)).toEqual([
       991, 992, 993, 994, 995, 996, 997, 998, 999, 1000,

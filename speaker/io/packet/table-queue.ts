@@ -21,7 +21,7 @@ export type PacketThreadMessage = TableSlice | Exclude<ToPacketThread, { readonl
 /** Rows in a slice. The thread reads one in well under a millisecond. */
 export const MAX_ROWS_PER_SLICE = 128;
 /** Most slices that are sent and not read yet. */
-export const MAX_SLICES_UNDER_WAY = 8;
+export const MAX_SLICES_IN_FLIGHT = 8;
 
 export class TableQueue {
   /** What is still to be sent: a row, or undefined for a removal. Sent in order of insertion. */
@@ -30,18 +30,18 @@ export class TableQueue {
    * True if a change isn't completely sent. The first table can be empty, and the thread must still
    * know that it has it.
    */
-  #hasNews = false;
-  #underWay = 0;
+  #hasUnsent = false;
+  #inFlight = 0;
 
   push({ upsert, remove }: TableChange): void {
-    this.#hasNews = true;
+    this.#hasUnsent = true;
     for (const address of remove) this.#put(address, undefined);
     for (const row of upsert) this.#put(row.address, row);
   }
 
   /** The next slice to send, if there is one and the thread isn't too far behind. */
   take(): TableSlice | undefined {
-    if (this.#underWay >= MAX_SLICES_UNDER_WAY || !this.#hasNews) return undefined;
+    if (this.#inFlight >= MAX_SLICES_IN_FLIGHT || !this.#hasUnsent) return undefined;
     const upsert: AddressRow[] = [];
     const remove: string[] = [];
     for (const [address, row] of this.#waiting) {
@@ -50,14 +50,14 @@ export class TableQueue {
       if (row === undefined) remove.push(address);
       else upsert.push(row);
     }
-    this.#underWay += 1;
-    this.#hasNews = this.#waiting.size > 0;
-    return { kind: "slice", upsert, remove, isLast: !this.#hasNews };
+    this.#inFlight += 1;
+    this.#hasUnsent = this.#waiting.size > 0;
+    return { kind: "slice", upsert, remove, isLast: !this.#hasUnsent };
   }
 
   /** The thread has read a slice. */
   taken(): void {
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
   }
 
   #put(address: string, row: AddressRow | undefined): void {

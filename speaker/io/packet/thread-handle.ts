@@ -23,12 +23,12 @@ export interface PacketThreadData {
   readonly membership: MembershipSettings | undefined;
   readonly excludeInterfaces: readonly string[];
   readonly heartbeat: SharedArrayBuffer;
-  readonly messages: MessagePort;
-  readonly facts: MessagePort;
+  readonly inbox: MessagePort;
+  readonly outbox: MessagePort;
 }
 
 /** What the thread sends back: facts, and requests for the next slice of the table. */
-export type PacketThreadAnswer = FromPacketThread | { readonly kind: "sliceTaken" };
+export type PacketThreadOutput = FromPacketThread | { readonly kind: "sliceTaken" };
 
 export interface PacketThreadOptions {
   /** Name of this node, as in the candidates. */
@@ -39,8 +39,8 @@ export interface PacketThreadOptions {
   readonly excludeInterfaces: readonly string[];
   /** The thread's program: `packet-thread.ts` or its bundle. */
   readonly entry: URL;
-  /** Called for each fact, in order. */
-  readonly onFact: (fact: FromPacketThread) => void;
+  /** Called for each message, in order. */
+  readonly onMessage: (message: FromPacketThread) => void;
   /** The thread ended unexpectedly. `error` has the reason if it threw. The process must end too. */
   readonly onExit: (error: Error | undefined) => void;
 }
@@ -75,21 +75,21 @@ const YOUNG_GENERATION_MB = 4;
 /** Starts the thread in the network namespace of the caller. */
 export function startPacketThread(options: PacketThreadOptions): PacketThreadHandle {
   const heartbeat = new Heartbeat();
-  const messages = new MessageChannel();
-  const facts = new MessageChannel();
+  const inbox = new MessageChannel();
+  const outbox = new MessageChannel();
   const queue = new TableQueue();
   const data: PacketThreadData = {
     node: options.node,
     membership: options.membership,
     excludeInterfaces: options.excludeInterfaces,
     heartbeat: heartbeat.buffer,
-    messages: messages.port2,
-    facts: facts.port2,
+    inbox: inbox.port2,
+    outbox: outbox.port2,
   };
   const worker = new Worker(options.entry, {
     name: "packet",
     workerData: data,
-    transferList: [messages.port2, facts.port2],
+    transferList: [inbox.port2, outbox.port2],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
   });
   let stopping = false;
@@ -99,7 +99,7 @@ export function startPacketThread(options: PacketThreadOptions): PacketThreadHan
   const post = (message: PacketThreadMessage): void => {
     // The number of the closed eventfd may already belong to another file.
     if (over) return;
-    messages.port1.postMessage(message);
+    inbox.port1.postMessage(message);
     // If there is no eventfd yet, the thread is starting and reads the port before its first wait.
     const fd = heartbeat.wakeFd;
     if (fd !== undefined) wake(fd);
@@ -107,12 +107,12 @@ export function startPacketThread(options: PacketThreadOptions): PacketThreadHan
   const pump = (): void => {
     for (let slice = queue.take(); slice !== undefined; slice = queue.take()) post(slice);
   };
-  const hear = (answer: PacketThreadAnswer): void => {
-    if (answer.kind !== "sliceTaken") return options.onFact(answer);
+  const hear = (answer: PacketThreadOutput): void => {
+    if (answer.kind !== "sliceTaken") return options.onMessage(answer);
     queue.taken();
     if (!stopping) pump();
   };
-  facts.port1.on("message", hear);
+  outbox.port1.on("message", hear);
   worker.on("error", (error) => {
     failure = error instanceof Error ? error : new Error(String(error));
   });
@@ -121,16 +121,16 @@ export function startPacketThread(options: PacketThreadOptions): PacketThreadHan
       over = true;
       const fd = heartbeat.wakeFd;
       if (fd !== undefined) closeWakeFd(fd);
-      messages.port1.close();
+      inbox.port1.close();
       // Facts that are still on their way come first.
       for (
-        let left = receiveMessageOnPort(facts.port1);
+        let left = receiveMessageOnPort(outbox.port1);
         left !== undefined;
-        left = receiveMessageOnPort(facts.port1)
+        left = receiveMessageOnPort(outbox.port1)
       ) {
-        hear(left.message as PacketThreadAnswer);
+        hear(left.message as PacketThreadOutput);
       }
-      facts.port1.close();
+      outbox.port1.close();
       if (!stopping || failure !== undefined) options.onExit(failure);
       resolve();
     });

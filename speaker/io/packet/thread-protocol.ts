@@ -27,7 +27,7 @@ export type ToPacketThread =
     }
   /** All routers to watch with BFD from now on. */
   | { readonly kind: "bfdPeers"; readonly peers: readonly BfdPeer[] }
-  /** Asks for a `counters` fact. */
+  /** Asks for a `counters` message. */
   | { readonly kind: "collect" };
 
 /** Counters of an address since the thread started. */

@@ -9,7 +9,7 @@ import { ConnectionTest } from "./connection-test.ts";
 
 const LEADER = "02:00:00:00:00:01";
 const ROUTER = "02:00:00:00:00:fe";
-const STRANGER = "02:00:00:00:00:99";
+const OTHER_HOST = "02:00:00:00:00:99";
 const TESTER = parseMacAddress("02:00:00:00:00:02");
 const RST = 0x04;
 const SYN_ACK = 0x12;
@@ -155,9 +155,9 @@ describe.each([
       "another machine answers too",
       [
         { mac: LEADER, says: SYN_ACK },
-        { mac: STRANGER, says: RST },
+        { mac: OTHER_HOST, says: RST },
       ],
-      { result: "OtherHost", mac: STRANGER },
+      { result: "OtherHost", mac: OTHER_HOST },
     ],
     ["no machine answers", [], { result: "NoHost" }],
   ])("%s", (_name, hosts, expected) => {

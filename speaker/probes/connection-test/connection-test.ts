@@ -12,8 +12,8 @@
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import {
   CONTROL_ADDRESS,
-  decodeAnswer,
-  encodeQuestion,
+  decodeNeighborReply,
+  encodeNeighborRequest,
   ownAddressFor,
   type Subnet,
 } from "../../layer2/neighbor-frames.ts";
@@ -80,7 +80,7 @@ export type TestInput =
  * When to ask who has the address while no machine answers, and until when answers of further
  * machines count.
  */
-const QUESTIONS_AT_MS: readonly number[] = [0, 200, 500];
+const REQUESTS_AT_MS: readonly number[] = [0, 200, 500];
 const LISTEN_MS = 400;
 const NO_HOST_AFTER_MS = 1_000;
 /**
@@ -120,7 +120,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   readonly #attempts = new Map<number, Attempt>();
   readonly #hostOf = new Map<number, Host>();
   #began: Instant | undefined;
-  #questions = 0;
+  #requests = 0;
   #port: number;
 
   constructor(address: TestedAddress, via: TestingInterface, random: Random) {
@@ -133,7 +133,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   handle(input: TestInput, now: Instant): Uint8Array[] {
     this.#began ??= now;
     const frames = input.kind === "frame" ? this.#read(input.bytes, now) : [];
-    if (now >= this.#nextQuestion(this.#began)) frames.push(...this.#ask());
+    if (now >= this.#nextRequestAt(this.#began)) frames.push(...this.#resolve());
     for (const host of this.#hosts.values()) {
       if (
         host.answer === undefined &&
@@ -152,11 +152,11 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const attempts = [...this.#hosts.values()]
       .filter(({ answer }) => answer === undefined)
       .map(({ since, attempts: count }) => since + (ATTEMPTS_AT_MS[count] ?? Infinity));
-    return Math.min(this.#endsAt(), this.#nextQuestion(this.#began), ...attempts);
+    return Math.min(this.#endsAt(), this.#nextRequestAt(this.#began), ...attempts);
   }
 
-  #nextQuestion(began: Instant): Instant {
-    return this.#hosts.size > 0 ? Infinity : began + (QUESTIONS_AT_MS[this.#questions] ?? Infinity);
+  #nextRequestAt(began: Instant): Instant {
+    return this.#hosts.size > 0 ? Infinity : began + (REQUESTS_AT_MS[this.#requests] ?? Infinity);
   }
 
   #endsAt(): Instant {
@@ -171,8 +171,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     );
   }
 
-  #ask(): Uint8Array[] {
-    this.#questions += 1;
+  #resolve(): Uint8Array[] {
+    this.#requests += 1;
     const { target, router } = this.#address;
     const { mac, subnets } = this.#via;
     const wanted = [
@@ -181,7 +181,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
       ...(target.family === "IPv4" ? [parseIpAddress(CONTROL_ADDRESS)] : []),
     ];
     return wanted.flatMap(
-      (address) => encodeQuestion({ target: address, mac, subnets, to: undefined }) ?? [],
+      (address) => encodeNeighborRequest({ target: address, mac, subnets, to: undefined }) ?? [],
     );
   }
 
@@ -207,7 +207,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const host = answer === undefined ? undefined : this.#hostOf.get(answer.sourcePort);
     const attempt = answer === undefined ? undefined : this.#attempts.get(answer.sourcePort);
     if (answer === undefined || host === undefined || attempt === undefined) {
-      this.#meet(bytes, now);
+      this.#readNeighborReply(bytes, now);
       return [];
     }
     host.answeredAt = host.answer === undefined ? now : host.answeredAt;
@@ -224,9 +224,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   }
 
   /** A machine may say that it has the address. */
-  #meet(bytes: Uint8Array, now: Instant): void {
+  #readNeighborReply(bytes: Uint8Array, now: Instant): void {
     const { target, router } = this.#address;
-    const found = decodeAnswer(bytes, target.family === "IPv6");
+    const found = decodeNeighborReply(bytes, target.family === "IPv6");
     if (found === undefined || found.ethernetDestination !== this.#via.mac) return;
     const address = formatIpAddress(found.target);
     if (address === CONTROL_ADDRESS) this.#proxies.add(found.mac);
@@ -256,10 +256,10 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const hosts = [...this.#hosts.values()].filter(
       ({ mac }) => !isDirect || mac === leader || !this.#proxies.has(mac),
     );
-    const stranger = isDirect
+    const otherHost = isDirect
       ? hosts.find(({ mac }) => leader !== undefined && mac !== leader)
       : undefined;
-    if (stranger !== undefined) return { result: "OtherHost", mac: stranger.mac };
+    if (otherHost !== undefined) return { result: "OtherHost", mac: otherHost.mac };
     const [host] = hosts;
     if (isDirect && host === undefined) return { result: "NoHost" };
     if (host?.answer?.kind === "connected") {

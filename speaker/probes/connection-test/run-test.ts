@@ -27,11 +27,11 @@ export interface TestSystem {
   readonly openTestSockets: (
     interfaceIndex: number,
     target: IpAddress,
-  ) => readonly [questions: PacketSocket, answers: PacketSocket];
+  ) => readonly [neighbors: PacketSocket, tcp: PacketSocket];
 }
 
 /** First and longest time between two looks for an answer, which usually comes within a millisecond. */
-const LOOK_MS = { first: 1, longest: 25 } as const;
+const POLL_MS = { first: 1, longest: 25 } as const;
 /** Most frames to read at a time. */
 const MAX_FRAMES = 64;
 const FRAME_BYTES = 2048;
@@ -47,17 +47,17 @@ export async function runTest(
   system: TestSystem,
 ): Promise<TestOutcome | undefined> {
   const { clock, random, openTestSockets } = system;
-  const ways = waysOut(interfaces, target.family);
-  const direct = ways.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
+  const candidates = interfacesOf(interfaces, target.family);
+  const direct = candidates.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
   // The best of several gateways can be behind a tunnel.
   const gateway =
     direct === undefined
       ? system
           .defaultGateways(target.family)
-          .find(({ interfaceName }) => ways.some(({ name }) => name === interfaceName))
+          .find(({ interfaceName }) => candidates.some(({ name }) => name === interfaceName))
       : undefined;
-  const throughRouter = ways.find(({ name }) => name === gateway?.interfaceName);
-  const via = direct ?? throughRouter ?? ways[0];
+  const throughRouter = candidates.find(({ name }) => name === gateway?.interfaceName);
+  const via = direct ?? throughRouter ?? candidates[0];
   if (via === undefined) return undefined;
   const router =
     direct !== undefined
@@ -73,7 +73,7 @@ export async function runTest(
   const sockets = openTestSockets(via.index, target);
   const buffer = new Uint8Array(FRAME_BYTES);
   try {
-    for (let lookMs: number = LOOK_MS.first; ; lookMs = Math.min(2 * lookMs, LOOK_MS.longest)) {
+    for (let pollMs: number = POLL_MS.first; ; pollMs = Math.min(2 * pollMs, POLL_MS.longest)) {
       // After a pause of this process, the answers come before the timeouts.
       const frames = sockets
         .flatMap((socket) => readAll(socket, buffer))
@@ -81,8 +81,8 @@ export async function runTest(
       frames.push(...test.handle({ kind: "timeout" }, clock.now()));
       for (const frame of frames) sockets[isIpv4(frame) ? 1 : 0].send(frame);
       if (test.outcome !== undefined) return test.outcome;
-      if (frames.length > 0) lookMs = LOOK_MS.first;
-      await sleep(clock, lookMs);
+      if (frames.length > 0) pollMs = POLL_MS.first;
+      await sleep(clock, pollMs);
     }
   } finally {
     for (const socket of sockets) socket.close();
@@ -90,7 +90,7 @@ export async function runTest(
 }
 
 /** The interfaces of this node that have an address of the family, other than a link-local one. */
-function waysOut(
+function interfacesOf(
   interfaces: readonly NetworkInterface[],
   family: IpFamily,
 ): (TestingInterface & Pick<NetworkInterface, "index" | "name">)[] {

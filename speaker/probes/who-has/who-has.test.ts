@@ -38,7 +38,7 @@ function ask(
   links: LinkState[],
   hosts: Readonly<Record<string, string>>,
 ): { readonly answers: HostAnswer[]; readonly on: number[] } {
-  const segment = new FakeSegment();
+  const network = new FakeSegment();
   const machines = Object.entries(hosts).map(([text, address]) => {
     const { family } = parseIpAddress(address);
     const mac = parseMacAddress(text);
@@ -46,7 +46,7 @@ function ask(
     return {
       answerTo: (frame: Uint8Array) =>
         (family === "IPv4" ? answerArp : answerNeighbor)(frame, receiver),
-      socket: segment.open(family),
+      socket: network.open(family),
     };
   });
   const answer = (): void => {
@@ -63,7 +63,7 @@ function ask(
     }
   };
   let time = 0;
-  const sockets = new Map<number, ReturnType<typeof segment.open>>();
+  const sockets = new Map<number, ReturnType<typeof network.open>>();
   const on: number[] = [];
   const answers = whoHas(targets.map(parseIpAddress), links, {
     clock: Object.assign(new FakeClock(), { now: () => time }),
@@ -75,7 +75,7 @@ function ask(
       },
     }),
     openSocket(interfaceIndex: number, family: IpFamily) {
-      const socket = segment.open(family);
+      const socket = network.open(family);
       sockets.set(socket.fd, socket);
       on.push(interfaceIndex);
       return socket;

@@ -10,8 +10,8 @@ import {
  */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import {
-  decodeAnswer,
-  encodeQuestion,
+  decodeNeighborReply,
+  encodeNeighborRequest,
   ownAddressFor,
   type Subnet,
   subnetOf,
@@ -45,14 +45,14 @@ export interface WhoHasSystem {
 }
 
 /** Every address is asked for three times, because frames can be lost. */
-const ASK_EVERY_MS = 350;
+const PROBE_INTERVAL_MS = 350;
 const LISTEN_FOR_MS = 1000;
 /** Most interfaces to ask on. */
 const MAX_INTERFACES = 8;
 const MAX_ANSWERS = 1000;
 const FRAME_BYTES = 2048;
 
-interface Segment {
+interface ProbingInterface {
   readonly index: number;
   readonly mac: MacAddress;
   readonly subnets: readonly Subnet[];
@@ -69,21 +69,21 @@ export function whoHas(
 ): HostAnswer[] {
   const wanted = new Set(targets.map(formatIpAddress));
   const answers = new Map<string, HostAnswer>();
-  const sockets = segmentsFor(targets[0], networkInterfaces(links, [])).flatMap((segment) =>
+  const sockets = interfacesFor(targets[0], networkInterfaces(links, [])).flatMap((via) =>
     [...new Set(targets.map(({ family }) => family))].map((family) => ({
-      segment,
+      via,
       family,
-      socket: openSocket(segment.index, family),
+      socket: openSocket(via.index, family),
     })),
   );
   const buffer = new Uint8Array(FRAME_BYTES);
-  const read = ({ segment, family, socket }: (typeof sockets)[number]): void => {
+  const read = ({ via, family, socket }: (typeof sockets)[number]): void => {
     const length = socket.receive(buffer);
     const answer =
       length === undefined
         ? undefined
-        : decodeAnswer(buffer.subarray(0, length), family === "IPv6");
-    if (answer === undefined || answer.ethernetDestination !== segment.mac) return;
+        : decodeNeighborReply(buffer.subarray(0, length), family === "IPv6");
+    if (answer === undefined || answer.ethernetDestination !== via.mac) return;
     const address = formatIpAddress(answer.target);
     if (wanted.has(address) && answers.size < MAX_ANSWERS) {
       answers.set(`${address} ${answer.mac}`, { address, mac: answer.mac });
@@ -91,33 +91,38 @@ export function whoHas(
   };
   for (const { socket } of sockets) poller.add(socket.fd);
   const end = clock.now() + LISTEN_FOR_MS;
-  for (let askAt = clock.now(); clock.now() < end;) {
-    if (clock.now() >= askAt) {
-      for (const { segment, family, socket } of sockets) {
-        for (const frame of questions(targets, family, segment)) socket.send(frame);
+  for (let probeAt = clock.now(); clock.now() < end;) {
+    if (clock.now() >= probeAt) {
+      for (const { via, family, socket } of sockets) {
+        for (const frame of requests(targets, family, via)) socket.send(frame);
       }
-      askAt += ASK_EVERY_MS;
+      probeAt += PROBE_INTERVAL_MS;
     }
-    const ready = new Set(poller.wait(Math.max(0, Math.ceil(Math.min(askAt, end) - clock.now()))));
+    const ready = new Set(
+      poller.wait(Math.max(0, Math.ceil(Math.min(probeAt, end) - clock.now()))),
+    );
     for (const each of sockets) if (ready.has(each.socket.fd)) read(each);
   }
   for (const { socket } of sockets) socket.close();
   return [...answers.values()];
 }
 
-function questions(
+function requests(
   targets: readonly IpAddress[],
   family: IpFamily,
-  { mac, subnets }: Segment,
+  { mac, subnets }: ProbingInterface,
 ): Uint8Array[] {
   return targets
     .filter((target) => target.family === family)
-    .flatMap((target) => encodeQuestion({ target, mac, subnets, to: undefined }) ?? []);
+    .flatMap((target) => encodeNeighborRequest({ target, mac, subnets, to: undefined }) ?? []);
 }
 
 /** The interfaces in the subnet of the address. If there are none, all that have an address. */
-function segmentsFor(target: IpAddress | undefined, facts: readonly NetworkInterface[]): Segment[] {
-  const segments = facts
+function interfacesFor(
+  target: IpAddress | undefined,
+  interfaces: readonly NetworkInterface[],
+): ProbingInterface[] {
+  const usable = interfaces
     .filter(({ usable }) => usable)
     .map(({ index, mac, addresses = [] }) => ({
       index,
@@ -126,12 +131,12 @@ function segmentsFor(target: IpAddress | undefined, facts: readonly NetworkInter
         subnetOf(parseIpAddress(address), prefixLength),
       ),
     }));
-  const near = segments.filter(
+  const near = usable.filter(
     ({ subnets }) => target !== undefined && ownAddressFor(subnets, target) !== undefined,
   );
   return (
     near.length > 0
       ? near
-      : segments.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))
+      : usable.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))
   ).slice(0, MAX_INTERFACES);
 }

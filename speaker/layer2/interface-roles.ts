@@ -13,26 +13,26 @@ import { isLinkLocal } from "../wire/ipv6-multicast.ts";
 import { ownAddressFor, type Subnet, subnetOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
-/** The facts with `isNodeInterface` and `isSecondary`, as the addresses of the interfaces say. */
-export function withSegments(
-  facts: readonly NetworkInterface[],
+/** The interfaces with `isNodeInterface` and `isSecondary`, as the addresses of the interfaces say. */
+export function withInterfaceRoles(
+  interfaces: readonly NetworkInterface[],
   nodeAddress: string,
 ): NetworkInterface[] {
-  const marked = facts.map((fact) =>
-    fact.addresses?.some(({ address }) => address === nodeAddress) === true
-      ? { ...fact, isNodeInterface: true as const }
-      : fact,
+  const marked = interfaces.map((each) =>
+    each.addresses?.some(({ address }) => address === nodeAddress) === true
+      ? { ...each, isNodeInterface: true as const }
+      : each,
   );
   const secondary = secondaryAmong(marked);
-  return marked.map((fact) =>
-    secondary.has(fact.index) ? { ...fact, isSecondary: true as const } : fact,
+  return marked.map((each) =>
+    secondary.has(each.index) ? { ...each, isSecondary: true as const } : each,
   );
 }
 
-function secondaryAmong(facts: readonly NetworkInterface[]): Set<number> {
+function secondaryAmong(interfaces: readonly NetworkInterface[]): Set<number> {
   const secondary = new Set<number>();
   const taken: Subnet[] = [];
-  for (const { index, addresses = [] } of facts
+  for (const { index, addresses = [] } of interfaces
     .filter(({ usable }) => usable)
     .toSorted(nodeInterfaceFirst)) {
     const subnets = addresses

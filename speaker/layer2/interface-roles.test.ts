@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
+import { withInterfaceRoles } from "./interface-roles.ts";
 import type { NetworkInterface } from "./network-interface.ts";
-import { withSegments } from "./own-segments.ts";
 
 const NODE = "10.9.0.1";
 
 /** An interface with these addresses, such as "10.9.0.1/24". */
-function fact(index: number, texts: readonly string[], usable = true): NetworkInterface {
+function nic(index: number, texts: readonly string[], usable = true): NetworkInterface {
   const addresses = texts.map((text) => ({
     address: text.split("/")[0] ?? "",
     prefixLength: Number(text.split("/")[1]),
@@ -14,25 +14,28 @@ function fact(index: number, texts: readonly string[], usable = true): NetworkIn
 }
 
 test("marks the interface with the node's address", () => {
-  const [other, own] = [fact(1, ["10.8.0.1/24"]), fact(2, [`${NODE}/20`])];
-  expect(withSegments([other, own], NODE)).toEqual([other, { ...own, isNodeInterface: true }]);
-  expect(withSegments([other], NODE)).toEqual([other]);
+  const [other, own] = [nic(1, ["10.8.0.1/24"]), nic(2, [`${NODE}/20`])];
+  expect(withInterfaceRoles([other, own], NODE)).toEqual([
+    other,
+    { ...own, isNodeInterface: true },
+  ]);
+  expect(withInterfaceRoles([other], NODE)).toEqual([other]);
 });
 
 test.each([
   [
-    "two cards with addresses of one subnet: the node's own goes first",
+    "two NICs with addresses of one subnet: the node's own goes first",
     ["1 10.9.0.7/24", "2 10.9.0.1/24"],
     [1],
   ],
   [
-    "two cards on another segment: the lower index goes first",
+    "two NICs on another subnet: the lower index goes first",
     ["1 10.9.0.1/24", "2 10.7.0.1/24", "3 10.7.0.2/24"],
     [3],
   ],
   ["a macvlan with a single address", ["1 10.9.0.1/24", "2 10.9.0.250/32"], [2]],
   [
-    "cards on segments of their own, and one without an address",
+    "NICs on subnets of their own, and one without an address",
     ["1 10.9.0.1/24", "2 10.7.0.1/24"],
     [],
   ],
@@ -42,10 +45,10 @@ test.each([
     [],
   ],
   ["the same subnet of IPv6 only", ["1 10.9.0.1/24", "1 fd00::1/64", "3 fd00::3/64"], [3]],
-])("finds who leads to the segment of another: %s", (_what, addresses, secondary) => {
-  const marked = withSegments(
+])("marks a second interface in the same subnet: %s", (_what, addresses, secondary) => {
+  const marked = withInterfaceRoles(
     [1, 2, 3].map((index) =>
-      fact(
+      nic(
         index,
         addresses.filter((text) => text.startsWith(`${index} `)).map((text) => text.slice(2)),
       ),
@@ -58,6 +61,6 @@ test.each([
 });
 
 test("an interface that can't announce keeps no other from it", () => {
-  const facts = [fact(1, ["10.7.0.1/24"], false), fact(2, ["10.7.0.2/24"])];
-  expect(withSegments(facts, NODE)).toEqual(facts);
+  const interfaces = [nic(1, ["10.7.0.1/24"], false), nic(2, ["10.7.0.2/24"])];
+  expect(withInterfaceRoles(interfaces, NODE)).toEqual(interfaces);
 });
