@@ -16,7 +16,7 @@ test("who had the address, in turn", () => {
   assert.deepEqual(turnsOf(begun("b0 c200 d400")), ["b", "c", "d"]);
 });
 
-test("a question that both nodes of a planned move answer is one move, in either order of the answers", () => {
+test("a request that both nodes answer during a handover counts as one move, in any order", () => {
   assert.deepEqual(turnsOf(begun("b0 c200 b201 c300")), ["b", "c"]);
   assert.deepEqual(turnsOf(begun("b0 c201 b300 c301")), ["b", "c"]);
   assert.deepEqual(turnsOf(begun("b0 c10")), ["b", "c"], "the first one had it before");

@@ -47,7 +47,8 @@ export class AnswerWatch {
   static async start(lab: Lab, address: string): Promise<AnswerWatch> {
     const capture = await lab.capture(
       CLIENT,
-      `(arp[6:2] = 2 and arp src host ${address}) or (arp[6:2] = 1 and arp dst host ${address} and not arp src host ${address})`,
+      `(arp[6:2] = 2 and arp src host ${address}) or (arp[6:2] = 1 ` +
+        `and arp dst host ${address} and not arp src host ${address})`,
     );
     const argv = [programPath("arping"), "-i", "eth0", "-W", QUESTION_INTERVAL, "-r", address];
     const asker = spawn("nsenter", nsenterArgv(lab.namespace(CLIENT), argv), { stdio: "ignore" });
@@ -108,7 +109,7 @@ export function turnsOf(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): s
   return had.filter((mac, index) => mac !== had[index - 1]);
 }
 
-/** The longest time in which answers of several nodes alternated faster than this, in milliseconds. */
+/** The longest time (ms) in which several nodes' answers alternated faster than `contestMs`. */
 export function longestContestMs(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): number {
   let longest = 0;
   let since: number | undefined;

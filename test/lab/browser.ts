@@ -91,9 +91,7 @@ export class Browser {
       () => answer.reject(new Error(`the browser doesn't answer ${method}`)),
       90_000,
     );
-    this.#commands.write(
-      `${JSON.stringify({ id, method, params, ...(this.#session === undefined ? {} : { sessionId: this.#session }) })}\0`,
-    );
+    this.#commands.write(`${JSON.stringify({ id, method, params, sessionId: this.#session })}\0`);
     return answer.promise.finally(() => clearTimeout(timer));
   }
 

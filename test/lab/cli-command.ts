@@ -1,7 +1,7 @@
 import { LabUnavailable } from "./programs.ts";
 
 /** What `scripts/lab help` prints. */
-export const USAGE = `scripts/lab COMMAND [ARGUMENTS] [--name X]   The default name of a lab is 'lab'
+export const USAGE = `scripts/lab COMMAND [ARGUMENTS] [--name X]   The default name is 'lab'
 
   up [--nodes N]              start a lab with N nodes (3), and wait until they are Ready
   down                        stop the lab and remove it
@@ -106,9 +106,8 @@ function checkWords(verb: string, args: readonly string[]): asserts verb is LabV
     throw new LabUnavailable(`'${verb}' doesn't accept '${first}'. See 'scripts/lab help'.`);
   }
   if (shape === "some" && first === undefined) {
-    throw new LabUnavailable(
-      `'${verb}' needs ${verb === "loss" ? "a number, such as 2" : "the name of a node, such as node1"}.`,
-    );
+    const argument = verb === "loss" ? "a number, such as 2" : "the name of a node, such as node1";
+    throw new LabUnavailable(`'${verb}' needs ${argument}.`);
   }
   if (verb === "loss" && (args.length !== 1 || !/^\d+(\.\d+)?$/.test(first ?? ""))) {
     throw new LabUnavailable("'loss' takes one number, such as 2.");

@@ -69,7 +69,8 @@ async function up({ name, nodes }: LabCommand): Promise<number> {
   const lab = await Lab.up({ name, nodes, stays: true });
   console.log(await lab.kubectl(["get", "nodes"]));
   console.log(
-    `The lab '${name}' is up after ${((performance.now() - start) / 1000).toFixed(1)} s. Continue with:\n${nextSteps(name)}`,
+    `The lab '${name}' is up after ${((performance.now() - start) / 1000).toFixed(1)} s. ` +
+      `Continue with:\n${nextSteps(name)}`,
   );
   return 0;
 }
@@ -171,7 +172,8 @@ function running(name: string): Cluster {
   const cluster = Cluster.find(name);
   if (!cluster?.isAlive()) {
     throw new LabUnavailable(
-      `No lab named '${name}' is running. Start it with 'scripts/lab up${name === "lab" ? "" : ` --name ${name}`}'.`,
+      `No lab named '${name}' is running. ` +
+        `Start it with 'scripts/lab up${name === "lab" ? "" : ` --name ${name}`}'.`,
     );
   }
   return cluster;

@@ -44,7 +44,7 @@ import {
 const STOP_GRACE_MS = 3000;
 const PLAYER_BUDGET_MS = 60_000;
 
-/** A lab on this machine: its directory, its programs, and functions that cause and end failures. */
+/** A lab on this machine: its directory, its programs, and fault injection. */
 export class Cluster {
   readonly folder: LabFolder;
   readonly state: LabState;
@@ -115,7 +115,8 @@ export class Cluster {
     const existing = Cluster.find(name);
     if (existing?.isInUse()) {
       throw new LabUnavailable(
-        `A lab named '${name}' is already running. Stop it with 'scripts/lab down --name ${name}', or choose another name.`,
+        `A lab named '${name}' is already running. ` +
+          `Stop it with 'scripts/lab down --name ${name}', or choose another name.`,
       );
     }
     await Cluster.remove(name);
@@ -260,7 +261,7 @@ export class Cluster {
     await dropMatching(this.state.name, matches);
   }
 
-  /** Ends all failures of a node: network, partition, drops and losses, power, kube-proxy, speaker. */
+  /** Ends all faults of a node: network, partition, packet loss, power, kube-proxy, speaker. */
   async restore(node: string): Promise<void> {
     this.#expectNode(node);
     const { name } = this.state;
@@ -308,7 +309,8 @@ export class Cluster {
     const namespaces = await listNamespaces(this.state.name);
     const verdict = this.isInUse() ? "running" : "dead; the next 'up' or 'down' cleans it up";
     return [
-      `lab ${this.state.name}: ${verdict}, ${this.state.nodeCount} nodes, ${namespaces.length} namespaces, folder ${this.folder.path}`,
+      `lab ${this.state.name}: ${verdict}, ${this.state.nodeCount} nodes, ` +
+        `${namespaces.length} namespaces, folder ${this.folder.path}`,
       ...programs,
     ].join("\n");
   }

@@ -11,15 +11,18 @@ const REQUEST_INTERVAL_MS = 500;
 const SILENCE_MS = 10_000;
 
 const [address = "", port, count] = process.argv.slice(2);
-const print = (event: ConnectionEvent): void =>
-  void process.stdout.write(`${JSON.stringify(event)}\n`);
+const print = (event: ConnectionEvent): void => {
+  process.stdout.write(`${JSON.stringify(event)}\n`);
+};
 let open = 0;
 let ending = false;
 
 for (let number = 1; number <= Number(count); number++) {
   const connection = connect({ host: address, port: Number(port), noDelay: true });
   let code = "closed by the other side";
-  const request = (): void => void connection.write(`GET / HTTP/1.1\r\nHost: ${address}\r\n\r\n`);
+  const request = (): void => {
+    connection.write(`GET / HTTP/1.1\r\nHost: ${address}\r\n\r\n`);
+  };
   let timer: NodeJS.Timeout | undefined;
   connection.on("connect", () => {
     open += 1;

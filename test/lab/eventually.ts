@@ -18,7 +18,8 @@ export async function eventually<T>(
     } catch (error) {
       if (begin > end) {
         throw new Error(
-          `waited ${options.timeoutMs / 1000} s for ${options.what}: ${error instanceof Error ? error.message : String(error)}`,
+          `waited ${options.timeoutMs / 1000} s for ${options.what}: ` +
+            `${error instanceof Error ? error.message : String(error)}`,
           { cause: error },
         );
       }

@@ -38,7 +38,9 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
   afterEach(() => Cluster.remove(name));
 
   it("is cleaned up by the next up, and nothing else is touched", async () => {
-    const script = `import { Lab } from ${JSON.stringify(`${import.meta.dirname}/lab.ts`)}; await Lab.up({ name: "${name}", nodes: 1 }); console.log("up"); setInterval(() => 0, 1000);`;
+    const script =
+      `import { Lab } from ${JSON.stringify(`${import.meta.dirname}/lab.ts`)}; await ` +
+      `Lab.up({ name: "${name}", nodes: 1 }); console.log("up"); setInterval(() => 0, 1000);`;
     const starter = spawn(NODE, ["--input-type=module", "-e", script], {
       stdio: ["ignore", "pipe", "inherit"],
     });

@@ -106,7 +106,7 @@ export class Lab {
     return nodeNames(this.cluster.state.nodeCount);
   }
 
-  /** Directory that holds the logs, one file per program: `speaker-node1.log`, `apiserver.log`, ... */
+  /** Directory with one log per program: `speaker-node1.log`, `apiserver.log`, and so on. */
   get logFolder(): string {
     return this.cluster.folder.logs;
   }
@@ -276,12 +276,14 @@ export class Lab {
           "-n",
           HERALD_NAMESPACE,
           "-o",
-          `jsonpath={range .items[*]}{.metadata.labels.app\\.kubernetes\\.io/component} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`,
+          "jsonpath={range .items[*]}{.metadata.labels.app\\.kubernetes\\.io/component} " +
+            `{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`,
         ]);
         const pods = text.split("\n").filter((line) => line !== "");
         const ready = (component: string): number =>
           pods.filter((line) => line === `${component} True`).length;
-        const line = `controllers ready: ${ready("controller")}, speakers ready: ${ready("speaker")}`;
+        const controllers = ready("controller");
+        const line = `controllers ready: ${controllers}, speakers ready: ${ready("speaker")}`;
         if (line !== said) say(line);
         said = line;
         return ready("controller") === controllers && ready("speaker") >= this.nodes.length;
@@ -300,10 +302,10 @@ export class Lab {
       .filter((file) => /^(controller|speaker)-node/.test(file))
       .sort();
     return files
-      .map(
-        (file) =>
-          `${file}: ${readFileSync(join(this.logFolder, file), "utf8").trimEnd().split("\n").at(-1) ?? ""}`,
-      )
+      .map((file) => {
+        const lines = readFileSync(join(this.logFolder, file), "utf8").trimEnd().split("\n");
+        return `${file}: ${lines.at(-1) ?? ""}`;
+      })
       .join("\n");
   }
 

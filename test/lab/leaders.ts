@@ -40,7 +40,8 @@ export async function settledLeaders(
       assert.equal(
         statuses.length,
         names.length,
-        `${statuses.length} ServiceL2Statuses of ${names.length} Services: ${statuses.map(({ status }) => `${status?.serviceName} ${status?.node}`).join(", ")}`,
+        `${statuses.length} ServiceL2Statuses of ${names.length} Services: ` +
+          statuses.map(({ status }) => `${status?.serviceName} ${status?.node}`).join(", "),
       );
       const leaders = new Map(
         statuses.map(({ metadata, status }) => [

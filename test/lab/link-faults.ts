@@ -21,8 +21,10 @@ export async function dropApi(lab: string, node: string): Promise<void> {
     ...API_TABLE,
     "flush chain bridge labapi forward",
     ...families.flatMap(([family, address]) => [
-      `add rule bridge labapi forward iifname @silent ${family} daddr ${address} tcp dport ${API_PORT} counter drop`,
-      `add rule bridge labapi forward oifname @silent ${family} saddr ${address} tcp sport ${API_PORT} counter drop`,
+      `add rule bridge labapi forward iifname @silent ` +
+        `${family} daddr ${address} tcp dport ${API_PORT} counter drop`,
+      `add rule bridge labapi forward oifname @silent ` +
+        `${family} saddr ${address} tcp sport ${API_PORT} counter drop`,
     ]),
     `add element bridge labapi silent { "${node}" }`,
   ]);
@@ -48,8 +50,10 @@ export async function setLoss(
           ...LOSS_TABLE,
           "add chain bridge labloss out { type filter hook prerouting priority 0; }",
           "add chain bridge labloss in { type filter hook postrouting priority 0; }",
-          `add rule bridge labloss out iifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
-          `add rule bridge labloss in oifname @lossy numgen random mod 10000 <= ${share - 1} counter drop`,
+          "add rule bridge labloss out iifname @lossy " +
+            `numgen random mod 10000 <= ${share - 1} counter drop`,
+          "add rule bridge labloss in oifname @lossy " +
+            `numgen random mod 10000 <= ${share - 1} counter drop`,
           `add element bridge labloss lossy { ${hosts.map((host) => `"${host}"`).join(", ")} }`,
         ]),
   ]);
@@ -71,7 +75,8 @@ export async function silenceSwitch(
     "add set bridge labsilence silent { type ifname; flags timeout; }",
     "add chain bridge labsilence in { type filter hook prerouting priority 0; }",
     "add rule bridge labsilence in iifname @silent counter drop",
-    `add element bridge labsilence silent { ${hosts.map((host) => `"${host}" timeout ${ms}ms`).join(", ")} }`,
+    "add element bridge labsilence silent { " +
+      `${hosts.map((host) => `"${host}" timeout ${ms}ms`).join(", ")} }`,
   ]);
 }
 

@@ -1,4 +1,4 @@
-/** Finds the nodes that answer for an IPv6 address, as `arping` and `expectAnswerFrom` do for IPv4. */
+/** Finds the nodes that answer NDP for an IPv6 address, as `arping` does for IPv4. */
 import assert from "node:assert/strict";
 import { eventually } from "./eventually.ts";
 import { CLIENT, type Lab } from "./lab.ts";

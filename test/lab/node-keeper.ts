@@ -3,7 +3,7 @@ import { BACKEND_HOST, type Host } from "./hosts.ts";
 import { HOSTNAME_LABEL, type Node, isConditionTrue } from "./pods.ts";
 import { pause } from "./poll.ts";
 
-/** A quarter of the time in Kubernetes. This costs nothing in a lab, and shows a lost node sooner. */
+/** A quarter of the Kubernetes default, so that a lost node shows sooner. */
 const LEASE_RENEWAL_MS = 4000;
 const LEASE_RETRY_MS = 1000;
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
@@ -40,7 +40,7 @@ export class NodeKeeper {
     }
   }
 
-  /** Reacts to changes of the Node: reports that it's Ready again after the controller changed that. */
+  /** Reports the Node as Ready again after the node controller changed that. */
   async observe(node: Node): Promise<void> {
     if (this.speaks && !isConditionTrue(node, "Ready")) await this.#try(() => this.#sayReady());
   }

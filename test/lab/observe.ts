@@ -60,7 +60,8 @@ export function expectAddress(lab: Lab, name: string, expected?: string): Promis
  */
 export async function addressesOfAll(lab: Lab): Promise<Map<string, string | undefined>> {
   const jsonpath =
-    'jsonpath={range .items[?(@.spec.type=="LoadBalancer")]}{.metadata.name} {.status.loadBalancer.ingress[0].ip}{"\\n"}{end}';
+    'jsonpath={range .items[?(@.spec.type=="LoadBalancer")]}' +
+    '{.metadata.name} {.status.loadBalancer.ingress[0].ip}{"\\n"}{end}';
   const text = await lab.kubectl(["get", "services", "-n", "default", "-o", jsonpath]);
   return new Map(
     text
@@ -181,7 +182,8 @@ export async function untilCaptured(
       const wanted = lines.filter(isWanted);
       assert.ok(
         wanted.length >= count,
-        `${wanted.length} of ${count}, among ${lines.length} frames:\n${lines.slice(-20).join("\n")}`,
+        `${wanted.length} of ${count}, among ${lines.length} frames:\n` +
+          lines.slice(-20).join("\n"),
       );
       return wanted;
     },

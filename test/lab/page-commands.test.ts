@@ -22,7 +22,7 @@ NAME  AGE
 \`\`\`
 `;
 
-test("the blocks of a page have their headings, their file and their text without the list's indentation", () => {
+test("a block has its headings, its file, and its text without the list's indentation", () => {
   expect(pageBlocks(PAGE)).toEqual([
     {
       language: "sh",

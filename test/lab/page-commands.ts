@@ -4,7 +4,7 @@
  *     const page = new PageCommands(lab, "docs/guides/upgrade.md", {
  *       "192.168.1.240": "172.20.255.200",
  *     });
- *     await page.run("Upgrade Herald"); // every command below that heading, in order; returns what they printed
+ *     await page.run("Upgrade Herald"); // runs the commands below that heading, returns the output
  *     page.close();
  *
  * In the page, a fenced block marked `sh` is run, and a block with `title="pool.yaml"` is saved as
@@ -103,7 +103,8 @@ export class PageCommands {
     for (const word of Object.keys(replacements)) {
       if (!blocks.some(({ text }) => text.includes(word))) {
         throw new Error(
-          `No command or file of ${page} contains ${JSON.stringify(word)}: correct the replacements of the test.`,
+          `No command or file of ${page} contains ${JSON.stringify(word)}: ` +
+            "correct the replacements of the test.",
         );
       }
     }
@@ -159,10 +160,14 @@ export class PageCommands {
 
   /** The user's environment: the programs, access to the cluster, and to its nodes by ssh. */
   #preparation(): string {
+    const path = `${dirname(programPath("kubectl"))}:${dirname(programPath("helm"))}`;
     return `set -e -o pipefail
 cd ${this.#folder}
-export KUBECONFIG=${this.#lab.kubeconfig} PATH=${dirname(programPath("kubectl"))}:${dirname(programPath("helm"))}:$PATH
+export KUBECONFIG=${this.#lab.kubeconfig} PATH=${path}:$PATH
 sudo() { "$@"; }
-ssh() { local node=$1; shift; docker exec --interactive "$node" bash -c "$(declare -f sudo); $*"; }`;
+ssh() {
+  local node=$1; shift
+  docker exec --interactive "$node" bash -c "$(declare -f sudo); $*"
+}`;
   }
 }

@@ -170,7 +170,8 @@ class Player {
         // Another program did it first, or the API server is down.
         if (!(error instanceof ApiError && (error.status === 404 || error.status === 409))) {
           console.log(
-            `${this.#pods.get(uid)?.metadata.name ?? uid}: ${error instanceof Error ? error.message : String(error)}`,
+            `${this.#pods.get(uid)?.metadata.name ?? uid}: ` +
+              `${error instanceof Error ? error.message : String(error)}`,
           );
           setTimeout(() => this.#play(uid), RETRY_MS);
         }

@@ -42,7 +42,7 @@ export interface PodProgramOptions {
   readonly changed: () => void;
 }
 
-/** A program that runs as a pod on its node. It restarts when it ends, and is probed for readiness. */
+/** A program that runs as a pod. It restarts when it exits, and has a readiness probe. */
 export class PodProgram {
   readonly #options: PodProgramOptions;
   readonly #name: string;

@@ -99,7 +99,7 @@ export function componentOf(pod: Pod): "controller" | "speaker" | undefined {
     : undefined;
 }
 
-/** Program that runs as this pod. Undefined for an ordinary pod, which the backend server simulates. */
+/** The program that this pod runs. Undefined for a pod that the backend server simulates. */
 export function programOf(pod: Pod, heraldFolder: string): string | undefined {
   const component = componentOf(pod);
   return (

@@ -15,7 +15,7 @@ const UDP_INTERVAL_MS = 10;
 const TCP_INTERVAL_MS = 20;
 const UDP_TIMEOUT_MS = 1000;
 const TCP_TIMEOUT_MS = 900;
-/** Time in which an answer can still arrive later, and in which the program waits for it at the end. */
+/** How long a late answer still counts. The program waits that long before it exits. */
 const LATE_MS = 4000;
 /** A turn that is later than this is printed as a stall. */
 const STALL_MS = 50;
@@ -27,8 +27,9 @@ const [address = "", tcpPort, udpPort, udpSockets = "1", udpHundreds = "1"] = pr
 setPriority(-15);
 
 const now = (): number => performance.timeOrigin + performance.now();
-const print = (observation: Observation): void =>
-  void process.stdout.write(`${JSON.stringify(observation)}\n`);
+const print = (observation: Observation): void => {
+  process.stdout.write(`${JSON.stringify(observation)}\n`);
+};
 
 let ending = false;
 const waiting = new Map<number, number>();

@@ -20,7 +20,7 @@ test("an answer that came late was not lost, and one that never came was", () =>
   );
 });
 
-test("a gap goes from answer to answer, or to the last attempt; pauses of the prober itself don't count", () => {
+test("a gap ends at the next answer or the last attempt, and excludes the prober's pauses", () => {
   const seen = new Attempts([
     ["tcp", 0, 1],
     ["tcp", 20, 21],

@@ -83,7 +83,8 @@ export class Prober {
         const failed = (protocol: Protocol): number =>
           this.attempts().failedSince(protocol, Date.now() - 10_000);
         throw new Error(
-          `${String(error)}; ${failed("udp")} UDP requests and ${failed("tcp")} connections of the last 10 s failed`,
+          `${String(error)}; ${failed("udp")} UDP requests ` +
+            `and ${failed("tcp")} connections of the last 10 s failed`,
           { cause: error },
         );
       });

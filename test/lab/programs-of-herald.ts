@@ -60,7 +60,8 @@ export async function expectSpeakersReady(lab: Lab): Promise<void> {
         "-l",
         "app.kubernetes.io/component=speaker",
         "-o",
-        'jsonpath={range .items[*]}{.status.containerStatuses[0].restartCount} {.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}',
+        "jsonpath={range .items[*]}{.status.containerStatuses[0].restartCount} " +
+          '{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}',
       ]);
       const lines = text.split("\n").filter((line) => line !== "");
       assert.ok(lines.length >= lab.nodes.length, `${lines.length} pods`);

@@ -128,7 +128,8 @@ export function checkLabPossible(): void {
   });
   if (probe.status !== 0) {
     throw new LabUnavailable(
-      `The lab needs network namespaces with nftables, but this machine can't create them: ${String(probe.stderr ?? probe.error?.message).trim()}.`,
+      "The lab needs network namespaces with nftables, but this machine can't create them: " +
+        `${String(probe.stderr ?? probe.error?.message).trim()}.`,
     );
   }
 }

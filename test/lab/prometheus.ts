@@ -113,7 +113,7 @@ interface Panel {
   readonly targets?: readonly { readonly expr: string }[];
 }
 
-/** The queries of the chart's dashboard, by title of the panel, with values for Grafana's variables. */
+/** The queries of the chart's dashboard by panel title, with Grafana's variables filled in. */
 export function dashboardQueries(): ReadonlyMap<string, readonly string[]> {
   const { panels } = JSON.parse(readFileSync(join(CHART, "dashboards/herald.json"), "utf8")) as {
     panels: readonly Panel[];

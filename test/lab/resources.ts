@@ -20,5 +20,6 @@ export function nodeNamed(node: string): unknown {
 }
 
 function resource(kind: string, name: string, spec: Readonly<Record<string, unknown>>): string {
-  return `${JSON.stringify({ apiVersion: "metallb.io/v1beta1", kind, metadata: { name, namespace: "metallb-system" }, spec })}\n---\n`;
+  const metadata = { name, namespace: "metallb-system" };
+  return `${JSON.stringify({ apiVersion: "metallb.io/v1beta1", kind, metadata, spec })}\n---\n`;
 }

@@ -14,7 +14,9 @@ function frames(text: string): string[] {
     .map((word) => word.split(" "))
     .map(
       ([node, seconds]) =>
-        `${(1_763_000_000 + Number(seconds)).toFixed(6)} 02:00:ac:14:00:0${node === "1" ? "b" : "c"} > 02:00:ac:14:00:0d, ethertype IPv4 (0x0800), length 92: 172.20.0.1${node}.7947 > 172.20.0.13.7947: UDP, length 50`,
+        `${(1_763_000_000 + Number(seconds)).toFixed(6)} ` +
+        `02:00:ac:14:00:0${node === "1" ? "b" : "c"} > 02:00:ac:14:00:0d, ethertype IPv4 ` +
+        `(0x0800), length 92: 172.20.0.1${node}.7947 > 172.20.0.13.7947: UDP, length 50`,
     );
 }
 

@@ -71,12 +71,14 @@ export class Heartbeats {
       const message = error instanceof Error ? error.message : String(error);
       if (silences.length === 0) {
         throw new Error(
-          `${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} was silent for more than ${FORGIVEN_SILENCE_MS} ms)`,
+          `${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} ` +
+            `was silent for more than ${FORGIVEN_SILENCE_MS} ms)`,
           { cause: error },
         );
       }
       console.log(
-        `not held against Herald, since speakers stood still (${describeSilences(silences)}): ${message}`,
+        "not held against Herald, " +
+          `since speakers stood still (${describeSilences(silences)}): ${message}`,
       );
     }
   }

@@ -39,7 +39,8 @@ export interface LabFolder {
 export function labFolder(name: string): LabFolder {
   if (!isLabName(name)) {
     throw new LabUnavailable(
-      `'${name}' cannot name a lab: use at most ${MAX_LAB_NAME_LENGTH} lower-case letters, digits and dashes.`,
+      `'${name}' cannot name a lab: ` +
+        `use at most ${MAX_LAB_NAME_LENGTH} lower-case letters, digits and dashes.`,
     );
   }
   const path = join(labsFolder(), name);

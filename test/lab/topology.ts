@@ -33,7 +33,8 @@ export async function buildNetwork(lab: string, hosts: readonly Host[]): Promise
     "link add br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0",
     "link set br0 up",
     ...hosts.flatMap((host) => [
-      `link add ${host.name} type veth peer name eth0 address ${host.mac} netns ${namespaceOf(lab, host.name)}`,
+      `link add ${host.name} type veth peer name eth0 address ` +
+        `${host.mac} netns ${namespaceOf(lab, host.name)}`,
       `link set ${host.name} master br0`,
       `link set ${host.name} up`,
     ]),

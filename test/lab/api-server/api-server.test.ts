@@ -19,7 +19,8 @@ import { advertisement, pool } from "../resources.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";
 import { app, deployment, service } from "../walkthrough/manifests.ts";
 
-const CONFIGURATION = `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n`;
+const CONFIGURATION =
+  pool("main", ["172.20.250.10-172.20.250.60"]) + advertisement("all") + "---\n";
 /** Duration of the outage: longer than the timeouts of watches and leases. */
 const OUTAGE_MS = 18_000;
 
@@ -32,7 +33,7 @@ describeOnLab(
       await clear(lab());
     });
 
-    test("ARP is answered all the time; afterwards nothing has moved, and new Services are served", async () => {
+    test("ARP is answered throughout, no VIP moves, and new Services work afterwards", async () => {
       const names = ["one", "two", "three", "four", "five", "six"];
       await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
       await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
@@ -68,7 +69,8 @@ describeOnLab(
       for (const [name, held] of addresses) assert.equal(after.get(name), held, name);
       assert.ok(
         ![...addresses.values()].includes(address),
-        `the new one has an address of its own, not ${address} of ${[...addresses.values()].join()}`,
+        "the new one has an address of its own, " +
+          `not ${address} of ${[...addresses.values()].join()}`,
       );
       const told = (statuses: ReadonlyMap<string, string[]>): string =>
         names.map((name) => statuses.get(name)?.join(" and ") ?? "none").join(", ");
@@ -81,14 +83,12 @@ describeOnLab(
       await heartbeats.stop();
     });
 
-    test("changes during the outage are noticed: after it, no node answers for a Service that was deleted at the last moment", async () => {
+    test("a Service deleted just before the outage is withdrawn after it", async () => {
       await lab().apply(CONFIGURATION + app({ name: "stays" }) + "---\n" + app({ name: "goes" }));
       const heartbeats = await Heartbeats.start(lab());
       const leaders = await expectAnswersAsTold(lab(), ["stays", "goes"]);
-      const [stays, goes] = [
-        await expectAddress(lab(), "stays"),
-        await expectAddress(lab(), "goes"),
-      ];
+      const stays = await expectAddress(lab(), "stays");
+      const goes = await expectAddress(lab(), "goes");
       await lab().kubectl(["delete", "service", "goes", "-n", "default", "--wait=false"]);
       await lab().stopApiServer();
       await lab().startApiServer();
@@ -103,7 +103,7 @@ describeOnLab(
       );
     });
 
-    test("restarted while 20 Services are being created: each gets one address of its own and one node that answers", async () => {
+    test("restarted while 20 Services are created: each gets one IP and one leader", async () => {
       const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
       await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
       const creation = createOneByOne(lab(), names);
@@ -150,7 +150,10 @@ async function expectSteady(
 ): Promise<void> {
   assert.ok(seen !== undefined);
   const stalledMs = longestOf(await heartbeats.silences());
-  const told = `${name}: ${seen.answers} answers by ${seen.macs.join(" and ")}, longest gap ${seen.longestGapMs.toFixed(0)} ms, longest silence of a speaker ${stalledMs.toFixed(0)} ms`;
+  const told =
+    `${name}: ${seen.answers} answers by ${seen.macs.join(" and ")}, ` +
+    `longest gap ${seen.longestGapMs.toFixed(0)} ms, ` +
+    `longest silence of a speaker ${stalledMs.toFixed(0)} ms`;
   console.log(told);
   await heartbeats.hold(() => assert.deepEqual(seen.macs, [mac], `not ${mac} alone: ${told}`));
   // The client should send ten requests a second. On a busy machine, it sends fewer while an API

@@ -18,7 +18,11 @@ const SERVICE = "192.168.10.0";
 /** Makes the main thread of a speaker unresponsive for 4 of 5 seconds. */
 const BUSY_MAIN_THREAD = `--import=data:text/javascript,${encodeURIComponent(`
   import { isMainThread } from "node:worker_threads";
-  if (isMainThread) setInterval(() => { for (const end = performance.now() + 4000; performance.now() < end;); }, 5000).unref();
+  if (isMainThread) {
+    setInterval(() => {
+      for (const end = performance.now() + 4000; performance.now() < end;);
+    }, 5000).unref();
+  }
 `)}`;
 
 interface FrrSession {
@@ -116,7 +120,7 @@ describe.skipIf(reason !== undefined)(
           );
         });
 
-        test("routers stop using a node that loses power long before the hold time ends", async () => {
+        test("routers drop a powered-off node long before the hold time expires", async () => {
           await lab().restore("node2");
           for (const router of [CLIENT, BACKEND_HOST]) {
             await eventually(

@@ -1,10 +1,11 @@
+import assert from "node:assert/strict";
+import { afterAll, beforeAll, describe, test } from "vitest";
+import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 /**
  * Speakers announce Services to real routers, with the configurations of the guide "Configure BGP".
  * The dashboard and the live page are tested here too, because they also show routers.
  */
-import assert from "node:assert/strict";
-import { afterAll, beforeAll, describe, test } from "vitest";
-import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
+import { withSkipReason } from "../../skip-reason.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { BACKEND_HOST } from "../hosts.ts";
@@ -20,7 +21,8 @@ const WITHIN = { timeoutMs: 90_000 };
 const NODE_ADDRESSES = ["172.20.0.11", "172.20.0.12", "172.20.0.13"];
 const SERVICE = "192.168.10.0";
 /** Enough requests for many restarts, and enough sockets to use every node. */
-const [REQUESTS, SOCKETS] = [10_000, 25];
+const REQUESTS = 10_000;
+const SOCKETS = 25;
 
 interface SessionState {
   readonly status: {
@@ -186,12 +188,13 @@ describe.skipIf(reason !== undefined)(
         }
         const attempts = await prober.stop();
         console.log(
-          `changes of a BGPPeer: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+          `changes of a BGPPeer: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP ` +
+            `requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
         );
         assert.equal(attempts.failed("udp"), 0);
       });
 
-      test("a pod of a Service with externalTrafficPolicy Local moves at least ten times, and no request is lost", async () => {
+      test("externalTrafficPolicy Local: ten moves of a pod lose no request", async () => {
         // All nodes announce the aggregate, because of the other Service.
         await patch("bgpadvertisement", "routed", { aggregationLength: 24 });
         await lab().apply(
@@ -232,7 +235,8 @@ describe.skipIf(reason !== undefined)(
         }
         const attempts = await prober.stop();
         console.log(
-          `pod moves: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+          `pod moves: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ` +
+            `${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
         );
         assert.equal(attempts.failed("udp"), 0);
       });
@@ -253,7 +257,7 @@ describe.skipIf(reason !== undefined)(
         await lab().kubectl(["delete", "service,deployment", "mover", "-n", "default"]);
       });
 
-      test("with graceful restart, no UDP request over any node is lost while speakers crash and are replaced", async () => {
+      test("graceful restart: crashes of speakers lose no UDP request", async () => {
         const prober = await Prober.start({
           lab: lab(),
           address: SERVICE,
@@ -294,7 +298,9 @@ describe.skipIf(reason !== undefined)(
         }
         const attempts = await prober.stop();
         console.log(
-          `${restarts} restarts of speakers: ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
+          `${restarts} restarts of speakers: ` +
+            `${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests lost, ` +
+            `${attempts.failed("tcp")} of ${attempts.count("tcp")} connections`,
         );
         // The NAT of the nodes loses about one of 100 short connections in such a long run, also
         // without Herald.
@@ -329,7 +335,8 @@ describe.skipIf(reason !== undefined)(
               Array.from(
                 { length: 3 },
                 () =>
-                  "This node ended the session: the router's ASN is 64513, but the BGPPeer expects 64999.",
+                  "This node ended the session: " +
+                  "the router's ASN is 64513, but the BGPPeer expects 64999.",
               ),
             );
           },
@@ -339,7 +346,7 @@ describe.skipIf(reason !== undefined)(
 
       const noPrometheus = whyNoPrometheus();
       test.skipIf(noPrometheus !== undefined)(
-        `the dashboard has data for every panel, and shows a power cut${noPrometheus === undefined ? "" : ` (${noPrometheus})`}`,
+        withSkipReason("the dashboard has data in every panel, and shows a failover", noPrometheus),
         async ({ onTestFailed }) => {
           await applyEverything();
           const prometheus = await Prometheus.start(lab());
@@ -404,7 +411,7 @@ describe.skipIf(reason !== undefined)(
 
       const noBrowser = whyNoBrowser();
       test.skipIf(noBrowser !== undefined)(
-        `the live page shows a power cut without a reload${noBrowser === undefined ? "" : ` (${noBrowser})`}`,
+        withSkipReason("the live page shows a power cut without a reload", noBrowser),
         async ({ onTestFailed }) => {
           await applyEverything();
           const page = await LivePage.open(lab());
@@ -423,7 +430,8 @@ describe.skipIf(reason !== undefined)(
           assert.match(String(await page.evaluate("document.title")), /^\(\d+\) .+ - Herald$/);
           // The page opens and closes the details when a problem comes or goes.
           await page.evaluate(
-            "setInterval(() => document.querySelectorAll('.service').forEach(({ parentElement }) => (parentElement.open = true)), 100)",
+            "setInterval(() => document.querySelectorAll('.service').forEach(({ " +
+              "parentElement }) => (parentElement.open = true)), 100)",
           );
           await expectText(/web default[^]*Leader\n[^]*BGP\n/, "the details of the Service");
 
@@ -431,7 +439,8 @@ describe.skipIf(reason !== undefined)(
           onTestFailed(() => lab().restore(leader));
           await expectText(
             new RegExp(
-              `default/web: Moved from ${leader} to node\\d\\. The node that answered before failed\\. Interruption: at most \\d+\\.\\d seconds\\.`,
+              `default/web: Moved from ${leader} to node\\d\\. The node that ` +
+                "answered before failed\\. Interruption: at most \\d+\\.\\d seconds\\.",
             ),
             "the move on the page",
           );
@@ -446,7 +455,9 @@ describe.skipIf(reason !== undefined)(
           assert.ok(
             Number(
               await page.evaluate(
-                "performance.getEntriesByType('resource').filter(({ name }) => /page\\.(js|css)$/.test(name)).reduce((sum, { transferSize }) => sum + transferSize, 0)",
+                "performance.getEntriesByType('resource').filter(({ " +
+                  "name }) => /page\\.(js|css)$/.test(name)).reduce((sum, " +
+                  "{ transferSize }) => sum + transferSize, 0)",
               ),
             ) < 200_000,
           );

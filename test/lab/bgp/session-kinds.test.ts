@@ -10,7 +10,8 @@ import { nodeNamed, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Frr, whyNoRouters } from "./routers.ts";
 
-const [IPV4, IPV6] = ["192.168.10.1", "fd00:10::1"];
+const IPV4 = "192.168.10.1";
+const IPV6 = "fd00:10::1";
 
 const ROUTER = `router bgp 64513
  no bgp ebgp-requires-policy
@@ -106,7 +107,8 @@ describe.skipIf(reason !== undefined)(
         let frr: Frr;
 
         beforeAll(async () => {
-          const [router, node] = [lab().namespace(CLIENT), lab().namespace("node1")];
+          const router = lab().namespace(CLIENT);
+          const node = lab().namespace("node1");
           for (const command of [
             `-n ${router} link add cable type veth peer name cable netns ${node}`,
             `-n ${router} link set cable up`,
@@ -117,8 +119,10 @@ describe.skipIf(reason !== undefined)(
           frr = new Frr(lab(), CLIENT);
           await frr.start(ROUTER);
           const web = app({ name: "web", serviceSpec: ["ipFamilyPolicy: RequireDualStack"] });
+          const objects = [PASSWORD, ADVERTISEMENT, CALM].map((each) => JSON.stringify(each));
           await lab().apply(
-            `${pool("routed", [`${IPV4}/32`, `${IPV6}/128`])}${[PASSWORD, ADVERTISEMENT, CALM].map((each) => JSON.stringify(each)).join("\n---\n")}\n---\n${PEERS.join("\n---\n")}\n---\n${web}`,
+            pool("routed", [`${IPV4}/32`, `${IPV6}/128`]) +
+              [...objects, ...PEERS, web].join("\n---\n"),
           );
         });
         afterAll(() => frr?.stop());
@@ -173,7 +177,8 @@ describe.skipIf(reason !== undefined)(
                 "-n",
                 "metallb-system",
                 "-o",
-                `jsonpath={range .items[*]}{.status.peer} {.status.bfdStatus} {.status.lastError}{"\\n"}{end}`,
+                "jsonpath={range .items[*]}" +
+                  `{.status.peer} {.status.bfdStatus} {.status.lastError}{"\\n"}{end}`,
               ]);
               assert.match(text, /^cable Up $/m);
               // FRR has no BFD for this neighbor.
@@ -184,7 +189,7 @@ describe.skipIf(reason !== undefined)(
           assert.match(await frr.show("bfd peers brief"), /fe80::\S+\s+fe80::\S+\s+up/);
         });
 
-        test("the session state says that the router doesn't accept an address family", async () => {
+        test("the session state reports an address family that the router rejects", async () => {
           await patch("bgppeer", "internal", { spec: { dualStackAddressFamily: true } });
           await expectSession(
             "node3",
@@ -193,7 +198,7 @@ describe.skipIf(reason !== undefined)(
           );
         });
 
-        test("the session state says that the router is too far away for its TTL security", async () => {
+        test("the session state reports a router too far away for its TTL security", async () => {
           // As if there were routers in between. The new router ID makes the node connect again.
           for (const command of [
             "add table ip distance",

@@ -11,7 +11,8 @@ import { app } from "../walkthrough/manifests.ts";
 import { Frr, nextHops, whyNoRouters } from "./routers.ts";
 
 const SERVICE = "192.168.10.1";
-const [ROUTER, NODE] = ["10.99.0.1", "10.99.0.2"];
+const ROUTER = "10.99.0.1";
+const NODE = "10.99.0.2";
 const object = (kind: string, version: string, spec: object): string =>
   JSON.stringify({
     apiVersion: `metallb.io/${version}`,
@@ -88,7 +89,8 @@ describe.skipIf(!hasVrf || whyNoRouters() !== undefined)(
               "-n",
               "metallb-system",
               "-o",
-              "jsonpath={range .items[*]}{.status.vrf} {.status.bgpStatus} {.status.bfdStatus}{end}",
+              "jsonpath={range .items[*]}" +
+                "{.status.vrf} {.status.bgpStatus} {.status.bfdStatus}{end}",
             ]);
             assert.equal(text, "red Established Up");
           },

@@ -23,7 +23,7 @@ describeOnLab(
   (lab) => {
     afterEach(() => clear(lab()));
 
-    test("ranges and CIDRs, from the lowest address up, without .0 and .255 where the pool avoids them", async () => {
+    test("ranges and CIDRs are used in order, and avoidBuggyIPs skips .0 and .255", async () => {
       await lab().apply(
         pool("range", ["172.20.250.254 - 172.20.251.1"], { avoidBuggyIPs: true }) +
           pool("cidr", ["172.20.252.4/31"], { autoAssign: false }),
@@ -57,7 +57,7 @@ describeOnLab(
       );
     });
 
-    test("the address that is asked for, by spec.loadBalancerIP and by both annotations", async () => {
+    test("a Service requests an IP by spec.loadBalancerIP or by either annotation", async () => {
       await lab().apply(pool("wide", ["172.20.250.0/24"]));
       await lab().apply(
         service({ name: "by-spec", serviceSpec: ["loadBalancerIP: 172.20.250.77"] }),
@@ -107,7 +107,7 @@ describeOnLab(
       await expectAddress(lab(), "by-annotation", "172.20.250.90");
     });
 
-    test("requests that cannot be met: event and condition say why, and nothing else moves", async () => {
+    test("an impossible request gets an event and a condition, and moves nothing", async () => {
       await lab().apply(
         pool("small", ["172.20.250.10-172.20.250.19"]) +
           pool("other", ["172.20.251.0/28"], { autoAssign: false }),
@@ -203,7 +203,7 @@ describeOnLab(
       );
     });
 
-    test("a Service with an address keeps it when its request is impossible, and the condition says so", async () => {
+    test("a Service keeps its IP after an impossible request, and reports it", async () => {
       await lab().apply(pool("small", ["172.20.250.10-172.20.250.19"]));
       for (const name of ["holder", "neighbor"]) {
         await lab().apply(service({ name }));
@@ -249,7 +249,7 @@ describeOnLab(
       assert.equal(await addressOf(lab(), "holder"), "172.20.250.10");
     });
 
-    test("one address for two: it passes on when its holder becomes ClusterIP, and when its holder is deleted", async () => {
+    test("a pending Service gets the IP when its owner is deleted or ClusterIP", async () => {
       await lab().apply(pool("single", ["172.20.250.10/32"]));
       await lab().apply(service({ name: "holder" }));
       await expectAddress(lab(), "holder", "172.20.250.10");
@@ -291,7 +291,7 @@ describeOnLab(
       await expectAddress(lab(), "next", "172.20.250.10");
     });
 
-    test("a Service of another class is left as it is, even with an address of ours in its status", async () => {
+    test("a Service of another class is ignored, even if it has one of our IPs", async () => {
       await lab().apply(pool("small", ["172.20.250.10-172.20.250.19"]));
       await lab().apply(
         service({ name: "foreign", serviceSpec: ["loadBalancerClass: example.com/other"] }),

@@ -16,7 +16,7 @@ describeOnLab(
   (lab) => {
     afterEach(() => clear(lab()));
 
-    test("both addresses come from one pool, by policy and by request; without such a pool one is enough for PreferDualStack only", async () => {
+    test("both IPs come from one pool, and only PreferDualStack accepts a single IP", async () => {
       await lab().apply(
         pool("afour", ["172.20.250.10/32"]) +
           pool("both", ["172.20.251.10-172.20.251.19", "fd00:20:0:ff::10-fd00:20:0:ff::19"]),
@@ -59,7 +59,7 @@ describeOnLab(
       );
     });
 
-    test("a pool that gets its second family gives the Service the second address, and the first one stays", async () => {
+    test("a pool gains a family: its Service adds an IP and keeps the first", async () => {
       await lab().apply(pool("main", ["172.20.250.10-172.20.250.19"]));
       await lab().apply(service({ name: "web", serviceSpec: PREFER }));
       await expectAddresses(lab(), "web", "172.20.250.10");
@@ -80,7 +80,7 @@ describeOnLab(
       await expectAddresses(lab(), "web", "172.20.250.10");
     });
 
-    test("a live Service changes its policy, and keeps its address, also while its pool gets the second family", async () => {
+    test("a Service keeps its IP when its policy changes and its pool gains a family", async () => {
       await lab().apply(pool("main", ["172.20.250.10-172.20.250.19"]));
       await lab().apply(service({ name: "web" }));
       await expectAddresses(lab(), "web", "172.20.250.10");

@@ -9,7 +9,7 @@ describeOnLab(
   "a node's default gateway in a pool",
   { name: "gateways", nodes: 2, herald: { controllers: 1 } },
   (lab) => {
-    test("the pool gets a warning that names the gateway, and one for each node that is in the pool", async () => {
+    test("a pool gets a warning for the gateway and for each node IP in it", async () => {
       // In the lab, the client is the default gateway of every node.
       await lab().apply(pool("main", ["172.20.0.0/24"]) + advertisement("all"));
       await eventually(
@@ -27,14 +27,16 @@ describeOnLab(
             assert.match(
               stdout,
               new RegExp(
-                `^${node} GatewayInPool The pool contains 172\\.20\\.0\\.100, the default gateway of this node`,
+                `^${node} GatewayInPool The pool contains 172\\.20\\.0\\.100, ` +
+                  "the default gateway of this node",
                 "m",
               ),
             );
             assert.match(
               stdout,
               new RegExp(
-                `^${node} NodeAddressInPool The pool contains 172\\.20\\.0\\.\\d+, an address of this node`,
+                `^${node} NodeAddressInPool The pool contains 172\\.20\\.0\\.\\d+, ` +
+                  "an address of this node",
                 "m",
               ),
             );

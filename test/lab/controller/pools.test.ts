@@ -25,7 +25,7 @@ describeOnLab(
   (lab) => {
     afterEach(() => clear(lab()));
 
-    test("a pool is shrunk: Services outside of it get new addresses, the others keep theirs all the time", async () => {
+    test("a pool shrinks: only the Services outside it get new IPs", async () => {
       await lab().apply(pool("main", ["172.20.250.10-172.20.250.15"]));
       await apply(lab(), ["a", "b", "c", "d"]);
       const history = new AddressHistory(lab());
@@ -64,7 +64,7 @@ describeOnLab(
       );
     });
 
-    test("a pool is deleted: its Services move to another one, and without any have none", async () => {
+    test("a pool is deleted: its Services move to another pool, or lose their IPs", async () => {
       await lab().apply(pool("first", ["172.20.250.10/32"]) + pool("second", ["172.20.251.10/32"]));
       await apply(lab(), ["one"]);
       await expectAddress(lab(), "one", "172.20.250.10");
@@ -122,7 +122,10 @@ describeOnLab(
       {
         title: "a pool that overlaps another",
         bad: pool("zbad", ["172.20.250.14-172.20.250.20"]),
-        says: /172\.20\.250\.14-172\.20\.250\.20.* overlaps with already defined CIDR .*172\.20\.250\.10-172\.20\.250\.15/,
+        says: new RegExp(
+          String.raw`172\.20\.250\.14-172\.20\.250\.20.* overlaps with already defined CIDR ` +
+            String.raw`.*172\.20\.250\.10-172\.20\.250\.15`,
+        ),
       },
       {
         title: "a pool with an invalid CIDR",
@@ -130,7 +133,7 @@ describeOnLab(
         says: /172\.20\.251\.0\/33/,
       },
     ]) {
-      test(`${title}: it costs only itself, the pool's condition says why, and correcting it is enough`, async () => {
+      test(`${title} reports why, affects no other pool, and works once corrected`, async () => {
         await lab().apply(pool("good", ["172.20.250.10-172.20.250.15"]));
         await apply(lab(), ["before"]);
         await lab().apply(bad);
@@ -172,7 +175,7 @@ describeOnLab(
       });
     }
 
-    test("counters in the pool's status and in the metrics follow the Services, and hand edits are reverted", async () => {
+    test("counters in status and metrics follow the Services, and edits are reverted", async () => {
       await lab().apply(
         pool("counted", ["172.20.250.10-172.20.250.13", "fd00:20:0:ff::1-fd00:20:0:ff::2"]),
       );
@@ -220,7 +223,7 @@ describeOnLab(
       await expectCounters(lab(), [1, 0, 9, 0]);
     });
 
-    test("the memberlist Secret is made once, and belongs to the controller's Deployment", async () => {
+    test("the memberlist Secret is created once, and owned by the Deployment", async () => {
       const read = async (): Promise<{
         metadata: { uid: string; ownerReferences: { kind: string; name: string }[] };
         data: { secretkey: string };

@@ -24,7 +24,7 @@ describeOnLab(
       await lab().kubectl(["label", "namespace", "default", `${TEAM}-`]);
     });
 
-    test("are filled by priority, those without one last, and plain pools after them; one that is for another namespace never", async () => {
+    test("are used by priority, before plain pools, and only for their namespaces", async () => {
       await lab().apply(
         [
           pool("a-plain", ["172.20.250.1/32"]),
@@ -65,7 +65,7 @@ describeOnLab(
       });
     });
 
-    test("follow the labels of a namespace at run time: none before, an address with the label, none after", async () => {
+    test("follow changes to the labels of a namespace", async () => {
       await lab().apply(
         pool("red", ["172.20.250.10-172.20.250.11"], {
           serviceAllocation: { namespaceSelectors: [RED] },
@@ -92,7 +92,7 @@ describeOnLab(
       await expectAddress(lab(), "web", "172.20.250.10");
     });
 
-    test("need the Service's own labels too, where they ask for them; who loses the label hands the address on", async () => {
+    test("match Service labels, and a Service that loses the label releases its IP", async () => {
       await lab().apply(
         pool("edge", ["172.20.250.10/32"], {
           serviceAllocation: {

@@ -25,7 +25,7 @@ describeOnLab(
   (lab) => {
     afterEach(() => clear(lab()));
 
-    test("equal keys and different ports: both have the address, which counts once; another key or the same port does not", async () => {
+    test("an IP is shared, and counted once, with equal keys and different ports", async () => {
       await lab().apply(pool("main", ["172.20.250.10-172.20.250.19"]));
       await lab().apply(sharer("web", 80) + "---\n" + sharer("tls", 443));
       for (const name of ["web", "tls"]) await expectAddress(lab(), name, SHARED);
@@ -65,7 +65,7 @@ describeOnLab(
       await expectAddress(lab(), "same-port", SHARED);
     });
 
-    test("a Service that becomes Local loses the address, the other keeps it; both Local with equal selectors have it; another selector evicts, aligning restores", async () => {
+    test("externalTrafficPolicy Local: sharing requires equal selectors", async () => {
       await lab().apply(pool("main", ["172.20.250.10-172.20.250.19"]));
       await lab().apply(sharer("one", 80) + "---\n" + sharer("two", 443));
       for (const name of ["one", "two"]) await expectAddress(lab(), name, SHARED);

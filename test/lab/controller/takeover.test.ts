@@ -97,7 +97,7 @@ describeOnLab(
       await expectNoMove();
     });
 
-    test("addresses that become free after all that go to Services that wait, each once", async () => {
+    test("IPs that become free afterwards go to pending Services, each once", async () => {
       const holders = [...before].filter(([, address]) => address !== undefined).slice(0, 3);
       const waiting = [...before]
         .filter(([, address]) => address === undefined)

@@ -40,7 +40,7 @@ async function doctor(lab: Lab): Promise<Findings> {
   return new Map(findings.map((finding) => [`${finding.reason} ${finding.subject.name}`, finding]));
 }
 
-/** Runs a command as the user copies it. `edit` is a sed script that stands for the user's editor. */
+/** Runs a command as the user copies it. `edit` is a sed script that replaces the editor. */
 async function runAsPrinted(lab: Lab, command: string, edit = ""): Promise<void> {
   const environment = [
     `KUBECONFIG=${labFolder(lab.name).kubeconfig}`,
@@ -121,7 +121,7 @@ describeOnLab(
       });
     });
 
-    test("names a closed port, a second load balancer, and another machine with an address", async () => {
+    test("reports a closed port, a second load balancer, and an IP address conflict", async () => {
       // No client depends on the address of a new Service, so it gets the next one. A running
       // Service keeps its address.
       assert.equal(
@@ -146,14 +146,21 @@ describeOnLab(
       ]);
       await nft(
         lab(),
-        "add table bridge closed\nadd chain bridge closed forward { type filter hook forward priority 2; }\nadd rule bridge closed forward ip protocol udp udp dport 7947 drop\n",
+        "add table bridge closed\n" +
+          "add chain bridge closed forward { type filter hook forward priority 2; }\n" +
+          "add rule bridge closed forward ip protocol udp udp dport 7947 drop\n",
       );
       const { path, token } = labFolder(lab().name);
-      const patch = `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" -H 'Content-Type: application/merge-patch+json' -d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
+      const patch =
+        `${programPath("curl")} -sk -X PATCH -H "Authorization: Bearer $(cat ${token})" ` +
+        `-H 'Content-Type: application/merge-patch+json' ` +
+        `-d '{"status":{"loadBalancer":{"ingress":[{"ip":"172.20.9.9"}]}}}'`;
       const rival = lab().exec("control", [
         "sh",
         "-c",
-        `rm -f ${path}/found; for turn in $(seq 600); do [ -e ${path}/found ] && break; ${patch} https://172.20.0.2:6443/api/v1/namespaces/default/services/holder/status > /dev/null; sleep 0.1; done`,
+        `rm -f ${path}/found; for turn in $(seq 600); do [ -e ${path}/found ] && break; ` +
+          `${patch} https://172.20.0.2:6443/api/v1/namespaces/default/services/holder/status ` +
+          "> /dev/null; sleep 0.1; done",
       ]);
       await found(lab(), "StatusContested holder");
       await lab().exec("control", ["touch", `${path}/found`]);
@@ -174,7 +181,9 @@ describeOnLab(
       await takes("172.20.250.41");
       await nft(
         lab(),
-        "add table bridge filtered\nadd chain bridge filtered forward { type filter hook forward priority 2; }\nadd rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n",
+        "add table bridge filtered\n" +
+          "add chain bridge filtered forward { type filter hook forward priority 2; }\n" +
+          "add rule bridge filtered forward ether type arp arp saddr ip 172.20.250.42 drop\n",
       );
       await lab().apply(CLIENTS_FAIL.flatMap(({ cause }) => cause).join("\n---\n"));
       const since = Date.now();
@@ -311,7 +320,7 @@ describeOnLab(
       });
     });
 
-    test("names Services that no node announces any more, because Herald has another loadBalancerClass now", async () => {
+    test("reports Services left unannounced after Herald's loadBalancerClass changed", async () => {
       await lab().stopHerald();
       const args = ["--lb-class=example.com/herald"];
       await lab().startHerald({ controllers: 1, controllerArgs: args, speakerArgs: args });

@@ -27,7 +27,9 @@ const seen = { open: {} as Record<string, number>, broken: {} as Record<string, 
 
 function open(): void {
   const connection = connect({ host, port: Number(port), noDelay: true });
-  const ask = (): void => void connection.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  const ask = (): void => {
+    connection.write(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  };
   const timer = setInterval(ask, ASK_EVERY_MS);
   let by: string | undefined;
   connection.on("connect", ask);

@@ -62,7 +62,7 @@ describeOnLab(
       before = await setScene(lab());
     });
 
-    test("its node loses power: the others take over what it had and nothing else; when it is back nothing moves", async () => {
+    test("its node loses power: only its VIPs fail over, and they don't fail back", async () => {
       const first = firstOf(before);
       const watch = await watchAnswers(lab(), first);
       await lab().powerOff(first.node);
@@ -93,7 +93,7 @@ describeOnLab(
       assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
     });
 
-    test("kubectl herald predicts where the addresses of a node go when it stops, and explains afterwards why they are there", async () => {
+    test("kubectl herald predicts a failover, and explains it afterwards", async () => {
       const ask = async (...words: string[]): Promise<Told> => {
         const { stdout, stderr } = await lab().herald([...words, "--output=json"]);
         assert.equal(stderr, "");
@@ -143,7 +143,7 @@ describeOnLab(
       );
     });
 
-    test("its speaker is killed: nothing moves, no connection closes, and another speaker answers with the MAC address of the leader meanwhile", async () => {
+    test("its speaker is killed: a proxy responder answers, and connections last", async () => {
       const first = firstOf(before);
       const connections = await Connections.open({
         lab: lab(),
@@ -159,7 +159,7 @@ describeOnLab(
       assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(before));
     });
 
-    test("its speaker is stopped: it hands over before it ends, and takes nothing back when it is started again", async () => {
+    test("its speaker stops: it hands over first, and there is no failback", async () => {
       const first = firstOf(before);
       const watch = await watchAnswers(lab(), first);
       await lab().stopSpeaker(first.node);
@@ -177,7 +177,7 @@ describeOnLab(
       assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
     });
 
-    test("it loses the connection to the other speakers only: both sides answer, and when the connection is back, one of them continues", async () => {
+    test("it is partitioned from the others: the split brain ends afterwards", async () => {
       const first = firstOf(before);
       const found = await deaths(lab());
       await lab().partition(
@@ -204,7 +204,7 @@ describeOnLab(
       assert.notEqual(firstOf(after).node, first.node, "the side with the majority continues");
     });
 
-    test("every speaker is replaced at the same time: each address has one node that answers again", async () => {
+    test("all speakers are replaced at once: each VIP has one leader again", async () => {
       const pods = await speakerPods(lab());
       await lab().kubectl(["delete", "pods", ...SPEAKERS, "--wait=false"]);
       await eventually(
@@ -219,7 +219,7 @@ describeOnLab(
       await expectAnswersAsTold(lab(), NAMES);
     });
 
-    test("its node loses power while the API server is down: another one answers, and the status follows later", async () => {
+    test("it loses power during an API outage: VIPs fail over, the status follows", async () => {
       const first = firstOf(before);
       const watch = await watchAnswers(lab(), first);
       const mac = await lab().nodeMac(first.node);
@@ -244,7 +244,7 @@ describeOnLab(
       });
     });
 
-    test("its watches hang: it says so and keeps its addresses, until the others know that it may not have them any more", async () => {
+    test("its watches hang: it reports that, and leads until known to be ineligible", async () => {
       const first = firstOf(before);
       await lab().dropApi(first.node);
       await eventually(

@@ -1,4 +1,4 @@
-/** Faults of the network that aren't the failure of a node: addresses stay, and each has one leader. */
+/** Network faults in which no node fails: VIPs stay in place, and each has one leader. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,8 @@ describeOnLab(
       await lab().dropMatching([]);
       for (const node of ["node1", "node6"]) await lab().restore(node);
       await lab().apply(
-        `${pool("main", ["172.20.250.10-172.20.250.199"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: BACKEND_HOST })}`,
+        `${pool("main", ["172.20.250.10-172.20.250.199"])}${advertisement("all")}---\n` +
+          deployment({ name: "shared", nodeName: BACKEND_HOST }),
       );
       await lab().apply(services(0, ADDRESSES));
       for (const node of ["node6", BACKEND_HOST]) await lab().waitForNode(node, "True");
@@ -46,7 +47,7 @@ describeOnLab(
       await expectOneLeader(lab());
     });
 
-    test(`the switch passes nothing ${SILENCES} times for ${SILENCE_MS.from} to ${SILENCE_MS.to} ms: no address moves`, async () => {
+    test(`${SILENCES} short outages of the switch move no VIP`, async () => {
       const before = await stateOf(lab());
       for (let index = 0; index < SILENCES; index++) {
         const ms = Math.round(
@@ -63,7 +64,7 @@ describeOnLab(
       assert.deepEqual(await stateOf(lab()), before);
     });
 
-    test(`a pod sends ${FLOOD_RATE} datagrams of garbage a second to a speaker: no address moves`, async () => {
+    test(`${FLOOD_RATE} invalid datagrams a second to a speaker move no VIP`, async () => {
       const before = await stateOf(lab());
       const flood = await ClientProgram.start<FloodSeen>(
         lab(),
@@ -76,14 +77,14 @@ describeOnLab(
       assert.deepEqual(await stateOf(lab()), before);
     });
 
-    test("two nodes can't reach each other: every address has one leader, also when a third node loses power", async () => {
+    test("two nodes are partitioned: one leader per VIP, even if a third fails", async () => {
       await lab().partition(["node1"], ["node2"]);
       await expectAgreement();
       await lab().powerOff("node6");
       await expectOneLeader(lab(), ["node6"]);
     });
 
-    test("port 7947 is closed for UDP: every address has one leader, and speakers report the port", async () => {
+    test("UDP port 7947 is closed: one leader per VIP, and speakers report it", async () => {
       await lab().dropMatching([`udp dport ${PORT}`]);
       await expectPortReported(/open port 7947 for UDP/);
       await expectAgreement();

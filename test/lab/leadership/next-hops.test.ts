@@ -33,14 +33,18 @@ describeOnLab(
   "a router with next hops",
   { name: "nexthops", nodes: 4, herald: { controllers: 1 } },
   (lab) => {
-    test("keeps every connection over the other nodes when a node loses its power and when it returns, and sends no packet in a circle", async ({
+    test("keeps other connections when a node fails and returns, with no routing loop", async ({
       onTestFailed,
     }) => {
       await lab().apply(deployment({ name: "web", nodeName: BACKEND_HOST }));
       await lab().waitForNode(BACKEND_HOST, "True");
       await expectMembers(lab());
       await lab().apply(
-        `${pool("routed", ["10.97.99.0/24"])}${advertisement("routed", { ipAddressPools: ["routed"], nextHops: ["172.20.9.1-172.20.9.16"] })}`,
+        pool("routed", ["10.97.99.0/24"]) +
+          advertisement("routed", {
+            ipAddressPools: ["routed"],
+            nextHops: ["172.20.9.1-172.20.9.16"],
+          }),
       );
       await lab().apply(
         service({
@@ -67,10 +71,8 @@ describeOnLab(
       assert.ok(shares.length > 2, "several nodes have some");
 
       await addOutside(lab());
-      const [rules, routes] = [
-        commands.filter((command) => /^(LAN|nft)/.test(command)),
-        commands.filter((command) => !/^(LAN|nft)/.test(command)),
-      ];
+      const rules = commands.filter((command) => /^(LAN|nft)/.test(command));
+      const routes = commands.filter((command) => !/^(LAN|nft)/.test(command));
       await onRouter(lab(), routes);
       const circling = await packetsToUnused(lab());
 
@@ -86,7 +88,8 @@ describeOnLab(
       const returned = await brokenOf(connections);
       await connections.stop();
       console.log(
-        `${victim} lost its power with ${before} of ${CONNECTIONS} connections. Broken: ${JSON.stringify(died)}; after its return: ${JSON.stringify(returned)}`,
+        `${victim} lost its power with ${before} of ${CONNECTIONS} connections. ` +
+          `Broken: ${JSON.stringify(died)}; after its return: ${JSON.stringify(returned)}`,
       );
       assert.deepEqual(returned, { [own]: before });
       const hopsOf = async (node: string): Promise<number> =>
@@ -104,7 +107,8 @@ describeOnLab(
       await onRouter(lab(), rules);
       const stopped = await packetsToUnused(lab());
       console.log(
-        `the router receives one packet without a Service ${circling} times, and with the rule ${stopped} times`,
+        `the router receives one packet without a Service ${circling} times, ` +
+          `and with the rule ${stopped} times`,
       );
       assert.ok(circling > 10 && stopped === 2, `${circling} and ${stopped}`);
       await lab().herald(["rebalance", "--yes"]);
@@ -126,7 +130,7 @@ async function onRouter(lab: Lab, commands: readonly string[]): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-/** How often the router sees a packet that the outside host sends to an address without a Service. */
+/** How often the router sees one packet from the outside host to an IP without a Service. */
 async function packetsToUnused(lab: Lab): Promise<number> {
   await onRouter(lab, [
     "nft add table ip seen",

@@ -20,7 +20,8 @@ export const HASH_POLICY =
 
 /** Adds the host to the lab. */
 export async function addOutside(lab: Lab): Promise<void> {
-  const [client, outside] = [lab.namespace(CLIENT), outsideOf(lab)];
+  const client = lab.namespace(CLIENT);
+  const outside = outsideOf(lab);
   // A test that failed can have left one.
   for (const command of [`-n ${client} link delete out0`, `netns delete ${outside}`]) {
     await run("ip", command.split(" ")).catch(() => undefined);

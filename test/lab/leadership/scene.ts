@@ -28,7 +28,8 @@ export const BUDGET = { timeoutMs: 120_000 } as const;
 export async function setScene(lab: Lab): Promise<Leaders> {
   for (const node of lab.nodes) await lab.restore(node);
   await lab.apply(
-    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: "backend" })}`,
+    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n` +
+      deployment({ name: "shared", nodeName: "backend" }),
   );
   await lab.apply(NAMES.map((name) => service({ name, backend: "shared" })).join("---\n"));
   for (const node of speakersOf(lab)) await lab.waitForNode(node, "True");
@@ -148,7 +149,8 @@ export async function expectOneMove(
 ): Promise<void> {
   const contest = longestContestMs(seen.begun, CONTEST_LIMIT_MS);
   console.log(
-    `${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`,
+    `${what}: ${from} -> ${to}, without an answer for ${seen.longestGapMs.toFixed(0)} ms, ` +
+      `two answers for ${contest.toFixed(0)} ms (asked every 100 ms)`,
   );
   const who = await answerersOf(lab, seen);
   assert.deepEqual(
@@ -170,7 +172,8 @@ export async function expectNoMove(
   { what, node }: { readonly what: string; readonly node: string },
 ): Promise<void> {
   console.log(
-    `${what}: stays on ${node}, without an answer for ${seen.longestGapMs.toFixed(0)} ms (asked every 100 ms)`,
+    `${what}: stays on ${node}, ` +
+      `without an answer for ${seen.longestGapMs.toFixed(0)} ms (asked every 100 ms)`,
   );
   assert.deepEqual(seen.macs, [await lab.nodeMac(node)], await answerersOf(lab, seen));
   assert.ok(seen.longestGapMs < 2000, `${seen.longestGapMs} ms without an answer`);

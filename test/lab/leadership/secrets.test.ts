@@ -42,7 +42,7 @@ describeOnLab(
       }
     });
 
-    test("the key is changed in three rolling updates: all stay members, and no address moves", async () => {
+    test("key rotation in three rolling updates keeps all members, and moves no VIP", async () => {
       const before = nodesOf(await expectAnswersAsTold(lab(), NAMES));
       const {
         data: { secretkey: old },
@@ -100,7 +100,7 @@ describeOnLab(
         there: "notEncrypted",
       },
     ]) {
-      test(`${title} on node3: it isn't a member, each side counts the dropped messages, and each address has one leader. After the correction, it's a member again`, async () => {
+      test(`${title} excludes node3 until corrected, and each VIP keeps one leader`, async () => {
         await restartWith(lab(), { node3: override });
         await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
         assert.equal(await membersOf(lab(), "node3", "alive"), 0);
@@ -124,7 +124,7 @@ describeOnLab(
       });
     }
 
-    test("a directory without the file: this speaker doesn't start and says why, and the others continue", async () => {
+    test("a speaker without the key file exits and says why, and others continue", async () => {
       await lab().stopHerald();
       // The backend's speaker replaces the one that never gets Ready.
       await lab().startHerald({

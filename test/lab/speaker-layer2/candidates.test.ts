@@ -39,7 +39,7 @@ describeOnLab(
       ]);
     });
 
-    test("20 addresses: one node each, the one that ServiceL2Status names; on several nodes; and the same after every speaker restarts", async () => {
+    test("20 VIPs are spread as ServiceL2Status says, and survive restarts", async () => {
       const names = Array.from({ length: 20 }, (_, index) => `svc${index}`);
       await lab().apply(`${POOL}${advertisement("all")}---\n${deployment({ name: "shared" })}`);
       const heartbeats = await Heartbeats.start(lab());
@@ -65,7 +65,7 @@ describeOnLab(
       assert.deepEqual([...counts.values()].map(({ length }) => length).sort(), [6, 7, 7]);
     });
 
-    test("nodeSelectors move an address; two advertisements are combined; without any, no node answers", async () => {
+    test("nodeSelectors move a VIP, advertisements combine, and one is required", async () => {
       const address = await announce(
         lab(),
         advertisement("ad", { nodeSelectors: [nodeNamed("node1")] }),
@@ -111,7 +111,7 @@ describeOnLab(
       await expectSilence(lab(), address);
     });
 
-    test("a node that is excluded, and one that is NetworkUnavailable, gives its address up, and nothing moves when it may again", async () => {
+    test("an excluded or NetworkUnavailable node releases its VIP, without failback", async () => {
       const address = await announce(lab(), advertisement("ad"));
       const first = await answeringLeader(lab(), "web", address);
       await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
@@ -138,7 +138,7 @@ describeOnLab(
       );
     });
 
-    test("kubectl herald move: the node gets the address, no new connection fails, and it can get it back after another one had it", async () => {
+    test("kubectl herald move hands a VIP over and back, and no new connection fails", async () => {
       await lab().apply(`${POOL}${advertisement("all")}---\n${app(BUSY)}`);
       const address = await expectAddress(lab(), BUSY.name);
       const first = await answeringLeader(lab(), BUSY.name, address);
@@ -161,7 +161,8 @@ describeOnLab(
       await prober.untilSteady(Date.now());
       const seen = await prober.stop();
       console.log(
-        `four moves: ${seen.failed("tcp")} of ${seen.count("tcp")} new connections failed, ${seen.failed("udp")} of ${seen.count("udp")} UDP requests had no answer`,
+        `four moves: ${seen.failed("tcp")} of ${seen.count("tcp")} new connections failed, ` +
+          `${seen.failed("udp")} of ${seen.count("udp")} UDP requests had no answer`,
       );
       assert.equal(seen.failed("tcp"), 0);
     });

@@ -32,9 +32,10 @@ describeOnLab(
     /** A second try needs new Services, with other addresses. */
     let first = 10;
 
-    test("clients that wait for a new Service connect at the first attempt, because no node answers before it forwards", async () => {
+    test("clients connect at once, because no node answers before it forwards", async () => {
       await lab().apply(
-        `${pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::2010-fd00:20::2060"])}${advertisement("all")}---\n${deployment({ name: "web", replicas: 3 })}`,
+        pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::2010-fd00:20::2060"]) +
+          `${advertisement("all")}---\n${deployment({ name: "web", replicas: 3 })}`,
       );
       await lab().kubectl([
         "rollout",
@@ -86,7 +87,8 @@ describeOnLab(
       const lastMs = performance.now() - createdAt;
       const results = (await clients.stop()).filter(({ result }) => result !== "begun");
       console.log(
-        `${results.length - addresses.length} attempts failed; the last of ${addresses.length} clients was connected ${lastMs.toFixed(0)} ms after the Services were created`,
+        `${results.length - addresses.length} attempts failed; the last of ${addresses.length} ` +
+          `clients was connected ${lastMs.toFixed(0)} ms after the Services were created`,
       );
       // On a very busy machine, kube-proxy can need longer than speakers wait. They log that.
       const late = lab()

@@ -36,7 +36,7 @@ describeOnLab(
   (lab) => {
     afterEach(() => clear(lab()));
 
-    test("ServiceL2Status names node, time, reason and MAC; interfaces only where the advertisement does", async () => {
+    test("ServiceL2Status has node, time, reason, MAC, and advertised interfaces", async () => {
       const startedAt = Date.now();
       const heartbeats = await Heartbeats.start(lab());
       const { address, leader } = await announce(lab(), advertisement("ad"));
@@ -50,7 +50,8 @@ describeOnLab(
       const since = Date.parse(status?.status?.since ?? "");
       assert.ok(
         since > startedAt - 1000 && since <= Date.now(),
-        `since ${status?.status?.since}, not between ${new Date(startedAt).toISOString()} and ${new Date().toISOString()}`,
+        `since ${status?.status?.since}, ` +
+          `not between ${new Date(startedAt).toISOString()} and ${new Date().toISOString()}`,
       );
       await lab().apply(ON_ETH0);
       await eventually(
@@ -63,7 +64,7 @@ describeOnLab(
       await answeringLeader(lab(), "web", address);
     });
 
-    test("counters of the leader's metrics: requests, answers, gratuitous frames; announced only where it is", async () => {
+    test("the leader's metrics count requests, responses, and gratuitous ARP", async () => {
       const { address, leader } = await announce(lab(), advertisement("ad"));
       const speaker = { node: leader, program: "speaker" } as const;
       const other = { node: leader === "node1" ? "node2" : "node1", program: "speaker" } as const;
@@ -98,7 +99,8 @@ describeOnLab(
                 received <= requests + 8 &&
                 sent >= answers + 5 &&
                 sent <= received,
-              `${received} requests and ${sent} answers, after ${requests} requests, ${answers} answers, and five more requests`,
+              `${received} requests and ${sent} answers, ` +
+                `after ${requests} requests, ${answers} answers, and five more requests`,
             );
           },
           { ...WITHIN, what: "five more requests" },
@@ -160,7 +162,7 @@ describeOnLab(
       );
     });
 
-    test("the leader's interface goes down: the other node takes over, and keeps the address when it comes up", async () => {
+    test("the leader's interface goes down: the VIP fails over, without failback", async () => {
       const { address, leader } = await announce(lab(), ON_ETH0);
       const other = leader === "node1" ? "node2" : "node1";
       const heartbeats = await Heartbeats.start(lab());
@@ -195,7 +197,7 @@ describeOnLab(
       });
     });
 
-    test("an unknown interface: announceFailed and silence; when it appears it is announced on, with its MAC", async () => {
+    test("a missing interface causes announceFailed, and is used once it appears", async () => {
       const onExtra = advertisement("ad", {
         interfaces: ["extra0"],
         nodeSelectors: [nodeNamed("node1")],
@@ -270,14 +272,15 @@ describeOnLab(
       });
     });
 
-    test("a pool in a second network: the only node there leads, and the next one when its interface has no carrier", async () => {
+    test("a pool in a second network is led there, and fails over on carrier loss", async () => {
       await ip(lab(), "switch", "link add br1 up type bridge");
       try {
         await plugIn(lab(), CLIENT, "172.21.0.100");
         await plugIn(lab(), "node2", "172.21.0.12");
         // For the first address, node1 comes first in rank.
         await lab().apply(
-          `${pool("second", ["172.21.0.204-172.21.0.209"])}${advertisement("ad")}---\n${app({ name: "web" })}`,
+          `${pool("second", ["172.21.0.204-172.21.0.209"])}${advertisement("ad")}---\n` +
+            app({ name: "web" }),
         );
         const address = await expectAddress(lab(), "web");
         const expectReachableOver = async (node: string): Promise<void> => {

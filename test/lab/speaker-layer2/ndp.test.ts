@@ -22,7 +22,9 @@ import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { app } from "../walkthrough/manifests.ts";
 
-const CONFIGURATION = `${pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::1000-fd00:20::10ff"])}${advertisement("all")}---\n`;
+const CONFIGURATION =
+  pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::1000-fd00:20::10ff"]) +
+  `${advertisement("all")}---\n`;
 const DUAL_STACK = ["ipFamilyPolicy: RequireDualStack"];
 const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
@@ -52,13 +54,15 @@ describeOnLab(
     beforeAll(async () => {
       // The switch forwards multicasts only to members of the group.
       const commands =
-        "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && ip link set br0 type bridge mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 100";
+        "sysctl -q -w net.ipv6.conf.br0.disable_ipv6=0 && " +
+        "ip link set br0 type bridge " +
+        "mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 100";
       const { code, stderr } = await lab().exec("switch", ["sh", "-c", commands]);
       assert.equal(code, 0, stderr);
     });
     afterEach(() => clear(lab()));
 
-    test("of a dual-stack Service the leader alone answers for both addresses, with its own MAC, and both reach pods", async () => {
+    test("one leader answers for both IPs of a dual-stack Service, and forwards", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
       const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
       assert.match(ipv6, /^fd00:20::10/);
@@ -86,7 +90,7 @@ describeOnLab(
       );
     });
 
-    test("every node is in the address's solicited-node group, so another one answers while the leader's speaker hangs", async () => {
+    test("all nodes join the solicited-node group, so one covers a hung leader", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
       const [address = ""] = await expectAddresses(lab(), "web", 1);
       const group = `ff02::1:ff00:${address.split(":").at(-1)}`;
@@ -147,12 +151,13 @@ describeOnLab(
       }
     });
 
-    test("a neighbor that checks the address by unicast gets an answer each time, and traffic continues", async () => {
+    test("each unicast neighbor solicitation is answered, and traffic continues", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY, udp: true }));
       const [address = ""] = await expectAddresses(lab(), "web", 1);
       const leader = await settledLeader(lab(), "web");
       await expectNeighbor(lab(), address, leader);
-      const [client, node] = [await lab().nodeMac(CLIENT), await lab().nodeMac(leader)];
+      const client = await lab().nodeMac(CLIENT);
+      const node = await lab().nodeMac(leader);
       await eventually(() => lab().curl(CLIENT, `http://[${address}]/`), {
         ...WITHIN,
         what: "the address answers",
@@ -205,7 +210,8 @@ describeOnLab(
             const { checks, answers, lines } = await checked();
             assert.ok(
               answers.length >= checks.length,
-              `${answers.length} answers to ${checks.length} checks by unicast\n${lines.join("\n")}`,
+              `${answers.length} answers to ${checks.length} checks by unicast\n` +
+                lines.join("\n"),
             );
           },
           { ...WITHIN, what: "an answer to each check" },
@@ -215,7 +221,7 @@ describeOnLab(
       await capture.stop();
     });
 
-    test("the leader loses power: another node announces the address at once, and answers. After the Service is deleted, no node does", async () => {
+    test("the leader loses power: another node announces the VIP until its deletion", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
       const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
       const first = await settledLeader(lab(), "web");

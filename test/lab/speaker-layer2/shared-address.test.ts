@@ -24,7 +24,9 @@ import { type AppOptions, deployment, service } from "../walkthrough/manifests.t
 const SHARED = "172.20.250.15";
 const SHARED6 = "fd00:20::2015";
 const BOTH = [SHARED, SHARED6];
-const CONFIGURATION = `${pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::2010-fd00:20::20ff"])}${advertisement("all")}---\n`;
+const CONFIGURATION =
+  pool("main", ["172.20.250.10-172.20.250.60", "fd00:20::2010-fd00:20::20ff"]) +
+  `${advertisement("all")}---\n`;
 const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 describeOnLab(
@@ -36,7 +38,7 @@ describeOnLab(
       await lab().kubectl(["label", "nodes", ...lab().nodes, `${EXCLUDE_LABEL}-`]);
     });
 
-    test("externalTrafficPolicy Cluster, endpoints on different nodes: one node answers for both families, both ports reach their own pods, and they move together", async () => {
+    test("externalTrafficPolicy Cluster: both Services move together, to one leader", async () => {
       const dual = {
         serviceSpec: ["ipFamilyPolicy: RequireDualStack"],
         annotations: { "metallb.io/loadBalancerIPs": BOTH.join() },
@@ -80,7 +82,7 @@ describeOnLab(
       await expectPorts(lab(), { 80: "left" }, BOTH);
     });
 
-    test("externalTrafficPolicy Local, one selector: the node that answers has the pods of both, and they follow the pods together", async () => {
+    test("externalTrafficPolicy Local: both Services follow their pods together", async () => {
       const local = { backend: "pods", externalTrafficPolicy: "Local" } as const;
       await lab().apply(
         CONFIGURATION + deployment({ name: "pods", replicas: 1, nodeName: "node1" }),

@@ -15,10 +15,10 @@ const [port, ...addresses] = process.argv.slice(2);
 
 function tryOnce(address: string): void {
   const begin = performance.now();
-  const print = (result: string): void =>
-    void process.stdout.write(
-      `${JSON.stringify({ address, result, ms: Math.round(performance.now() - begin) } satisfies ConnectionTried)}\n`,
-    );
+  const print = (result: string): void => {
+    const attempt: ConnectionTried = { address, result, ms: Math.round(performance.now() - begin) };
+    process.stdout.write(`${JSON.stringify(attempt)}\n`);
+  };
   const connection = connect({ host: address, port: Number(port) }, () => {
     print("connected");
     connection.destroy();

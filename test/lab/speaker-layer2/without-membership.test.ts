@@ -37,7 +37,7 @@ describeOnLab(
       await lab().kubectl(["label", "nodes", ...lab().nodes, `${EXCLUDE_LABEL}-`]);
     });
 
-    test("a node that is excluded, and one that is NetworkUnavailable, gives its address up and takes it back", async () => {
+    test("an excluded or NetworkUnavailable node releases its VIP, and takes it back", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");
       const first = await settledLeader(lab(), "web");
@@ -57,7 +57,7 @@ describeOnLab(
       await expectLeader(lab(), "web", address, first);
     });
 
-    test("a speaker killed: its address falls silent, it is started again and answers, with the status that it had", async () => {
+    test("a killed speaker's VIP is silent until it restarts, and keeps its status", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");
       const leader = await answeringLeader(lab(), "web", address);

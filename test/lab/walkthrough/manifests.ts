@@ -56,6 +56,10 @@ export function deployment({
   const placeLines = Object.entries(place)
     .map(([key, value]) => `      ${key}: ${JSON.stringify(value)}\n`)
     .join("");
+  const lifecycleLine =
+    preStopSeconds === undefined
+      ? ""
+      : `        lifecycle: {preStop: {sleep: {seconds: ${preStopSeconds}}}}\n`;
   return `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: ${name}, namespace: default}
@@ -70,7 +74,10 @@ ${placeLines}      containers:
         image: ${BACKEND_IMAGE}
         resources: ${JSON.stringify(RESOURCES)}
         ports: [{containerPort: 8080}${udp ? ", {containerPort: 8081, protocol: UDP}" : ""}]
-${preStopSeconds === undefined ? "" : `        lifecycle: {preStop: {sleep: {seconds: ${preStopSeconds}}}}\n`}        readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1, timeoutSeconds: 10}
+${lifecycleLine}        readinessProbe:
+          httpGet: {path: /healthz, port: 8080}
+          periodSeconds: 1
+          timeoutSeconds: 10
         env:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
@@ -85,6 +92,7 @@ export function service({
   annotations = {},
   udp = false,
 }: AppOptions): string {
+  const udpPort = udp ? ", {name: udp, port: 81, targetPort: 8081, protocol: UDP}" : "";
   return `apiVersion: v1
 kind: Service
 metadata:
@@ -95,6 +103,6 @@ spec:
   type: LoadBalancer
   externalTrafficPolicy: ${externalTrafficPolicy}
   selector: {app: ${backend}}
-  ports: [{name: http, port: 80, targetPort: 8080, protocol: TCP}${udp ? ", {name: udp, port: 81, targetPort: 8081, protocol: UDP}" : ""}]
+  ports: [{name: http, port: 80, targetPort: 8080, protocol: TCP}${udpPort}]
 ${serviceSpec.map((line) => `  ${line}\n`).join("")}`;
 }

@@ -28,6 +28,8 @@ import { Prober } from "../prober.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";
 import { BUSY, POOL_FILE, app, deployment, service } from "./manifests.ts";
 
+const NODE_ASSIGNED =
+  /^nodeAssigned metallb-speaker announcing from node "node\d" with protocol "layer2"$/;
 const SERVICES = ["svc1", "svc2", "svc3"] as const;
 const ADDRESSES = ["172.20.255.200", "172.20.255.201", "172.20.255.202"] as const;
 const LOCAL = ["node1", "node2"].map(
@@ -53,17 +55,17 @@ describeOnLab("the walkthrough", { name: "walk", nodes: 3 }, (lab) => {
   test("Three Services get the first three addresses", () => threeServices(lab()));
   test("One node announces each, not the same for all three", () => oneNodeEach(lab()));
   test("arping sees one MAC per address, curl reaches every pod", () => reachable(lab()));
-  test("externalTrafficPolicy Local: the client's address arrives, only nodes with a pod are candidates", () =>
+  test("externalTrafficPolicy Local: keeps the client IP, and only nodes with a pod lead", () =>
     trafficPolicyLocal(lab()));
-  test("Gratuitous ARP when a leader takes an address; a node that is NetworkUnavailable gives it up", () =>
+  test("A new leader sends gratuitous ARP, and a NetworkUnavailable node releases its VIP", () =>
     networkUnavailable(lab()));
-  test("A leader loses its power: another answers, the client sees one short gap; it returns, and nothing moves", () =>
+  test("A leader loses power: the VIP fails over after a short gap, and doesn't fail back", () =>
     powerLost(lab()));
   test("A leader's speaker is replaced: the address stays, and no request is lost", () =>
     replacedSpeaker(lab()));
   test("ClusterIP with externalIPs, and another loadBalancerClass, are left alone", () =>
     leftAlone(lab()));
-  test("A router learns the route to a Service by BGP, and spreads its traffic over the nodes", () =>
+  test("A router learns the route to a Service by BGP, and spreads traffic with ECMP", () =>
     routed(lab()));
   test("Without the API server ARP is still answered", () => withoutApiServer(lab()));
   test("Deleted Services: addresses return, ARP goes unanswered", () => deleted(lab()));
@@ -128,11 +130,7 @@ async function threeServices(lab: Lab): Promise<void> {
             events.join("\n"),
           );
           assert.ok(
-            events.some((event) =>
-              /^nodeAssigned metallb-speaker announcing from node "node\d" with protocol "layer2"$/.test(
-                event,
-              ),
-            ),
+            events.some((event) => NODE_ASSIGNED.test(event)),
             events.join("\n"),
           );
         },
@@ -264,13 +262,12 @@ async function powerLost(lab: Lab): Promise<void> {
     prober.untilSteady(Date.now()),
   ]);
   // While a pod is paused, its kernel accepts TCP connections, but UDP answers wait for the pod.
-  const [gap, paused] = [
-    prober.attempts().longestSilenceMs("tcp", since),
-    longestOf(await heartbeats.silences(), [leader]),
-  ];
+  const gap = prober.attempts().longestSilenceMs("tcp", since);
+  const paused = longestOf(await heartbeats.silences(), [leader]);
   assert.ok(
     gap < GAP_LIMIT_MS + paused,
-    `one short gap, not ${Math.round(gap)} ms, while speakers were paused for ${Math.round(paused)} ms`,
+    `one short gap, not ${Math.round(gap)} ms, ` +
+      `while speakers were paused for ${Math.round(paused)} ms`,
   );
   await eventually(
     async () => {
@@ -332,7 +329,9 @@ async function replacedSpeaker(lab: Lab): Promise<void> {
   ]);
   const [seen] = await Promise.all([prober.stop(), heartbeats.stop()]);
   const lost = { udp: seen.failedSince("udp", since), tcp: seen.failedSince("tcp", since) };
-  const summary = `${lost.udp} of ${seen.count("udp")} UDP requests and ${lost.tcp} of ${seen.count("tcp")} new connections failed`;
+  const summary =
+    `${lost.udp} of ${seen.count("udp")} UDP requests ` +
+    `and ${lost.tcp} of ${seen.count("tcp")} new connections failed`;
   assert.deepEqual(
     lost,
     { udp: 0, tcp: 0 },
@@ -342,11 +341,16 @@ async function replacedSpeaker(lab: Lab): Promise<void> {
 }
 
 async function leftAlone(lab: Lab): Promise<void> {
-  await lab.apply(`${service({ name: "other-class", serviceSpec: ["loadBalancerClass: example.com/other"] })}---
+  const serviceSpec = ["loadBalancerClass: example.com/other"];
+  await lab.apply(`${service({ name: "other-class", serviceSpec })}---
 apiVersion: v1
 kind: Service
 metadata: {name: external, namespace: default}
-spec: {type: ClusterIP, externalIPs: [172.20.255.240], selector: {app: svc1}, ports: [{port: 80, targetPort: 8080}]}
+spec:
+  type: ClusterIP
+  externalIPs: [172.20.255.240]
+  selector: {app: svc1}
+  ports: [{port: 80, targetPort: 8080}]
 `);
   // A newer Service of Herald has its address, so the two older ones have been processed.
   await lab.apply(`${deployment({ name: "later" })}---\n${service({ name: "later" })}`);
@@ -387,9 +391,9 @@ async function routed(lab: Lab): Promise<void> {
   const resources = fileOfGuide("bgp.yaml");
   await router.start(fileOfGuide("bird.conf"));
   try {
-    await lab.apply(
-      `${resources}---\n${service({ name: "routed", backend: SERVICES[0], annotations: { "metallb.io/address-pool": "routed" } })}`,
-    );
+    const annotations = { "metallb.io/address-pool": "routed" };
+    const routed = service({ name: "routed", backend: SERVICES[0], annotations });
+    await lab.apply(`${resources}---\n${routed}`);
     const address = await expectAddress(lab, "routed");
     await eventually(
       async () => {

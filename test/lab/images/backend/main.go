@@ -1,10 +1,11 @@
-// The pod behind a Service on kind. It answers HTTP on port 8080 and UDP on port 8081, on every address.
-// An answer is one line of JSON with the names of the pod and its node, and the address of the client.
+// The pod behind a Service on kind. It serves HTTP on port 8080 and UDP on port 8081.
+// An answer is one line of JSON with the names of the pod and its node, and the client's address.
 // In the lab, test/lab/backend-server.ts gives the same answers.
 //
-// Environment: POD_NAME and NODE_NAME. DRAIN_SECONDS: how long it still answers after SIGTERM (0 by default).
+// Environment: POD_NAME, NODE_NAME, and DRAIN_SECONDS (time to serve after SIGTERM, default 0).
 //
-// GET /healthz is 200, or 503 after PUT /ready?value=false (until value=true). Everything else is the answer.
+// GET /healthz returns 200, or 503 between PUT /ready?value=false and PUT /ready?value=true.
+// Every other request gets the answer.
 package main
 
 import (
@@ -54,7 +55,11 @@ func main() {
 		log.Fatal(err)
 	}
 	go serveUDP(udp)
-	server := &http.Server{Addr: ":" + strconv.Itoa(httpPort), Handler: handler(), ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{
+		Addr:              ":" + strconv.Itoa(httpPort),
+		Handler:           handler(),
+		ReadHeaderTimeout: 5 * time.Second,
+	}
 	go func() {
 		if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
 			log.Fatal(err)
@@ -106,7 +111,8 @@ func serveUDP(socket *net.UDPConn) {
 		if err != nil {
 			log.Fatal(err)
 		}
-		text, err := json.Marshal(complete(answer{Port: udpPort, Echo: string(buffer[:length])}, client.IP, client.Port))
+		echo := answer{Port: udpPort, Echo: string(buffer[:length])}
+		text, err := json.Marshal(complete(echo, client.IP, client.Port))
 		if err != nil {
 			log.Print(err)
 			continue
