@@ -1,3 +1,7 @@
+/**
+ * Lets the speakers hand addresses over to another node. They do so when the preferred node of the
+ * Services changes.
+ */
 import { PREFERRED_NODE } from "../lib/config/annotations.ts";
 import type { ClusterView } from "../lib/diagnosis/cluster-view.ts";
 import { leaderStatus } from "../lib/diagnosis/speaker-statuses.ts";
@@ -7,10 +11,6 @@ import {
   serviceL2Statuses,
   services as serviceType,
 } from "../lib/kube/objects.ts";
-/**
- * Lets the speakers hand addresses over to another node. They do so when the preferred node of the
- * Services changes.
- */
 import { isNextHop } from "../lib/placement/next-hops.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";

@@ -1,3 +1,4 @@
+/** Reads everything that the model needs from the API server. */
 import {
   selectionOf,
   SNAPSHOT_SOURCES,
@@ -5,7 +6,6 @@ import {
   type SnapshotLists,
   type SnapshotSource,
 } from "../lib/diagnosis/snapshot.ts";
-/** Reads everything that the model needs from the API server. */
 import { podsOf } from "../lib/diagnosis/speaker-settings.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { configurationStates, deployments } from "../lib/kube/objects.ts";

@@ -1,5 +1,5 @@
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
 /** The logs of Herald's pods, for a bug report. */
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
 import { isReady, podsOf } from "../../lib/diagnosis/speaker-settings.ts";
 import { fieldsOf, numberOf } from "../../lib/diagnosis/speaker-statuses.ts";
 import type { Pod } from "../../lib/kube/objects.ts";

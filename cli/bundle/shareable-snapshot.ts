@@ -1,13 +1,13 @@
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
-import { podsOf } from "../../lib/diagnosis/speaker-settings.ts";
-import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
-import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
-import { stripMetadata } from "../../lib/kube/strip.ts";
 /**
  * The parts of a snapshot that a bug report needs. It has no field that can contain a secret: no
  * password, no annotation that Herald doesn't read, and no environment or arguments of other
  * programs. The model reports the same about it.
  */
+import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import { podsOf } from "../../lib/diagnosis/speaker-settings.ts";
+import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
+import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
+import { stripMetadata } from "../../lib/kube/strip.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 
 const REMOVED = "(removed)";

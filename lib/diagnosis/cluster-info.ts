@@ -1,6 +1,6 @@
+/** What the answer for every Service depends on, apart from the Service itself. */
 import type { Config } from "../config/config.ts";
 import type { BgpConfig } from "../config/parse-bgp.ts";
-/** What the answer for every Service depends on, apart from the Service itself. */
 import { Coverage, type NodeFacts } from "../placement/eligibility.ts";
 import type { NextHop } from "./next-hops.ts";
 import type { Speakers } from "./speaker-settings.ts";

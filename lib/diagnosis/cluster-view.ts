@@ -1,9 +1,9 @@
+/** A snapshot, read and indexed once for everything that asks about it. */
 import { compareText } from "../compare-text.ts";
 import type { FieldError } from "../config/config.ts";
 import { parseBgp } from "../config/parse-bgp.ts";
 import { parseConfig } from "../config/parse-config.ts";
 import type { CoreEvent, KubeObject, Service } from "../kube/objects.ts";
-/** A snapshot, read and indexed once for everything that asks about it. */
 import { AddressTable, type TableChange } from "../placement/address-table.ts";
 import { eligibilityOf } from "../placement/eligibility.ts";
 import { nextHopsOf } from "../placement/next-hops.ts";

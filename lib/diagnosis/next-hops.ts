@@ -1,6 +1,6 @@
+/** How a router reaches a Service whose pool has next hops. */
 import type { Config, Pool } from "../config/config.ts";
 import { cidrsOf, formatIpAddress, parseIpAddress } from "../net/ip-address.ts";
-/** How a router reaches a Service whose pool has next hops. */
 import {
   type ServiceInfo,
   advertisementsFor,

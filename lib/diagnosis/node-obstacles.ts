@@ -1,6 +1,6 @@
+/** Why a node may not announce a Service. The rules are those of `lib/placement/eligibility.ts`. */
 import type { LabelSelector } from "../config/config.ts";
 import { matchesAny } from "../config/label-selector.ts";
-/** Why a node may not announce a Service. The rules are those of `lib/placement/eligibility.ts`. */
 import {
   EXCLUDE_LABEL,
   isUsable,

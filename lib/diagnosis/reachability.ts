@@ -1,10 +1,10 @@
-import type { Pool } from "../config/config.ts";
-import type { EndpointSlice, Service } from "../kube/objects.ts";
 /**
  * Whether a Service is reachable, and if not: why, and what to do. The condition
  * `metallb.io/Announced`, `kubectl herald`, and the problems of the report have these words. The
  * decision comes from the code of the speakers.
  */
+import type { Pool } from "../config/config.ts";
+import type { EndpointSlice, Service } from "../kube/objects.ts";
 import { announcementsOf } from "../placement/bgp-routes.ts";
 import {
   advertisementsFor,

@@ -1,7 +1,7 @@
+/** Predicts what happens to the addresses when you apply changed resources of Herald. */
 import { describeFieldError } from "../config/config.ts";
 import type { CustomResource } from "../kube/objects.ts";
 import type { AddressRow } from "../placement/address-table.ts";
-/** Predicts what happens to the addresses when you apply changed resources of Herald. */
 import { announcementsOf } from "../placement/bgp-routes.ts";
 import { nextHopKey } from "../placement/next-hops.ts";
 import { hasOtherScores } from "../placement/placement.ts";

@@ -1,8 +1,8 @@
-import type { Pod } from "../kube/objects.ts";
 /**
  * Which speakers run, and the flags that change which node may announce an address. Both follow
  * from the speakers' pods.
  */
+import type { Pod } from "../kube/objects.ts";
 import type { EligibilityOptions } from "../placement/eligibility.ts";
 
 const COMPONENT_LABEL = "app.kubernetes.io/component";

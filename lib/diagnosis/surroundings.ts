@@ -1,8 +1,8 @@
-import type { CustomResource, KubeObject } from "../kube/objects.ts";
 /**
  * Faults outside of Herald's namespace. Herald's own programs can't read these objects, so only
  * `kubectl herald doctor` finds them.
  */
+import type { CustomResource, KubeObject } from "../kube/objects.ts";
 import { clusterNetworkOf, type ClusterNetworks } from "../placement/cluster-networks.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 import { splitAdvice } from "./explanation.ts";

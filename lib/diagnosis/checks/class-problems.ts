@@ -1,8 +1,8 @@
-import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
 /**
  * Services that Herald ignores because of their loadBalancerClass, and that have no address or
  * still one of Herald.
  */
+import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
 import type { ClusterView } from "../cluster-view.ts";
 import type { Problem } from "../problem.ts";

@@ -1,9 +1,9 @@
-import type { Pool } from "../../config/config.ts";
-import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
 /**
  * Pools that are full or that no advertisement includes, and the warnings that speakers write about
  * pools.
  */
+import type { Pool } from "../../config/config.ts";
+import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
 import { type ClusterView, subjectKey, timeOf } from "../cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { PoolReport, PoolUse } from "../pool-report.ts";

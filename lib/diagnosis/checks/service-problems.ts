@@ -1,6 +1,6 @@
+/** Services without an address, or with one that isn't reachable. */
 import type { ClusterView } from "../cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
-/** Services without an address, or with one that isn't reachable. */
 import type { Problem } from "../problem.ts";
 import { isOnPurpose } from "../reachability.ts";
 import { assignmentOf, type ServiceReport } from "../service-report.ts";
