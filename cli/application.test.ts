@@ -7,7 +7,7 @@ import {
   resource,
   service,
   unreadyEndpoints,
-} from "../lib/diagnosis/snapshot-fake.ts";
+} from "../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import {

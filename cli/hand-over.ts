@@ -3,8 +3,8 @@
  * Services changes.
  */
 import { PREFERRED_NODE } from "../lib/config/annotations.ts";
-import type { ClusterView } from "../lib/diagnosis/cluster-view.ts";
-import { leaderStatus } from "../lib/diagnosis/speaker-statuses.ts";
+import type { ClusterView } from "../lib/diagnosis/cluster/cluster-view.ts";
+import { leaderStatus } from "../lib/diagnosis/cluster/speaker-statuses.ts";
 import type { KubeClient } from "../lib/kube/client.ts";
 import {
   l2Advertisements,

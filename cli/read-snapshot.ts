@@ -5,8 +5,8 @@ import {
   type Snapshot,
   type SnapshotLists,
   type SnapshotSource,
-} from "../lib/diagnosis/snapshot.ts";
-import { podsOf } from "../lib/diagnosis/speaker-settings.ts";
+} from "../lib/diagnosis/cluster/snapshot.ts";
+import { podsOf } from "../lib/diagnosis/cluster/speaker-settings.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { configurationStates, deployments } from "../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";

@@ -3,7 +3,7 @@
  * next hops, and with BGP to FRR.
  */
 import assert from "node:assert/strict";
-import type { NextHop } from "../../lib/diagnosis/next-hops.ts";
+import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
 import { eventually } from "../../test/lab/eventually.ts";
 import { checkHeraldBuilt } from "../../test/lab/herald.ts";

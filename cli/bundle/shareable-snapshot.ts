@@ -3,9 +3,9 @@
  * password, no annotation that Herald doesn't read, and no environment or arguments of other
  * programs. The model reports the same about it.
  */
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
-import { podsOf } from "../../lib/diagnosis/speaker-settings.ts";
-import { fieldsOf, textOf } from "../../lib/diagnosis/speaker-statuses.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
+import { fieldsOf, textOf } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
 import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";

@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
 import {
   bgpStatus,
   endpoints,
@@ -10,8 +9,9 @@ import {
   service,
   session,
   snapshotWith,
-} from "../../lib/diagnosis/snapshot-fake.ts";
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { herald } from "../command-fake.ts";

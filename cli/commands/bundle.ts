@@ -1,6 +1,6 @@
 /** `kubectl herald bundle`: an archive for a bug report, without secrets. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { events, type KubeObject } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { heraldLogs } from "../bundle/herald-logs.ts";

@@ -3,15 +3,15 @@
  * checks what `status` can't see.
  */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { surroundingProblems } from "../../lib/diagnosis/checks/environment-problems.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
-import { surroundingProblems } from "../../lib/diagnosis/surroundings.ts";
+import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { describeProblem, print } from "../layout.ts";
+import { readSurroundings } from "../read-environment.ts";
 import { readSnapshot } from "../read-snapshot.ts";
-import { readSurroundings } from "../read-surroundings.ts";
 
 interface Diagnosis {
   readonly findings: readonly Problem[];

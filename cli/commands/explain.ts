@@ -1,10 +1,10 @@
 /** `kubectl herald explain SERVICE`: the whole story of one Service, in words. */
 import { buildCommand } from "@stricli/core";
-import { type BackupReport, backupOf } from "../../lib/diagnosis/backup-report.ts";
-import { reportOf } from "../../lib/diagnosis/cluster-report.ts";
-import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
-import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
-import { explainUnmanagedService } from "../../lib/diagnosis/unmanaged-service.ts";
+import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
+import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-report.ts";
+import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
+import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import { endpoints, l2Status, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";

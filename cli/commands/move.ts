@@ -4,8 +4,8 @@
  */
 import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
-import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster-view.ts";
-import { planMove } from "../../lib/diagnosis/planned-move.ts";
+import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";

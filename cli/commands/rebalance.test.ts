@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { endpoints, l2Status, pod, service } from "../../lib/diagnosis/snapshot-fake.ts";
-import type { Snapshot } from "../../lib/diagnosis/snapshot.ts";
+import { endpoints, l2Status, pod, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { serviceL2Statuses, services } from "../../lib/kube/objects.ts";

@@ -3,8 +3,8 @@
  * possible.
  */
 import { buildCommand, numberParser } from "@stricli/core";
-import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
-import { type BalancingMove, planRebalance } from "../../lib/diagnosis/rebalance.ts";
+import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { type BalancingMove, planRebalance } from "../../lib/diagnosis/planning/rebalance.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";

@@ -1,5 +1,10 @@
 import { expect, it } from "vitest";
-import { bgpStatus, endpoints, l2Status, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import {
+  bgpStatus,
+  endpoints,
+  l2Status,
+  service,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { services } from "../../lib/kube/objects.ts";
 import { runCommand } from "../application.ts";
 import { herald } from "../command-fake.ts";

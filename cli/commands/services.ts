@@ -3,9 +3,9 @@
  * and its state.
  */
 import { buildCommand } from "@stricli/core";
-import { announcingNodes } from "../../lib/diagnosis/announcing-nodes.ts";
-import { explainCluster, type ClusterReport } from "../../lib/diagnosis/cluster-report.ts";
-import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
+import { announcingNodes } from "../../lib/diagnosis/reports/announcing-nodes.ts";
+import { explainCluster, type ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
+import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterFlags, type ClusterFlags } from "../cluster-flags.ts";

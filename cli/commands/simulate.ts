@@ -1,9 +1,9 @@
 /** `kubectl herald simulate`: which addresses a planned change moves. It changes nothing. */
 import { buildCommand, buildRouteMap } from "@stricli/core";
 import { loadAll } from "js-yaml";
-import type { Move, Simulation } from "../../lib/diagnosis/move.ts";
-import { simulateChange } from "../../lib/diagnosis/simulate-change.ts";
-import { simulateDrain } from "../../lib/diagnosis/simulate-drain.ts";
+import type { Move, Simulation } from "../../lib/diagnosis/planning/move.ts";
+import { simulateChange } from "../../lib/diagnosis/planning/simulate-change.ts";
+import { simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags, type Output } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";

@@ -1,7 +1,7 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster, type ClusterReport } from "../../lib/diagnosis/cluster-report.ts";
-import { headlineOf } from "../../lib/diagnosis/headline.ts";
+import { explainCluster, type ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { headlineOf } from "../../lib/diagnosis/reports/headline.ts";
 import { countOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";

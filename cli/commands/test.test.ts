@@ -1,5 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { endpoints, l2Status, node, pod, service } from "../../lib/diagnosis/snapshot-fake.ts";
+import {
+  endpoints,
+  l2Status,
+  node,
+  pod,
+  service,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { herald } from "../command-fake.ts";

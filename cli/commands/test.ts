@@ -3,12 +3,16 @@
  * reports whether that works.
  */
 import { buildCommand } from "@stricli/core";
-import { type ClusterReport, reportOf } from "../../lib/diagnosis/cluster-report.ts";
-import { type ClusterView, type ServiceEntry, viewOf } from "../../lib/diagnosis/cluster-view.ts";
-import { isOnPurpose, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
-import type { ServiceReport } from "../../lib/diagnosis/service-report.ts";
-import { leaderStatus } from "../../lib/diagnosis/speaker-statuses.ts";
-import { explainUnmanagedService } from "../../lib/diagnosis/unmanaged-service.ts";
+import {
+  type ClusterView,
+  type ServiceEntry,
+  viewOf,
+} from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { leaderStatus } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
+import { isOnPurpose, reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
+import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
+import { type ClusterReport, reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
+import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { countOf } from "../../lib/diagnosis/wording.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";

@@ -1,6 +1,6 @@
 /** `kubectl herald ui`: a live page in the browser, read with the user's own credentials. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
+import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, type ConnectionFlags } from "../context.ts";
 import { LiveSnapshot } from "../page/live-snapshot.ts";

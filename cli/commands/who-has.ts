@@ -3,13 +3,13 @@
  * the node that should.
  */
 import { buildCommand } from "@stricli/core";
+import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import {
   type AddressReport,
   type HostAnswer,
   planInquiry,
   readAnswers,
-} from "../../lib/diagnosis/address-answers.ts";
-import { viewOf } from "../../lib/diagnosis/cluster-view.ts";
+} from "../../lib/diagnosis/reachability/who-has.ts";
 import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";

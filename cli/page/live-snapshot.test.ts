@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { explainCluster } from "../../lib/diagnosis/cluster-report.ts";
-import { snapshotWith } from "../../lib/diagnosis/snapshot-fake.ts";
-import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/snapshot.ts";
+import { snapshotWith } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { SNAPSHOT_SOURCES } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { endpointSlices, type KubeObject } from "../../lib/kube/objects.ts";

@@ -7,7 +7,7 @@ import {
   SNAPSHOT_SOURCES,
   type Snapshot,
   type SnapshotLists,
-} from "../../lib/diagnosis/snapshot.ts";
+} from "../../lib/diagnosis/cluster/snapshot.ts";
 import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";

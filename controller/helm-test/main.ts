@@ -1,4 +1,4 @@
-import { isReady, podsOf } from "../../lib/diagnosis/speaker-settings.ts";
+import { isReady, podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { pods, type Service, services } from "../../lib/kube/objects.ts";
 import { ownNamespace } from "../../lib/kube/own-namespace.ts";

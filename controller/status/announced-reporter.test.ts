@@ -9,7 +9,7 @@ import {
   service,
   session,
   bgpStatus,
-} from "../../lib/diagnosis/snapshot-fake.ts";
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";

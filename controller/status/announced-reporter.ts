@@ -2,16 +2,20 @@ import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
-import { ClusterInfo } from "../../lib/diagnosis/cluster-info.ts";
-import { nextHopsIn } from "../../lib/diagnosis/next-hops.ts";
-import { backendsOf, type Reachability, reachabilityOf } from "../../lib/diagnosis/reachability.ts";
-import { speakersOf } from "../../lib/diagnosis/speaker-settings.ts";
+import { ClusterInfo } from "../../lib/diagnosis/cluster/cluster-info.ts";
+import { speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import {
   leaderStatus,
   type LeaderStatus,
   routeStatus,
   sessionStatus,
-} from "../../lib/diagnosis/speaker-statuses.ts";
+} from "../../lib/diagnosis/cluster/speaker-statuses.ts";
+import { nextHopsIn } from "../../lib/diagnosis/reachability/next-hops.ts";
+import {
+  backendsOf,
+  type Reachability,
+  reachabilityOf,
+} from "../../lib/diagnosis/reachability/reachability.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer } from "../../lib/kube/informer.ts";

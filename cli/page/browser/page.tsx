@@ -4,14 +4,14 @@
  */
 import { type ComponentChildren, type JSX, render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { announcingNodes } from "../../../lib/diagnosis/announcing-nodes.ts";
-import type { ClusterReport } from "../../../lib/diagnosis/cluster-report.ts";
-import type { NodeReport } from "../../../lib/diagnosis/node-report.ts";
-import type { PoolReport } from "../../../lib/diagnosis/pool-report.ts";
+import type { SessionStatus } from "../../../lib/diagnosis/cluster/speaker-statuses.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
-import type { ServiceReport } from "../../../lib/diagnosis/service-report.ts";
-import type { SessionStatus } from "../../../lib/diagnosis/speaker-statuses.ts";
-import { timelineOf, type TimelineEntry } from "../../../lib/diagnosis/timeline.ts";
+import { announcingNodes } from "../../../lib/diagnosis/reports/announcing-nodes.ts";
+import type { ClusterReport } from "../../../lib/diagnosis/reports/cluster-report.ts";
+import type { NodeReport } from "../../../lib/diagnosis/reports/node-report.ts";
+import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
+import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
+import { timelineOf, type TimelineEntry } from "../../../lib/diagnosis/reports/timeline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 
 /** `cluster`: the name of the kubeconfig's context. */

@@ -1,6 +1,6 @@
 /** Annotations of Services that look like Herald's, and have no effect. */
 import { unknownAnnotation } from "../../config/annotations.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
 export function annotationProblems({ snapshot: { services } }: ClusterView): Problem[] {

@@ -4,9 +4,9 @@
  */
 import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
-import { explainClass, wasServed } from "../reachability.ts";
+import { explainClass, wasServed } from "../reachability/reachability.ts";
 
 export function classProblems({ snapshot: { services }, cluster }: ClusterView): Problem[] {
   const own = cluster.parts.speakers.settings.loadBalancerClass;

@@ -1,7 +1,7 @@
 /** Errors in Herald's custom resources. */
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { fieldsOf, textOf } from "../cluster/speaker-statuses.ts";
 import type { Problem } from "../problem.ts";
-import { fieldsOf, textOf } from "../speaker-statuses.ts";
 
 const EFFECT = "Herald uses the rest of the configuration.";
 

@@ -3,11 +3,16 @@
  * machines that use a Service's address.
  */
 import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
-import { type ClusterView, type ServiceEntry, subjectKey, timeOf } from "../cluster-view.ts";
+import {
+  type ClusterView,
+  type ServiceEntry,
+  subjectKey,
+  timeOf,
+} from "../cluster/cluster-view.ts";
+import { podsOf } from "../cluster/speaker-settings.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
-import { poolOfService } from "../reachability.ts";
-import { podsOf } from "../speaker-settings.ts";
+import { poolOfService } from "../reachability/reachability.ts";
 
 /**
  * How long an event counts (milliseconds). Events about a lasting fault are repeated in less than

@@ -2,9 +2,9 @@
  * Next hops that no node answers for, or that a node needs for itself. Nodes without next hops, and
  * packets that circle.
  */
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { planNextHops } from "../planning/rebalance.ts";
 import type { Problem } from "../problem.ts";
-import { planNextHops } from "../rebalance.ts";
 import { listOf } from "../wording.ts";
 
 export function nextHopProblems(view: ClusterView): Problem[] {

@@ -4,11 +4,11 @@
  */
 import type { Pool } from "../../config/config.ts";
 import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
-import { type ClusterView, subjectKey, timeOf } from "../cluster-view.ts";
+import { type ClusterView, subjectKey, timeOf } from "../cluster/cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
-import type { PoolReport, PoolUse } from "../pool-report.ts";
 import type { Problem } from "../problem.ts";
-import { createAdvertisement } from "../reachability.ts";
+import { createAdvertisement } from "../reachability/reachability.ts";
+import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 
 /** The speakers repeat a warning every 5 minutes while it is true (milliseconds). */
 const WARNING_LASTS_MS = 11 * 60_000;

@@ -1,8 +1,8 @@
 /** Herald's own programs that don't run where they should. */
-import type { ClusterView } from "../cluster-view.ts";
-import type { NodeReport } from "../node-report.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { isReady, podsOf } from "../cluster/speaker-settings.ts";
 import type { Problem } from "../problem.ts";
-import { isReady, podsOf } from "../speaker-settings.ts";
+import type { NodeReport } from "../reports/node-report.ts";
 import { listOf } from "../wording.ts";
 import { faultOf, podProblems } from "./pod-problems.ts";
 

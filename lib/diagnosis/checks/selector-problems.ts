@@ -1,6 +1,6 @@
 /** Advertisements and routers whose nodeSelectors match no node. */
 import { matchesAny } from "../../config/label-selector.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
 export function selectorProblems({

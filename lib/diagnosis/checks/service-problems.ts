@@ -1,9 +1,9 @@
 /** Services without an address, or with one that isn't reachable. */
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
-import { isOnPurpose } from "../reachability.ts";
-import { assignmentOf, type ServiceReport } from "../service-report.ts";
+import { isOnPurpose } from "../reachability/reachability.ts";
+import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
 
 export function serviceProblems(
   { services }: ClusterView,

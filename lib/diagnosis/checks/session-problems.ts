@@ -1,5 +1,5 @@
 /** BGP sessions that aren't established, or that don't announce everything. */
-import type { ClusterView } from "../cluster-view.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
 export function sessionProblems({

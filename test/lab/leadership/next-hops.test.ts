@@ -1,7 +1,7 @@
 /** A router sends the traffic of a pool over next hops, and the nodes answer for these. */
 import assert from "node:assert/strict";
 import { test } from "vitest";
-import type { NextHop } from "../../../lib/diagnosis/next-hops.ts";
+import type { NextHop } from "../../../lib/diagnosis/reachability/next-hops.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { BACKEND_HOST } from "../hosts.ts";

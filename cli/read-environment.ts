@@ -1,0 +1,80 @@
+import type { Surroundings } from "../lib/diagnosis/checks/environment-problems.ts";
+/**
+ * Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is
+ * left out.
+ */
+import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
+import { KubeError, type KubeClient } from "../lib/kube/client.ts";
+import { findMetalLb } from "../lib/kube/coexistence.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  communities,
+  configMaps,
+  ipAddressPools,
+  l2Advertisements,
+  serviceCidrs,
+} from "../lib/kube/objects.ts";
+
+const CONFIGURATION = [
+  ipAddressPools,
+  l2Advertisements,
+  bgpAdvertisements,
+  bgpPeers,
+  bfdProfiles,
+  communities,
+];
+
+export interface SurroundingsRead {
+  readonly surroundings: Surroundings;
+  readonly checked: readonly string[];
+  /** What the user isn't allowed to read. */
+  readonly forbidden: readonly string[];
+}
+
+/** @throws KubeError */
+export async function readSurroundings(
+  client: KubeClient,
+  options: Pick<Snapshot, "namespace" | "nodes" | "pools">,
+): Promise<SurroundingsRead> {
+  const checked: string[] = [];
+  const forbidden: string[] = [];
+  const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {
+    try {
+      const found = await read;
+      checked.push(what);
+      return found;
+    } catch (error) {
+      if (!(error instanceof KubeError) || (error.code !== 403 && error.code !== 404)) throw error;
+      (error.code === 403 ? forbidden : checked).push(what);
+      return undefined;
+    }
+  };
+  const elsewhere = CONFIGURATION.map(async (type) => {
+    const { items } = await client.list(type, {
+      fieldSelector: `metadata.namespace!=${options.namespace}`,
+    });
+    return items.map((object) => ({ kind: type.kind, object }));
+  });
+  const [misplaced = [], proxy, metalLb, cidrs] = await Promise.all([
+    allowed("resources in other namespaces", Promise.all(elsewhere)),
+    allowed(
+      "the configuration of kube-proxy",
+      client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" }),
+    ),
+    allowed("MetalLB's controller", findMetalLb(client, options.namespace)),
+    allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
+  ]);
+  return {
+    surroundings: {
+      misplaced: misplaced.flat(),
+      kubeProxy: proxy?.data?.["config.conf"],
+      metalLb: metalLb?.metadata,
+      pools: options.pools,
+      networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] },
+    },
+    checked: checked.sort(),
+    forbidden: forbidden.sort(),
+  };
+}

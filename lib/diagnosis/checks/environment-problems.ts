@@ -1,0 +1,96 @@
+/**
+ * Faults outside of Herald's namespace. Herald's own programs can't read these objects, so only
+ * `kubectl herald doctor` finds them.
+ */
+import type { CustomResource, KubeObject } from "../../kube/objects.ts";
+import { clusterNetworkOf, type ClusterNetworks } from "../../placement/cluster-networks.ts";
+import { splitAdvice } from "../explanation.ts";
+import type { Problem } from "../problem.ts";
+import type { ClusterReport } from "../reports/cluster-report.ts";
+
+export interface Surroundings {
+  /** Herald's resources in other namespaces. */
+  readonly misplaced: readonly { readonly kind: string; readonly object: KubeObject }[];
+  /** The configuration file of kube-proxy, if it's in the ConfigMap of kubeadm. */
+  readonly kubeProxy: string | undefined;
+  /** The running pod of MetalLB's controller. */
+  readonly metalLb: { readonly name: string; readonly namespace?: string } | undefined;
+  readonly pools: readonly CustomResource[];
+  readonly networks: ClusterNetworks;
+}
+
+export function surroundingProblems(
+  { misplaced, kubeProxy = "", metalLb, pools: resources, networks }: Surroundings,
+  { namespace, pools }: ClusterReport,
+): Problem[] {
+  const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
+  return [
+    ...(metalLb === undefined ? [] : [metalLbRuns(metalLb)]),
+    ...(hasLayer2 &&
+    /^mode: *"?ipvs"?\s*$/m.test(kubeProxy) &&
+    !/^ +strictARP: *true\s*$/m.test(kubeProxy)
+      ? [WITHOUT_STRICT_ARP]
+      : []),
+    ...resources.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
+    ...misplaced.map(({ kind, object: { metadata } }) =>
+      wrongNamespace(kind, metadata.namespace ?? "", metadata.name, namespace),
+    ),
+  ];
+}
+
+const PROXY = "kube-proxy --namespace kube-system";
+
+const WITHOUT_STRICT_ARP: Problem = {
+  severity: "error",
+  subject: { kind: "ConfigMap", namespace: "kube-system", name: "kube-proxy" },
+  reason: "KubeProxyWithoutStrictArp",
+  message:
+    "kube-proxy runs in IPVS mode without strict ARP. All nodes answer for the address of each Service, and not only its leader.",
+  nextStep: "Turn on strict ARP. This command also restarts kube-proxy.",
+  command: `kubectl get configmap ${PROXY} --output yaml | sed 's/strictARP: false/strictARP: true/' | kubectl replace --filename - && kubectl rollout restart daemonset ${PROXY}`,
+};
+
+function metalLbRuns({ name, namespace = "" }: NonNullable<Surroundings["metalLb"]>): Problem {
+  return {
+    severity: "error",
+    subject: { kind: "Pod", namespace, name },
+    reason: "MetalLBRuns",
+    message:
+      "MetalLB's controller is still running. Two controllers take each other's addresses back, so Herald's controller waits when it starts.",
+    nextStep:
+      "Stop MetalLB's controller. Don't run 'helm uninstall metallb' and don't delete MetalLB's manifests, because both also delete your address pools.",
+    // A pod's name is that of its Deployment and two more words.
+    command: `kubectl scale deployment ${name.replace(/(-[^-]+){2}$/, "")} --replicas=0 --namespace ${namespace}`,
+  };
+}
+
+function poolInClusterNetwork(
+  pool: CustomResource,
+  networks: ClusterNetworks,
+  namespace: string,
+): Problem[] {
+  const { name } = pool.metadata;
+  const inside = clusterNetworkOf(pool, networks);
+  if (inside === undefined) return [];
+  return [
+    {
+      severity: "error",
+      subject: { kind: "IPAddressPool", namespace, name },
+      reason: "PoolInClusterNetwork",
+      ...splitAdvice(inside),
+      command: `kubectl edit ipaddresspool ${name} --namespace ${namespace}`,
+    },
+  ];
+}
+
+function wrongNamespace(kind: string, from: string, name: string, to: string): Problem {
+  const resource = `${kind.toLowerCase()} ${name} --namespace ${from}`;
+  return {
+    severity: "error",
+    subject: { kind, namespace: from, name },
+    reason: "WrongNamespace",
+    message: `Herald ignores ${kind} "${name}", because it's in the namespace ${from}. Herald reads only its own namespace, ${to}.`,
+    nextStep: "Move the resource with this command.",
+    command: `kubectl get ${resource} --output yaml | sed 's/^  namespace: .*/  namespace: ${to}/; /^  resourceVersion: /d' | kubectl create --filename - && kubectl delete ${resource}`,
+  };
+}

@@ -1,0 +1,184 @@
+/** A snapshot, read and indexed once for everything that asks about it. */
+import { compareText } from "../../compare-text.ts";
+import type { FieldError } from "../../config/config.ts";
+import { parseBgp } from "../../config/parse-bgp.ts";
+import { parseConfig } from "../../config/parse-config.ts";
+import type { CoreEvent, KubeObject, Service } from "../../kube/objects.ts";
+import { AddressTable, type TableChange } from "../../placement/address-table.ts";
+import { eligibilityOf } from "../../placement/eligibility.ts";
+import { nextHopsOf } from "../../placement/next-hops.ts";
+import { isNotReady, nodeFacts, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { nextHopsIn } from "../reachability/next-hops.ts";
+import { backendsOf, type ServiceState } from "../reachability/reachability.ts";
+import { ClusterInfo } from "./cluster-info.ts";
+import type { Snapshot } from "./snapshot.ts";
+import { speakersOf } from "./speaker-settings.ts";
+import {
+  leaderStatus,
+  type LeaderStatus,
+  routeStatus,
+  type RouteStatus,
+  sessionStatus,
+} from "./speaker-statuses.ts";
+
+/** A Service of type LoadBalancer that Herald handles. */
+export interface ServiceEntry extends ServiceState {
+  readonly object: Service;
+  readonly leader: LeaderStatus | undefined;
+  readonly routes: readonly RouteStatus[];
+}
+
+export interface ClusterView {
+  readonly snapshot: Snapshot;
+  readonly cluster: ClusterInfo;
+  /**
+   * Errors in the configuration. Speakers can still use the version of an object before its error,
+   * which the model doesn't know.
+   */
+  readonly errors: readonly FieldError[];
+  /** By "namespace/name", sorted. */
+  readonly services: ReadonlyMap<string, ServiceEntry>;
+  /** The same table as on the speakers. */
+  readonly table: AddressTable;
+  /** The node that leads a group of addresses, by the name of the group. */
+  readonly leaders: ReadonlyMap<string, string>;
+  /** By "Kind namespace/name", the oldest first. */
+  readonly events: ReadonlyMap<string, readonly CoreEvent[]>;
+}
+
+export function viewOf(snapshot: Snapshot): ClusterView {
+  const nodes = snapshot.nodes.map(nodeFacts);
+  const notReady = new Set(snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name));
+  const speakers = speakersOf(snapshot.pods);
+  const config = parseConfig({
+    pools: snapshot.pools,
+    l2Advertisements: snapshot.l2Advertisements,
+  });
+  const {
+    bgpPeers: peers,
+    bgpAdvertisements: advertisements,
+    communities,
+    bfdProfiles,
+    pools,
+  } = snapshot;
+  const bgp = parseBgp(
+    { peers, advertisements, communities, bfdProfiles, pools },
+    nodes.map(({ labels }) => labels),
+  );
+  // While an address moves, the old and the new leader can both have an object.
+  const leaders = new Map(
+    snapshot.l2Statuses
+      .map(leaderStatus)
+      .sort((a, b) => compareText(a.since, b.since))
+      .map((fact) => [fact.service, fact]),
+  );
+  const cluster = new ClusterInfo({
+    namespace: snapshot.namespace,
+    nodes,
+    notReady,
+    config: config.config,
+    bgp: bgp.config,
+    // A node without power can't report that its sessions have ended.
+    sessions: snapshot.bgpSessions
+      .map(sessionStatus)
+      .map((session) =>
+        notReady.has(session.node) && !speakers.ready.has(session.node)
+          ? { ...session, state: "Unknown", bfd: "Unknown", lastError: "" }
+          : session,
+      ),
+    speakers,
+    nextHops: nextHopsIn(config.config, (key) => leaders.get(key)),
+  });
+  const services = entriesOf(snapshot, cluster, leaders);
+  const table = tableOf(services, cluster);
+  return {
+    snapshot,
+    cluster,
+    errors: [...config.errors, ...bgp.errors],
+    services,
+    table,
+    leaders: leadersOf(leaders, table),
+    events: eventsBySubject([...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents]),
+  };
+}
+
+/** "Kind namespace/name". */
+export function subjectKey({
+  kind,
+  namespace,
+  name,
+}: {
+  readonly kind: string;
+  readonly namespace?: string | undefined;
+  readonly name: string;
+}): string {
+  return `${kind} ${namespace ?? ""}/${name}`;
+}
+
+function entriesOf(
+  snapshot: Snapshot,
+  cluster: ClusterInfo,
+  leaders: ReadonlyMap<string, LeaderStatus>,
+): ReadonlyMap<string, ServiceEntry> {
+  const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
+  const routes = Map.groupBy(
+    snapshot.bgpStatuses.map(routeStatus).filter(({ peers }) => peers.length > 0),
+    ({ service }) => service,
+  );
+  const { loadBalancerClass } = cluster.parts.speakers.settings;
+  const entries = snapshot.services
+    .filter(
+      ({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass === loadBalancerClass,
+    )
+    .map((object): [string, ServiceEntry] => {
+      const key = `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
+      return [
+        key,
+        {
+          object,
+          ...backendsOf(object, slices.get(key) ?? []),
+          leader: leaders.get(key),
+          routes: (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node)),
+        },
+      ];
+    });
+  return new Map(entries.sort(([a], [b]) => compareText(a, b)));
+}
+
+function tableOf(
+  services: ReadonlyMap<string, ServiceEntry>,
+  { coverage }: ClusterInfo,
+): AddressTable {
+  const table = new AddressTable();
+  table.apply([
+    ...nextHopsOf(coverage.config, coverage),
+    ...[...services].map(([key, { facts, serving }]): TableChange => {
+      const eligibility = eligibilityOf(facts, serving, coverage);
+      return [key, eligibility.kind === "announce" ? eligibility : undefined];
+    }),
+  ]);
+  return table;
+}
+
+function leadersOf(
+  facts: ReadonlyMap<string, LeaderStatus>,
+  table: AddressTable,
+): ReadonlyMap<string, string> {
+  const leaders = new Map<string, string>();
+  for (const [key, { node }] of facts) {
+    const group = table.row(table.addressesOf(key)[0] ?? "")?.group;
+    if (group !== undefined) leaders.set(group, node);
+  }
+  return leaders;
+}
+
+function eventsBySubject(events: readonly CoreEvent[]): ReadonlyMap<string, readonly CoreEvent[]> {
+  const sorted = events.toSorted((a, b) => compareText(timeOf(a), timeOf(b)));
+  return Map.groupBy(sorted, ({ involvedObject }) => subjectKey(involvedObject));
+}
+
+/** When the event happened last (RFC 3339). */
+export function timeOf(event: CoreEvent): string {
+  // Programs that use the newer API for events leave this field empty.
+  return event.lastTimestamp ?? (event as KubeObject).metadata.creationTimestamp ?? "";
+}

@@ -1,0 +1,204 @@
+/**
+ * A small cluster for tests: three nodes, a pool that an L2Advertisement includes, and the Service
+ * default/web on node1.
+ */
+import type {
+  CoreEvent,
+  CustomResource,
+  EndpointSlice,
+  Node,
+  Pod,
+  Service,
+} from "../../kube/objects.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+const NAMESPACE = "metallb-system";
+export const NOW = "2026-01-01T12:00:00Z";
+
+/** A healthy cluster, with these lists instead of its own. */
+export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
+  return {
+    namespace: NAMESPACE,
+    at: NOW,
+    services: [service("web", "10.0.0.1")],
+    endpointSlices: [endpoints("web", "node1", "node2")],
+    nodes: [node("node1"), node("node2"), node("node3")],
+    pools: [
+      resource(
+        "pool",
+        { addresses: ["10.0.0.0/24"] },
+        { assignedIPv4: 1, availableIPv4: 255, assignedIPv6: 0, availableIPv6: 0 },
+      ),
+    ],
+    l2Advertisements: [resource("layer2", { ipAddressPools: ["pool"] })],
+    bgpAdvertisements: [],
+    bgpPeers: [],
+    bfdProfiles: [],
+    communities: [],
+    l2Statuses: [l2Status("web", "node1")],
+    bgpStatuses: [],
+    bgpSessions: [],
+    configurationStates: [],
+    pods: [
+      pod("controller", "node1"),
+      pod("speaker", "node1"),
+      pod("speaker", "node2"),
+      pod("speaker", "node3"),
+    ],
+    events: [],
+    nodeEvents: [],
+    ownEvents: [],
+    ...changes,
+  };
+}
+
+/** A Service in the namespace default; without an address when none is given. */
+export function service(
+  name: string,
+  address?: string,
+  rest: Partial<Service["spec"]> & {
+    readonly labels?: Record<string, string>;
+    readonly annotations?: Record<string, string>;
+  } = {},
+): Service {
+  const { labels = {}, annotations = {}, ...spec } = rest;
+  return {
+    metadata: {
+      namespace: "default",
+      name,
+      labels,
+      annotations,
+      creationTimestamp: "2025-12-31T12:00:00Z",
+    },
+    spec: { type: "LoadBalancer", ports: [{ port: 80 }], ...spec },
+    status: { loadBalancer: address === undefined ? {} : { ingress: [{ ip: address }] } },
+  };
+}
+
+/** One ready pod of the Service on each of the nodes. */
+export function endpoints(name: string, ...nodes: string[]): EndpointSlice {
+  return sliceOf(name, nodes, true);
+}
+
+/** The same with pods that aren't ready. */
+export function unreadyEndpoints(name: string, ...nodes: string[]): EndpointSlice {
+  return sliceOf(name, nodes, false);
+}
+
+function sliceOf(name: string, nodes: readonly string[], ready: boolean): EndpointSlice {
+  return {
+    metadata: {
+      namespace: "default",
+      name: `${name}-slice`,
+      labels: { "kubernetes.io/service-name": name },
+    },
+    addressType: "IPv4",
+    endpoints: nodes.map((nodeName) => ({
+      addresses: ["10.1.0.1"],
+      nodeName,
+      conditions: { ready },
+    })),
+  };
+}
+
+export function node(
+  name: string,
+  labels: Record<string, string> = {},
+  conditions: Record<string, string> = {},
+): Node {
+  return {
+    metadata: { name, labels },
+    status: {
+      conditions: Object.entries({ Ready: "True", ...conditions }).map(([type, status]) => ({
+        type,
+        status,
+      })),
+    },
+  };
+}
+
+/** A pod of Herald. */
+export function pod(
+  component: "speaker" | "controller",
+  nodeName: string,
+  args: string[] = [],
+  phase = "Running",
+): Pod {
+  return {
+    metadata: {
+      namespace: NAMESPACE,
+      name: `${component}-${nodeName}`,
+      labels: { "app.kubernetes.io/component": component },
+    },
+    spec: { nodeName, containers: [{ name: component, args }] },
+    status: { phase },
+  };
+}
+
+/** A custom resource of any kind. */
+export function resource(name: string, spec: object, status: object = {}): CustomResource {
+  return { metadata: { namespace: NAMESPACE, name }, spec, status };
+}
+
+/** @param result of the test from another node */
+export function l2Status(
+  serviceName: string,
+  leader: string,
+  reason = "FirstInRank",
+  result = "Connected",
+): CustomResource {
+  const test = { from: leader === "node2" ? "node3" : "node2", result, mac: "02:00:00:00:00:99" };
+  return resource(
+    `l2-${serviceName}`,
+    {},
+    {
+      node: leader,
+      serviceName,
+      serviceNamespace: "default",
+      since: "2026-01-01T11:00:00Z",
+      reason,
+      mac: "02:00:00:00:00:01",
+      test,
+    },
+  );
+}
+
+export function bgpStatus(serviceName: string, from: string, ...peers: string[]): CustomResource {
+  return resource(
+    `bgp-${serviceName}-${from}`,
+    {},
+    { node: from, serviceName, serviceNamespace: "default", peers },
+  );
+}
+
+export function session(from: string, bgpStatus: string, lastError = ""): CustomResource {
+  return resource(
+    `session-${from}`,
+    {},
+    {
+      node: from,
+      peer: "10.0.0.254",
+      vrf: "",
+      bgpStatus,
+      bfdStatus: "N/A",
+      since: "2026-01-01T11:00:00Z",
+      prefixesSent: 0,
+      lastError,
+    },
+  );
+}
+
+export function event(kind: string, name: string, reason: string, message: string): CoreEvent {
+  const namespace = kind === "Service" ? "default" : NAMESPACE;
+  return {
+    metadata: { namespace, name: `${name}.${reason}` },
+    involvedObject: { kind, ...(kind === "Node" ? {} : { namespace }), name },
+    type: "Normal",
+    reason,
+    message,
+    source: { component: "herald" },
+    firstTimestamp: "2026-01-01T11:58:00Z",
+    lastTimestamp: "2026-01-01T11:58:00Z",
+    count: 1,
+  };
+}

@@ -1,0 +1,108 @@
+/** The Kubernetes objects that the model reads, and where to find them. */
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  bgpSessionStates,
+  communities,
+  configurationStates,
+  type CoreEvent,
+  type CustomResource,
+  type EndpointSlice,
+  endpointSlices,
+  events,
+  ipAddressPools,
+  type KubeObject,
+  l2Advertisements,
+  type Node,
+  nodes,
+  type Pod,
+  pods,
+  type ResourceType,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
+} from "../../kube/objects.ts";
+
+/** Objects as the API server returns them, in any order. The model changes none of them. */
+export interface SnapshotLists {
+  readonly services: readonly Service[];
+  readonly endpointSlices: readonly EndpointSlice[];
+  readonly nodes: readonly Node[];
+  readonly pools: readonly CustomResource[];
+  readonly l2Advertisements: readonly CustomResource[];
+  readonly bgpAdvertisements: readonly CustomResource[];
+  readonly bgpPeers: readonly CustomResource[];
+  readonly bfdProfiles: readonly CustomResource[];
+  readonly communities: readonly CustomResource[];
+  readonly l2Statuses: readonly CustomResource[];
+  readonly bgpStatuses: readonly CustomResource[];
+  readonly bgpSessions: readonly CustomResource[];
+  readonly configurationStates: readonly CustomResource[];
+  /** Herald's own pods. */
+  readonly pods: readonly Pod[];
+  /** About Services. A busy cluster has a hundred thousand events about other things. */
+  readonly events: readonly CoreEvent[];
+  readonly nodeEvents: readonly CoreEvent[];
+  /** About other objects in Herald's namespace, except for pods. */
+  readonly ownEvents: readonly CoreEvent[];
+}
+
+export interface Snapshot extends SnapshotLists {
+  /** Herald's own namespace. */
+  readonly namespace: string;
+  /** When the objects were read (RFC 3339). */
+  readonly at: string;
+}
+
+export interface SnapshotSource {
+  readonly type: ResourceType<KubeObject>;
+  /**
+   * `own`: only the objects in Herald's namespace. `default`: only those in the namespace with this
+   * name.
+   */
+  readonly scope: "cluster" | "own" | "default";
+  readonly fieldSelector?: string;
+}
+
+/**
+ * Which objects to list.
+ *
+ * @param own Herald's namespace
+ */
+export function selectionOf(
+  { scope, fieldSelector }: SnapshotSource,
+  own: string,
+): { readonly namespace?: string; readonly fieldSelector?: string } {
+  return {
+    ...(scope === "cluster" ? {} : { namespace: scope === "own" ? own : scope }),
+    ...(fieldSelector === undefined ? {} : { fieldSelector }),
+  };
+}
+
+/** What to list for a snapshot. */
+export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSource>> = {
+  services: { type: services, scope: "cluster" },
+  endpointSlices: { type: endpointSlices, scope: "cluster" },
+  nodes: { type: nodes, scope: "cluster" },
+  pools: { type: ipAddressPools, scope: "own" },
+  l2Advertisements: { type: l2Advertisements, scope: "own" },
+  bgpAdvertisements: { type: bgpAdvertisements, scope: "own" },
+  bgpPeers: { type: bgpPeers, scope: "own" },
+  bfdProfiles: { type: bfdProfiles, scope: "own" },
+  communities: { type: communities, scope: "own" },
+  l2Statuses: { type: serviceL2Statuses, scope: "own" },
+  bgpStatuses: { type: serviceBgpStatuses, scope: "own" },
+  bgpSessions: { type: bgpSessionStates, scope: "own" },
+  configurationStates: { type: configurationStates, scope: "own" },
+  pods: { type: pods, scope: "own" },
+  events: { type: events, scope: "cluster", fieldSelector: "involvedObject.kind=Service" },
+  // Nodes have no namespace, so their events are in this one.
+  nodeEvents: { type: events, scope: "default", fieldSelector: "involvedObject.kind=Node" },
+  ownEvents: {
+    type: events,
+    scope: "own",
+    fieldSelector: ["Pod", "Service", "Node"].map((kind) => `involvedObject.kind!=${kind}`).join(),
+  },
+};

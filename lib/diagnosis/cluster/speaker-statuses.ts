@@ -1,0 +1,121 @@
+/**
+ * Reads the status objects that the speakers write. Another program could have written any content,
+ * so nothing is assumed.
+ */
+import type { CustomResource } from "../../kube/objects.ts";
+
+/** A ServiceL2Status: the node that answers for a Service on the local network. */
+export interface LeaderStatus {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+  /** RFC 3339, or "" if unknown. */
+  readonly since: string;
+  /** One word, such as "LeaderDead". */
+  readonly reason: string;
+  readonly mac: string;
+  /** Empty means all interfaces. */
+  readonly interfaces: readonly string[];
+  /** The latest connection from another node. Undefined if there was none since this node leads. */
+  readonly test: ConnectionTestStatus | undefined;
+}
+
+/** What a speaker found out when it connected to the Service. */
+export interface ConnectionTestStatus {
+  /** Name of its node. */
+  readonly from: string;
+  /** One word, such as "Connected". */
+  readonly result: string;
+  /** Of another machine with the address, or "". */
+  readonly mac: string;
+}
+
+/** A ServiceBGPStatus: a node that announces a Service to BGP peers. */
+export interface RouteStatus {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+  /** Names of the BGPPeers that get the route when their sessions are established. */
+  readonly peers: readonly string[];
+}
+
+/** A BGPSessionState. */
+export interface SessionStatus {
+  readonly node: string;
+  /** Address or interface of the router. */
+  readonly peer: string;
+  readonly vrf: string;
+  /** "Established", or an earlier state. "Unknown" if the node is down. */
+  readonly state: string;
+  /** RFC 3339, or "" if unknown. */
+  readonly since: string;
+  readonly prefixesSent: number;
+  /** "N/A" without BFD. */
+  readonly bfd: string;
+  readonly lastError: string;
+}
+
+export function leaderStatus(resource: CustomResource): LeaderStatus {
+  const status = fieldsOf(resource.status);
+  const interfaces = Array.isArray(status["interfaces"])
+    ? status["interfaces"].map((each) => textOf(fieldsOf(each)["name"]))
+    : [];
+  return {
+    service: serviceOf(status),
+    node: textOf(status["node"]),
+    since: textOf(status["since"]),
+    reason: textOf(status["reason"]),
+    mac: textOf(status["mac"]),
+    interfaces,
+    test: connectionTestStatus(fieldsOf(status["test"])),
+  };
+}
+
+function connectionTestStatus(
+  test: Readonly<Record<string, unknown>>,
+): ConnectionTestStatus | undefined {
+  const { from, result, mac } = test;
+  return result === undefined
+    ? undefined
+    : { from: textOf(from), result: textOf(result), mac: textOf(mac) };
+}
+
+export function routeStatus(resource: CustomResource): RouteStatus {
+  const status = fieldsOf(resource.status);
+  return {
+    service: serviceOf(status),
+    node: textOf(status["node"]),
+    peers: Array.isArray(status["peers"]) ? status["peers"].map(textOf) : [],
+  };
+}
+
+export function sessionStatus(resource: CustomResource): SessionStatus {
+  const status = fieldsOf(resource.status);
+  return {
+    node: textOf(status["node"]),
+    peer: textOf(status["peer"]),
+    vrf: textOf(status["vrf"]),
+    state: textOf(status["bgpStatus"]),
+    since: textOf(status["since"]),
+    prefixesSent: numberOf(status["prefixesSent"]),
+    bfd: textOf(status["bfdStatus"]),
+    lastError: textOf(status["lastError"]),
+  };
+}
+
+/** The value as an object. Anything else has no fields. */
+export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null ? { ...value } : {};
+}
+
+export function textOf(value: unknown): string {
+  return typeof value === "string" ? value : "";
+}
+
+export function numberOf(value: unknown): number {
+  return typeof value === "number" ? value : 0;
+}
+
+function serviceOf(status: Readonly<Record<string, unknown>>): string {
+  return `${textOf(status["serviceNamespace"])}/${textOf(status["serviceName"])}`;
+}

@@ -1,0 +1,106 @@
+import { describe, expect, it } from "vitest";
+import { viewOf } from "../cluster/cluster-view.ts";
+import {
+  bgpStatus,
+  endpoints,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+  snapshotWith,
+} from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { planMove } from "./planned-move.ts";
+
+function plan(to: string, changes: Partial<Snapshot> = {}): unknown {
+  return planMove(viewOf(snapshotWith(changes)), "default/web", to);
+}
+
+describe("a planned move", () => {
+  it("is possible to a node that may answer", () => {
+    expect(plan("node2")).toEqual({
+      kind: "possible",
+      from: "node1",
+      services: ["default/web"],
+      addresses: ["10.0.0.1"],
+    });
+  });
+
+  it("takes along the Services that share the address", () => {
+    const shared = { annotations: { "metallb.io/allow-shared-ip": "yes" } };
+    const services = [
+      service("web", "10.0.0.1", shared),
+      service("mail", "10.0.0.1", shared),
+      service("other", "10.0.0.2"),
+    ];
+    const endpointSlices = ["web", "mail", "other"].map((name) => endpoints(name, "node2"));
+    expect(plan("node2", { services, endpointSlices })).toMatchObject({
+      kind: "possible",
+      services: ["default/mail", "default/web"],
+    });
+  });
+
+  it("is done if the node has the address", () => {
+    expect(plan("node1")).toEqual({ kind: "done", message: "node1 answers for 10.0.0.1 already." });
+  });
+
+  const local = { externalTrafficPolicy: "Local" } as const;
+  it.each<[why: string, changes: Partial<Snapshot>, message: RegExp]>([
+    ["there is no such node", { nodes: [node("node1")] }, /^There is no node node2/],
+    [
+      "no advertisement selects the node",
+      {
+        l2Advertisements: [resource("layer2", { nodeSelectors: [{ matchLabels: { rack: "a" } }] })],
+        nodes: [node("node1", { rack: "a" }), node("node2")],
+      },
+      /^node2 can't answer for 10.0.0.1: no advertisement of this Service selects node2\.$/,
+    ],
+    [
+      "no pod of the Service runs there",
+      {
+        services: [service("web", "10.0.0.1", local)],
+        endpointSlices: [endpoints("web", "node1")],
+      },
+      /^node2 can't answer for 10.0.0.1: node2 has no ready pod/,
+    ],
+    [
+      "another Service with the address has no pod there",
+      {
+        services: [service("web", "10.0.0.1"), service("mail", "10.0.0.1", local)],
+        endpointSlices: [endpoints("web", "node1"), endpoints("mail", "node1")],
+      },
+      /^node2 can't answer for 10.0.0.1: node2 has no ready pod/,
+    ],
+    [
+      "no speaker runs there",
+      { pods: [pod("speaker", "node1")] },
+      /^node2 can't answer for 10.0.0.1: no speaker is ready there\.$/,
+    ],
+    [
+      "the Service isn't reachable",
+      { endpointSlices: [], l2Statuses: [] },
+      /^The Service has no running pods/,
+    ],
+    [
+      "the address is announced over BGP",
+      { l2Statuses: [], bgpStatuses: [bgpStatus("web", "node1", "router")] },
+      /over BGP\. No single node answers/,
+    ],
+    [
+      "the Service has no address",
+      { services: [service("web")], l2Statuses: [] },
+      /^default\/web has no address yet\.$/,
+    ],
+    [
+      "it isn't Herald's",
+      { services: [], l2Statuses: [l2Status("web", "node1")] },
+      /^There is no Service default\/web\./,
+    ],
+  ])("is refused if %s", (_why, changes, message) => {
+    expect(plan("node2", changes)).toEqual({
+      kind: "refused",
+      message: expect.stringMatching(message),
+    });
+  });
+});

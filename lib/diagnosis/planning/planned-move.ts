@@ -1,0 +1,103 @@
+/**
+ * Whether an address can move to a node that you choose, and what moves with it. The speakers
+ * decide with the same table.
+ */
+import { advertisementsFor, type NodeFacts } from "../../placement/eligibility.ts";
+import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
+import { describeObstacles } from "../reachability/node-obstacles.ts";
+import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+import { explainUnmanagedService } from "../reachability/unmanaged-service.ts";
+import { listOf } from "../wording.ts";
+
+/**
+ * `done`: the node has the address. `refused`: the node can't get it, and the message says why.
+ * `possible`: the node gets it when every one of the Services names it as its preferred node.
+ */
+export type MovePlan =
+  | { readonly kind: "done" | "refused"; readonly message: string }
+  | {
+      readonly kind: "possible";
+      readonly from: string;
+      readonly services: readonly string[];
+      readonly addresses: readonly string[];
+    };
+
+/** @param key "namespace/name" of a Service that Herald handles */
+export function planMove(view: ClusterView, key: string, to: string): MovePlan {
+  const { services, table, cluster } = view;
+  const node = cluster.parts.nodes.find(({ name }) => name === to);
+  const entry = services.get(key);
+  if (entry === undefined) return refused(explainUnmanagedService(key, view));
+  if (node === undefined) {
+    return refused(`There is no node ${to}. 'kubectl get nodes' lists all nodes.`);
+  }
+  const row = table.row(table.addressesOf(key)[0] ?? "");
+  if (entry.leader === undefined || row === undefined) {
+    return refused(explainStillness(entry, view));
+  }
+  const from = entry.leader.node;
+  if (from === to) {
+    return {
+      kind: "done",
+      message: `${to} answers for ${listOf(table.addressesOf(key))} already.`,
+    };
+  }
+
+  const addresses = table
+    .rows()
+    .filter(({ group }) => group === row.group)
+    .map(({ address }) => address)
+    .sort();
+  const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
+  if (!row.candidates.some((candidate) => candidate.node === to)) {
+    return refused(
+      `${to} can't answer for ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,
+    );
+  }
+  if (!cluster.parts.speakers.ready.has(to)) {
+    return refused(`${to} can't answer for ${listOf(addresses)}: no speaker is ready there.`);
+  }
+  return { kind: "possible", from, services: together, addresses };
+}
+
+/** Why there is nothing to move. */
+function explainStillness(entry: ServiceEntry, { cluster }: ClusterView): string {
+  const state = reachabilityOf(
+    entry.leader === undefined ? entry : { ...entry, leader: undefined, routes: [] },
+    cluster,
+  );
+  if (state === undefined) return `${entry.facts.key} has no address yet.`;
+  return state.kind !== "unreachable"
+    ? `${state.message} No single node answers on the local network, so there is nothing to move.`
+    : `${state.message} ${state.nextStep}`;
+}
+
+/** The obstacle can concern another Service that has the same address. */
+function obstaclesOf(
+  node: NodeFacts,
+  together: readonly string[],
+  { services, cluster }: ClusterView,
+): string {
+  const texts = together.flatMap((key) => {
+    const entry = services.get(key);
+    const pool = entry === undefined ? undefined : poolOfService(entry.facts, cluster);
+    if (entry === undefined || pool === undefined) return [];
+    const {
+      config,
+      speakers: { settings },
+    } = cluster.parts;
+    const advertisements = advertisementsFor(entry.facts, pool, config.l2Advertisements);
+    const text = describeObstacles([node], {
+      service: entry.facts,
+      serving: entry.serving,
+      advertisements,
+      settings,
+    });
+    return text === "" ? [] : [text];
+  });
+  return [...new Set(texts)].join("; ");
+}
+
+function refused(message: string): MovePlan {
+  return { kind: "refused", message };
+}

@@ -1,0 +1,124 @@
+import { expect, it } from "vitest";
+import { viewOf } from "../cluster/cluster-view.ts";
+import {
+  endpoints,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+  snapshotWith,
+} from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { planRebalance } from "./rebalance.ts";
+
+const PREFERRED = { annotations: { "metallb.io/preferred-node": "node1" } };
+
+/**
+ * Services s0, s1, ... that these nodes lead, in a cluster with three nodes. Returns "service to
+ * node" for each move.
+ */
+function movesOf(
+  leaders: readonly string[],
+  { ready = ["node1", "node2", "node3"], pinned = 0 } = {},
+): string[] {
+  const names = leaders.map((_, index) => `s${index}`);
+  const view = viewOf(
+    snapshotWith({
+      nodes: ["node1", "node2", "node3"].map((name) => node(name)),
+      pods: ready.map((name) => pod("speaker", name)),
+      services: names.map((name, index) =>
+        service(name, `10.0.0.${index + 1}`, index < pinned ? PREFERRED : {}),
+      ),
+      endpointSlices: names.map((name) => endpoints(name, "node1")),
+      l2Statuses: names.map((name, index) => l2Status(name, leaders[index] ?? "")),
+    }),
+  );
+  return planRebalance(view).map(({ services, to }) => `${services.join("+")} to ${to}`);
+}
+
+it("moves as few addresses as possible", () => {
+  expect(movesOf(["node1", "node1", "node1", "node1", "node2", "node3"])).toHaveLength(2);
+  expect(movesOf(["node1", "node1", "node2", "node3"])).toEqual([]);
+  expect(movesOf(["node1", "node1", "node1"])).toEqual([
+    "default/s0 to node2",
+    "default/s1 to node3",
+  ]);
+});
+
+it("leaves out nodes without a ready speaker, and Services for which the user chose a node", () => {
+  expect(movesOf(["node1", "node1", "node1", "node1"], { ready: ["node1", "node2"] })).toEqual([
+    "default/s0 to node2",
+    "default/s1 to node2",
+  ]);
+  expect(movesOf(["node1", "node1", "node1"], { pinned: 2 })).toEqual(["default/s2 to node2"]);
+});
+
+/** A cluster in which node1 and node2 lead 3 next hops and 3 Services each. */
+function mixed(changes: Partial<Snapshot> = {}): ReturnType<typeof viewOf> {
+  const names = ["1", "2", "3", "4", "5", "6"];
+  const leaderOf = (name: string): string => (Number(name) > 3 ? "node2" : "node1");
+  return viewOf(
+    snapshotWith({
+      pools: [
+        resource("pool", { addresses: ["10.0.0.0/24"] }),
+        resource("far", { addresses: ["10.9.0.0/24"] }),
+      ],
+      l2Advertisements: [
+        resource("near", { ipAddressPools: ["pool"] }),
+        resource("routed", { ipAddressPools: ["far"], nextHops: ["192.0.2.1-192.0.2.6"] }),
+      ],
+      services: names.map((name) => service(`s${name}`, `10.0.0.${name}`)),
+      endpointSlices: names.map((name) => endpoints(`s${name}`, "node1")),
+      l2Statuses: names.flatMap((name) => [
+        l2Status(`s${name}`, leaderOf(name)),
+        resource(
+          name,
+          {},
+          { node: leaderOf(name), serviceNamespace: "NextHop", serviceName: `192.0.2.${name}` },
+        ),
+      ]),
+      ...changes,
+    }),
+  );
+}
+
+it("gives a node that has returned its share of the Services, and of the next hops", () => {
+  expect(
+    planRebalance(mixed()).map(({ addresses, from, to }) => [...addresses, from, to].join(" ")),
+  ).toEqual([
+    "192.0.2.1 node1 node3",
+    "192.0.2.4 node2 node3",
+    "10.0.0.1 node1 node3",
+    "10.0.0.4 node2 node3",
+  ]);
+});
+
+it("gives everything of one node away, and moves nothing else", () => {
+  expect(
+    planRebalance(mixed(), "node1").map(({ addresses, from, to }) =>
+      [...addresses, from, to].join(" "),
+    ),
+  ).toEqual([
+    "192.0.2.1 node1 node3",
+    "192.0.2.2 node1 node3",
+    "192.0.2.3 node1 node3",
+    "10.0.0.1 node1 node3",
+    "10.0.0.2 node1 node3",
+    "10.0.0.3 node1 node3",
+  ]);
+});
+
+it("gives nothing to a cordoned node, which may be about to stop", () => {
+  const nodes = [node("node1"), node("node2"), { ...node("node3"), spec: { unschedulable: true } }];
+  expect(planRebalance(mixed({ nodes }))).toEqual([]);
+  expect(new Set(planRebalance(mixed({ nodes }), "node1").map(({ to }) => to))).toEqual(
+    new Set(["node2"]),
+  );
+  expect(
+    planRebalance(
+      mixed({ nodes: nodes.map((each) => ({ ...each, spec: { unschedulable: true } })) }),
+      "node1",
+    ),
+  ).toEqual([]);
+});

@@ -1,0 +1,232 @@
+/** Predicts what happens to the addresses when you apply changed resources of Herald. */
+import { describeFieldError } from "../../config/config.ts";
+import type { CustomResource } from "../../kube/objects.ts";
+import type { AddressRow } from "../../placement/address-table.ts";
+import { announcementsOf } from "../../placement/bgp-routes.ts";
+import { nextHopKey } from "../../placement/next-hops.ts";
+import { hasOtherScores } from "../../placement/placement.ts";
+import { type ClusterView, type ServiceEntry, viewOf } from "../cluster/cluster-view.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { NextHop } from "../reachability/next-hops.ts";
+import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+import type { Move, Simulation } from "./move.ts";
+import { subjectOf } from "./simulate-drain.ts";
+import { Succession } from "./succession.ts";
+
+type ConfigList =
+  | "pools"
+  | "l2Advertisements"
+  | "bgpAdvertisements"
+  | "bgpPeers"
+  | "bfdProfiles"
+  | "communities";
+
+/** The kinds that configure Herald. */
+const LISTS: Readonly<Record<string, ConfigList>> = {
+  IPAddressPool: "pools",
+  L2Advertisement: "l2Advertisements",
+  BGPAdvertisement: "bgpAdvertisements",
+  BGPPeer: "bgpPeers",
+  BFDProfile: "bfdProfiles",
+  Community: "communities",
+};
+
+/**
+ * @param changed complete resources, as for `kubectl apply`. Other resources than Herald's have no
+ *   effect
+ */
+export function simulateChange(snapshot: Snapshot, changed: readonly CustomResource[]): Simulation {
+  const { snapshot: next, errors: misplaced } = applied(snapshot, changed);
+  const [before, after] = [viewOf(snapshot), viewOf(next)];
+  const known = new Set(before.errors.map(describeFieldError));
+  // An error costs only its own resource. So one that exists already has no effect on the others.
+  const own = after.errors.filter(
+    (error) =>
+      !known.has(describeFieldError(error)) ||
+      changed.some(({ kind, metadata }) => kind === error.kind && metadata.name === error.name),
+  );
+  const errors = [
+    ...misplaced,
+    ...own.map(({ kind, name, path, message }) => `${kind} ${name}: ${path}: ${message}`),
+  ];
+  if (errors.length > 0) return { moves: [], errors };
+  const change: Change = { before, after, succession: new Succession(before), leaders: new Map() };
+  const moves = [...before.services.values()].flatMap((entry) => moveOf(entry, change) ?? []);
+  return {
+    moves: [
+      ...moves,
+      ...before.cluster.parts.nextHops.flatMap((hop) => moveOfNextHop(hop, change) ?? []),
+    ],
+    errors,
+  };
+}
+
+function applied(
+  snapshot: Snapshot,
+  changed: readonly CustomResource[],
+): { readonly snapshot: Snapshot; readonly errors: readonly string[] } {
+  const lists: Partial<Record<ConfigList, readonly CustomResource[]>> = {};
+  const errors: string[] = [];
+  for (const resource of changed) {
+    const {
+      kind = "",
+      metadata: { name, namespace = snapshot.namespace },
+    } = resource;
+    const list = Object.hasOwn(LISTS, kind) ? LISTS[kind] : undefined;
+    if (list === undefined) continue;
+    if (namespace !== snapshot.namespace) {
+      errors.push(
+        `${kind} ${name} is in namespace ${namespace}. Herald reads only ${snapshot.namespace}.`,
+      );
+    } else {
+      lists[list] = [
+        ...(lists[list] ?? snapshot[list]).filter(({ metadata }) => metadata.name !== name),
+        resource,
+      ];
+    }
+  }
+  if (Object.keys(lists).length + errors.length === 0) {
+    errors.push("None of the resources configures Herald.");
+  }
+  return { snapshot: { ...snapshot, ...lists }, errors };
+}
+
+interface Change {
+  readonly before: ClusterView;
+  readonly after: ClusterView;
+  readonly succession: Succession;
+  /** The next leader of each group so far. Services that share an address have the same. */
+  readonly leaders: Map<string, string | undefined>;
+}
+
+/** Undefined if nothing changes for the Service. */
+function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
+  const { before, after, succession } = change;
+  const { facts } = entry;
+  const { key } = facts;
+  const from = entry.leader?.node;
+  const subject = { ...subjectOf(entry), ...(from === undefined ? {} : { from }) };
+  if (subject.addresses.length === 0) return undefined;
+  if (poolOfService(facts, after.cluster) === undefined) {
+    return poolOfService(facts, before.cluster) === undefined
+      ? undefined
+      : {
+          ...subject,
+          message:
+            "No pool contains the address any more. Herald assigns another one, and clients must use that.",
+        };
+  }
+  const row = rowOf(after, key);
+  if (from !== undefined && row !== undefined) {
+    const to = nextLeader(from, { old: rowOf(before, key), row, change });
+    if (to === from) return undefined;
+    if (to === undefined) {
+      return {
+        ...subject,
+        message: `${from} may not announce the address any more, and no other node can.`,
+      };
+    }
+    return {
+      ...subject,
+      to,
+      message: row.candidates.some(({ node }) => node === from)
+        ? `${to} is preferred now, so ${from} hands the address over.`
+        : `${from} may not announce the address any more, so it hands the address over to ${to}.`,
+    };
+  }
+  const wasReachable = from !== undefined || isAnnounced(entry, before);
+  if (row !== undefined || isAnnounced(entry, after)) {
+    if (wasReachable) {
+      return from === undefined
+        ? undefined
+        : { ...subject, message: "It's announced only over BGP from now on." };
+    }
+    const to = row === undefined ? undefined : succession.next(row, "");
+    return to === undefined ? undefined : { ...subject, to, message: `${to} starts to answer.` };
+  }
+  const silence = reachabilityOf({ ...entry, leader: undefined, routes: [] }, after.cluster);
+  return wasReachable && silence?.kind === "unreachable"
+    ? { ...subject, message: silence.message }
+    : undefined;
+}
+
+/** Undefined if the next hop stays where it is. */
+function moveOfNextHop({ address, node: from }: NextHop, change: Change): Move | undefined {
+  if (from === undefined) return undefined;
+  const row = change.after.table.row(address);
+  const to =
+    row === undefined
+      ? undefined
+      : nextLeader(from, { old: change.before.table.row(address), row, change });
+  if (to === from) return undefined;
+  const move = { service: nextHopKey(address), addresses: [address], from };
+  if (to === undefined) {
+    return {
+      ...move,
+      message:
+        "No node answers for this next hop any more. Remove it from the route of your router first.",
+    };
+  }
+  return { ...move, to, message: `${from} hands the next hop over to ${to}.` };
+}
+
+function rowOf({ table }: ClusterView, key: string): AddressRow | undefined {
+  return table.row(table.addressesOf(key)[0] ?? "");
+}
+
+/**
+ * The node that leads the address afterwards. An address moves only if it must, or if you changed a
+ * preference.
+ */
+function nextLeader(
+  from: string,
+  {
+    old,
+    row,
+    change: { after, succession, leaders },
+  }: { readonly old: AddressRow | undefined; readonly row: AddressRow; readonly change: Change },
+): string | undefined {
+  if (leaders.has(row.group)) return leaders.get(row.group);
+  const own = row.candidates.find(({ node }) => node === from);
+  let to: string | undefined = from;
+  if (own === undefined) {
+    to = succession.next(row, from);
+  } else if (after.cluster.parts.speakers.movesToFirst && row.order === undefined) {
+    to = succession.first(row);
+  } else if (old !== undefined && hasOtherScores(scoresOf(old), scoresOf(row))) {
+    to =
+      succession.next(
+        { ...row, candidates: row.candidates.filter(({ score }) => score > own.score) },
+        from,
+      ) ?? from;
+  }
+  leaders.set(row.group, to);
+  if (to !== from) succession.moved(from, to);
+  return to;
+}
+
+function scoresOf({ candidates }: AddressRow): ReadonlyMap<string, number> {
+  return new Map(candidates.map(({ node, score }) => [node, score]));
+}
+
+/** Whether a node may announce the Service over BGP. */
+function isAnnounced(
+  { facts, serving }: ServiceEntry,
+  {
+    cluster: {
+      coverage,
+      parts: { bgp, nodes },
+    },
+  }: ClusterView,
+): boolean {
+  if (bgp.peers.size === 0) return false;
+  return nodes.some(
+    (node) =>
+      announcementsOf(facts, serving, {
+        config: coverage.config,
+        options: coverage.options,
+        bgp,
+        node,
+      }).length > 0,
+  );
+}

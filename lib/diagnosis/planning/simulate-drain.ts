@@ -1,0 +1,127 @@
+/**
+ * Predicts what happens to the addresses when you drain a node and then stop it. A drain removes
+ * the pods of applications, but not the speaker. So most addresses move only when the node stops.
+ */
+import type { AddressRow } from "../../placement/address-table.ts";
+import { nextHopKey } from "../../placement/next-hops.ts";
+import { type ClusterView, type ServiceEntry, viewOf } from "../cluster/cluster-view.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Move, Simulation } from "./move.ts";
+import { Succession } from "./succession.ts";
+
+export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
+  const now = viewOf(snapshot);
+  const drained = viewOf({
+    ...snapshot,
+    endpointSlices: snapshot.endpointSlices.map((slice) => ({
+      ...slice,
+      endpoints: (slice.endpoints ?? []).filter(({ nodeName }) => nodeName !== node),
+    })),
+  });
+  const succession = new Succession(now, new Set([node]));
+  const led = groupsOf(now, node);
+  const early: Move[] = [];
+  const late: Move[] = [];
+  for (const [group, entries] of led) {
+    const row = rowAfter(drained, entries);
+    const leaves =
+      row === undefined || !row.candidates.some((candidate) => candidate.node === node);
+    const to =
+      row === undefined ? undefined : succession.next({ group, candidates: row.candidates }, node);
+    succession.moved(node, to);
+    const message = messageFor({ node, to, leaves, hasRow: row !== undefined });
+    (leaves ? early : late).push(
+      ...entries.map((entry): Move => ({
+        ...subjectOf(entry),
+        from: node,
+        ...(to === undefined ? {} : { to }),
+        message,
+      })),
+    );
+  }
+  for (const { address } of now.cluster.parts.nextHops.filter((hop) => hop.node === node)) {
+    const row = now.table.row(address);
+    const to = row === undefined ? undefined : succession.next(row, node);
+    succession.moved(node, to);
+    late.push({
+      service: nextHopKey(address),
+      addresses: [address],
+      from: node,
+      ...(to === undefined ? {} : { to }),
+      message: messageFor({ node, to, leaves: false, hasRow: true }),
+    });
+  }
+  return { moves: [...early, ...late, ...lostRoutes(now, node)], errors: [] };
+}
+
+function messageFor({
+  node,
+  to,
+  leaves,
+  hasRow,
+}: {
+  readonly node: string;
+  readonly to: string | undefined;
+  readonly leaves: boolean;
+  readonly hasRow: boolean;
+}): string {
+  if (!hasRow) {
+    return `All its ready pods are on ${node}. After the drain, no node answers until a new pod is ready on another node.`;
+  }
+  const when = leaves ? `its pods leave ${node}` : `${node} stops`;
+  return to === undefined
+    ? `No other node can answer, so the address is unreachable as soon as ${when}.`
+    : `${to} takes over when ${when}.`;
+}
+
+/**
+ * The Services that the node leads, by group of addresses, in the order in which the speakers
+ * handle them.
+ */
+function groupsOf(
+  { services, table }: ClusterView,
+  node: string,
+): [group: string, entries: ServiceEntry[]][] {
+  const led = [...services.values()].filter(({ leader }) => leader?.node === node);
+  const groups = Map.groupBy(
+    led,
+    ({ facts: { key, ingress } }) =>
+      table.row(table.addressesOf(key)[0] ?? "")?.group ?? ingress[0] ?? key,
+  );
+  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+/**
+ * The addresses of a group have the same candidates. Undefined if no Service of the group can be
+ * announced.
+ */
+function rowAfter(
+  { table }: ClusterView,
+  entries: readonly ServiceEntry[],
+): AddressRow | undefined {
+  return entries.flatMap(
+    ({ facts: { key } }) => table.row(table.addressesOf(key)[0] ?? "") ?? [],
+  )[0];
+}
+
+/**
+ * Routers have the routes of the other nodes already, so only a Service without another route
+ * changes.
+ */
+function lostRoutes({ services }: ClusterView, node: string): Move[] {
+  const only = [...services.values()].filter(
+    ({ leader, routes }) =>
+      leader === undefined && routes.length > 0 && routes.every((route) => route.node === node),
+  );
+  return only.map((entry) => ({
+    ...subjectOf(entry),
+    from: node,
+    message: `Only ${node} announces it over BGP, so the address is unreachable when the session ends.`,
+  }));
+}
+
+export function subjectOf({
+  facts: { key, ingress },
+}: ServiceEntry): Pick<Move, "service" | "addresses"> {
+  return { service: key, addresses: ingress.flatMap((address) => address ?? []) };
+}

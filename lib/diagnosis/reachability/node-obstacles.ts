@@ -1,0 +1,56 @@
+/** Why a node may not announce a Service. The rules are those of `lib/placement/eligibility.ts`. */
+import type { LabelSelector } from "../../config/config.ts";
+import { matchesAny } from "../../config/label-selector.ts";
+import {
+  EXCLUDE_LABEL,
+  isUsable,
+  type NodeFacts,
+  type ServiceInfo,
+  type Serving,
+} from "../../placement/eligibility.ts";
+import type { Speakers } from "../cluster/speaker-settings.ts";
+import { listOf } from "../wording.ts";
+
+export type Obstacle = "networkUnavailable" | "excluded" | "notSelected" | "noLocalEndpoint";
+
+export interface ObstacleQuestion {
+  readonly service: Pick<ServiceInfo, "localTraffic">;
+  readonly serving: Serving;
+  /** The advertisements that include the Service. */
+  readonly advertisements: readonly { readonly nodeSelectors: readonly LabelSelector[] }[];
+  readonly settings: Speakers["settings"];
+}
+
+/** Undefined if the node may announce the Service. */
+export function obstacleOf(
+  node: NodeFacts,
+  { service, serving, advertisements, settings }: ObstacleQuestion,
+): Obstacle | undefined {
+  if (!isUsable(node, settings)) return node.networkUnavailable ? "networkUnavailable" : "excluded";
+  if (!advertisements.some(({ nodeSelectors }) => matchesAny(nodeSelectors, node.labels))) {
+    return "notSelected";
+  }
+  return service.localTraffic && !serving.nodes.has(node.name) ? "noLocalEndpoint" : undefined;
+}
+
+const TEXTS: Readonly<Record<Obstacle, (nodes: string, isOne: boolean) => string>> = {
+  networkUnavailable: (nodes, isOne) =>
+    `${nodes} ${isOne ? "reports" : "report"} that ${isOne ? "its" : "their"} network is unavailable`,
+  excluded: (nodes, isOne) => `${nodes} ${isOne ? "has" : "have"} the label ${EXCLUDE_LABEL}`,
+  notSelected: (nodes, isOne) =>
+    `no advertisement of this Service selects ${isOne ? "" : "the nodes "}${nodes}`,
+  noLocalEndpoint: (nodes, isOne) =>
+    `${nodes} ${isOne ? "has" : "have"} no ready pod of the Service, and its externalTrafficPolicy is Local`,
+};
+
+/** One part of a sentence for each obstacle, such as "node1 has the label ...". */
+export function describeObstacles(nodes: readonly NodeFacts[], question: ObstacleQuestion): string {
+  const groups = Map.groupBy(nodes, (node) => obstacleOf(node, question));
+  return [...groups]
+    .flatMap(([obstacle, some]) =>
+      obstacle === undefined
+        ? []
+        : TEXTS[obstacle](listOf(some.map(({ name }) => name)), some.length === 1),
+    )
+    .join("; ");
+}

@@ -1,0 +1,17 @@
+/** Why Herald does nothing for a Service that the user names. */
+import { serviceInfo } from "../../placement/object-info.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { explainClass } from "./reachability.ts";
+
+/** @param key "namespace/name" that isn't among the Services of the view */
+export function explainUnmanagedService(key: string, { snapshot, cluster }: ClusterView): string {
+  const facts = snapshot.services.map(serviceInfo).find((each) => each.key === key);
+  if (facts === undefined) {
+    return `There is no Service ${key}. 'kubectl get services --all-namespaces' lists all.`;
+  }
+  if (facts.type !== "LoadBalancer") {
+    return `${key} has the type ${facts.type}. Only Services of the type LoadBalancer get an address from Herald.`;
+  }
+  const { message, nextStep } = explainClass(facts, cluster);
+  return `${message} ${nextStep}`;
+}

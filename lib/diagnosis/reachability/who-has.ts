@@ -1,0 +1,145 @@
+/**
+ * Which hosts have an address on the local network, compared with the node that should.
+ * `planInquiry` says which speaker has to ask, and for what. `readAnswers` explains the result.
+ */
+import { formatIpAddress, parseIpAddress } from "../../net/ip-address.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { isReady, podsOf } from "../cluster/speaker-settings.ts";
+import { leaderStatus } from "../cluster/speaker-statuses.ts";
+import { countOf, listOf } from "../wording.ts";
+
+export interface Inquiry {
+  /** As canonical text. */
+  readonly address: string;
+  /** The node that should answer. Undefined if none should. */
+  readonly leader: string | undefined;
+  /**
+   * The speaker that asks. If possible it isn't the leader, because a host doesn't receive its own
+   * questions.
+   */
+  readonly asker: { readonly node: string; readonly pod: string };
+  /** Nodes by their own address. Their answers show which MAC address belongs to which node. */
+  readonly nodes: ReadonlyMap<string, string>;
+}
+
+/** The host with this MAC address says that it has the address. */
+export interface HostAnswer {
+  readonly address: string;
+  readonly mac: string;
+}
+
+export interface AddressReport {
+  readonly address: string;
+  readonly leader?: string;
+  readonly askedFrom: string;
+  /** `node` is absent if the host isn't a known node of the cluster. */
+  readonly answers: readonly { readonly mac: string; readonly node?: string }[];
+  /** Only the right node answers. Absent if no speaker could ask that node. */
+  readonly isRight?: boolean;
+  readonly message: string;
+  /** "" if nothing is wrong. */
+  readonly nextStep: string;
+}
+
+/** Most nodes whose MAC addresses are looked up. */
+const MAX_NODES = 250;
+
+/**
+ * Undefined if no speaker is ready.
+ *
+ * @throws AddressError
+ */
+export function planInquiry(
+  { snapshot, services, table, cluster }: ClusterView,
+  text: string,
+): Inquiry | undefined {
+  const address = formatIpAddress(parseIpAddress(text));
+  // The table lacks what an error in the configuration hides from the model, but not from the
+  // speakers.
+  const leader =
+    cluster.parts.nextHops.find((hop) => hop.address === address)?.node ??
+    [...services.values()].find(
+      (entry) => entry.leader !== undefined && entry.facts.ingress.includes(address),
+    )?.leader?.node;
+  const able = new Set(table.row(address)?.candidates.map(({ node }) => node));
+  // The other candidates are probably on the network of the address.
+  const order = ({ node }: Inquiry["asker"]): number =>
+    node === leader ? 2 : able.has(node) ? 0 : 1;
+  const speakers = podsOf(snapshot.pods, "speaker")
+    .filter(isReady)
+    .map(({ metadata, spec }) => ({ node: spec?.nodeName ?? "", pod: metadata.name }));
+  const asker = speakers.toSorted((a, b) => order(a) - order(b))[0];
+  if (asker === undefined) return undefined;
+  const nodes = snapshot.nodes
+    .slice(0, MAX_NODES)
+    .flatMap(({ metadata, status }) =>
+      (status?.addresses ?? [])
+        .filter(({ type }) => type === "InternalIP")
+        .map((own) => [own.address, metadata.name] as const),
+    );
+  return { address, leader, asker, nodes: new Map(nodes) };
+}
+
+export function readAnswers(
+  { address, leader, asker, nodes }: Inquiry,
+  found: readonly HostAnswer[],
+  { snapshot }: ClusterView,
+): AddressReport {
+  const names = new Map([
+    ...found.flatMap(({ address: own, mac }) =>
+      nodes.has(own) ? [[mac, nodes.get(own)] as const] : [],
+    ),
+    ...snapshot.l2Statuses.map(leaderStatus).map(({ mac, node }) => [mac, node] as const),
+  ]);
+  const answers = found
+    .filter((answer) => answer.address === address)
+    .map(({ mac }) => {
+      const node = names.get(mac);
+      return { mac, ...(node === undefined ? {} : { node }) };
+    });
+  const facts = {
+    address,
+    ...(leader === undefined ? {} : { leader }),
+    askedFrom: asker.node,
+    answers,
+  };
+  const say = (isRight: boolean | undefined, message: string, nextStep = ""): AddressReport => ({
+    ...facts,
+    ...(isRight === undefined ? {} : { isRight }),
+    message,
+    nextStep,
+  });
+
+  const strangers = answers.filter(({ node }) => node === undefined).map(({ mac }) => mac);
+  const should = leader === undefined ? "no node should" : `only ${leader} should`;
+  if (strangers.length > 0) {
+    return say(
+      false,
+      `${countOf(strangers.length, "host")} outside the cluster ${strangers.length === 1 ? "answers" : "answer"} for ${address}, but ${should}: ${listOf(strangers)}.`,
+      "Find the machine with this MAC address, for example in the tables of your switch. Give it another address, or remove this one from the pool.",
+    );
+  }
+  const others = answers.flatMap(({ node }) =>
+    node === undefined || node === leader ? [] : [node],
+  );
+  if (others.length > 0) {
+    return say(
+      false,
+      `${listOf(others)} ${others.length === 1 ? "answers" : "answer"} for ${address}, but ${should}.`,
+      `The address may be moving, so run the command again. If the result stays the same, check with 'ip address' whether ${listOf(others)} has the address on an interface.`,
+    );
+  }
+  if (leader === undefined) return say(true, `No host answers for ${address}, and no node should.`);
+  if (asker.node === leader) {
+    return say(
+      undefined,
+      `${leader} should answer for ${address}, and no other host does. No other node has a ready speaker that could ask ${leader}.`,
+    );
+  }
+  if (answers.length > 0) return say(true, `${leader} answers for ${address}, as it should.`);
+  return say(
+    false,
+    `No host answers for ${address}, but ${leader} should.`,
+    `Check that ${asker.node} and ${leader} are on the same local network, and run 'kubectl herald status'.`,
+  );
+}

@@ -1,0 +1,27 @@
+/**
+ * The nodes that can take over the address of a Service. Computed for single Services, because it
+ * takes long for thousands.
+ */
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { Succession } from "../planning/succession.ts";
+
+export interface BackupReport {
+  /** The node that takes over if the leader stops. Absent if there is none. */
+  readonly next?: string;
+  /** All other nodes that can answer now, sorted by name. */
+  readonly others: readonly string[];
+}
+
+/** Undefined if no node leads the Service ("namespace/name"). */
+export function backupOf(service: string, view: ClusterView): BackupReport | undefined {
+  const leader = view.services.get(service)?.leader?.node;
+  const row = view.table.row(view.table.addressesOf(service)[0] ?? "");
+  if (leader === undefined) return undefined;
+  if (row === undefined) return { others: [] };
+  const succession = new Succession(view);
+  const next = succession.next(row, leader);
+  return {
+    ...(next === undefined ? {} : { next }),
+    others: succession.namesOf(row).filter((node) => node !== leader),
+  };
+}

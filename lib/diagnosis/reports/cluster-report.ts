@@ -1,0 +1,81 @@
+/**
+ * Explains a cluster: every Service, pool, node, and BGP session, and everything that is wrong. The
+ * result is plain data with the words already in it. `kubectl herald` and the other interfaces show
+ * it as it is, so that they all say the same.
+ */
+import { annotationProblems } from "../checks/annotation-problems.ts";
+import { classProblems } from "../checks/class-problems.ts";
+import { configurationProblems } from "../checks/configuration-problems.ts";
+import { networkProblems } from "../checks/network-problems.ts";
+import { nextHopProblems } from "../checks/next-hop-problems.ts";
+import { poolProblems } from "../checks/pool-problems.ts";
+import { programProblems } from "../checks/program-problems.ts";
+import { selectorProblems } from "../checks/selector-problems.ts";
+import { serviceProblems } from "../checks/service-problems.ts";
+import { sessionProblems } from "../checks/session-problems.ts";
+import { type ClusterView, viewOf } from "../cluster/cluster-view.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { SessionStatus } from "../cluster/speaker-statuses.ts";
+import type { Problem } from "../problem.ts";
+import { type NodeReport, nodeReports } from "./node-report.ts";
+import { poolReport, type PoolReport } from "./pool-report.ts";
+import { serviceReport, type ServiceReport } from "./service-report.ts";
+
+export interface ClusterReport {
+  /** When the objects were read (RFC 3339). */
+  readonly at: string;
+  /** Herald's own namespace. */
+  readonly namespace: string;
+  /** No problem is an error. */
+  readonly healthy: boolean;
+  /** Errors first. */
+  readonly problems: readonly Problem[];
+  readonly services: readonly ServiceReport[];
+  readonly pools: readonly PoolReport[];
+  readonly nodes: readonly NodeReport[];
+  readonly sessions: readonly SessionStatus[];
+}
+
+/** Explains a snapshot. */
+export function explainCluster(snapshot: Snapshot): ClusterReport {
+  return reportOf(viewOf(snapshot));
+}
+
+/** The same for a snapshot that was read into a view. */
+export function reportOf(view: ClusterView): ClusterReport {
+  const { snapshot, cluster } = view;
+  const services = [...view.services.values()].map((entry) => serviceReport(entry, view));
+  const pools = snapshot.pools.map((pool) => poolReport(pool, view));
+  const nodes = nodeReports(view);
+  const problems = [
+    ...configurationProblems(view),
+    ...programProblems(view, nodes),
+    ...serviceProblems(view, services),
+    ...sessionProblems(view),
+    ...networkProblems(view),
+    ...nextHopProblems(view),
+    ...poolProblems(view, pools),
+    ...selectorProblems(view),
+    ...classProblems(view),
+    ...annotationProblems(view),
+  ];
+  // Speakers and tests can find the same fault.
+  const unique = [
+    ...new Map(
+      problems
+        .toReversed()
+        .map((problem) => [JSON.stringify([problem.reason, problem.subject]), problem]),
+    ).values(),
+  ].toReversed();
+  const isError = ({ severity }: Problem): boolean => severity === "error";
+  return {
+    at: snapshot.at,
+    namespace: snapshot.namespace,
+    healthy: !unique.some(isError),
+    problems: [...unique.filter(isError), ...unique.filter((problem) => !isError(problem))],
+    services,
+    pools,
+    nodes,
+    sessions: cluster.parts.sessions,
+  };
+}

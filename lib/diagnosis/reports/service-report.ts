@@ -1,0 +1,153 @@
+/** The whole story of one Service. */
+import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
+import type { Condition, Service } from "../../kube/objects.ts";
+import { LEADER_REASONS } from "../../placement/leader-reasons.ts";
+import { addressConflict } from "../checks/network-problems.ts";
+import {
+  type ClusterView,
+  type ServiceEntry,
+  subjectKey,
+  timeOf,
+} from "../cluster/cluster-view.ts";
+import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
+import { splitAdvice, type Explanation } from "../explanation.ts";
+import { explainInterfaces } from "../reachability/blocked-interfaces.ts";
+import type { Proof } from "../reachability/connection-result.ts";
+import { pendingFix } from "../reachability/pending-fix.ts";
+import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+
+export interface ServiceReport {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly addresses: readonly string[];
+  readonly pool?: string;
+  /**
+   * `reachable`: a connection from another node worked. `announced`: a node announces the address,
+   * and nothing proves more. `unreachable`: no node announces the address, or clients fail.
+   * `starting`: the same, but the Service is new and waits for its pods. `pending`: it has no
+   * address.
+   */
+  readonly state: "reachable" | "announced" | "unreachable" | "starting" | "pending";
+  /** Whether a test shows that clients reach it. Absent if they don't. */
+  readonly proof?: Proof;
+  /** The state as a sentence. */
+  readonly summary: string;
+  /** Why it isn't reachable. */
+  readonly problem?: Explanation;
+  /** The node that answers on the local network. */
+  readonly layer2?: Layer2Report;
+  /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
+  readonly bgp: readonly { readonly node: string; readonly peers: readonly string[] }[];
+  /** Recent events of the Service, the oldest first. */
+  readonly history: readonly {
+    readonly at: string;
+    readonly reason: string;
+    readonly message: string;
+  }[];
+}
+
+export interface Layer2Report {
+  readonly node: string;
+  /** RFC 3339, or "" if unknown. */
+  readonly since: string;
+  /** Why this node answers, as a sentence. */
+  readonly why: string;
+  readonly mac: string;
+  /** Empty means all interfaces. */
+  readonly interfaces: readonly string[];
+}
+
+/** New pods need this time to start (milliseconds). */
+const PODS_START_MS = 30_000;
+/** The condition of the controller. */
+const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
+
+export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
+  const { object, facts, leader, routes } = entry;
+  const pool =
+    object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
+    poolOfService(facts, view.cluster)?.name;
+  const events = view.events.get(subjectKey({ ...object.metadata, kind: "Service" })) ?? [];
+  return {
+    service: facts.key,
+    addresses: facts.ingress.flatMap((address) => address ?? []),
+    ...(pool === undefined ? {} : { pool }),
+    ...stateOf(entry, view),
+    ...(leader === undefined ? {} : { layer2: layer2Report(leader) }),
+    bgp: routes.map(({ node, peers }) => ({ node, peers })),
+    history: events.map((event) => ({
+      at: timeOf(event),
+      reason: event.reason,
+      message: event.message,
+    })),
+  };
+}
+
+function stateOf(
+  entry: ServiceEntry,
+  view: ClusterView,
+): Pick<ServiceReport, "state" | "proof" | "summary" | "problem"> {
+  const reachability = reachabilityOf(entry, view.cluster);
+  if (reachability !== undefined && reachability.kind !== "unreachable") {
+    return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };
+  }
+  const explanation =
+    reachability?.reason === "NotAnnouncedYet"
+      ? (explainInterfaces(entry, view) ?? addressConflict(entry, view))
+      : undefined;
+  const { reason, message, nextStep, command } =
+    explanation ?? reachability ?? explainPending(entry.object, view);
+  const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
+  return {
+    state:
+      reachability === undefined
+        ? "pending"
+        : isStarting(reason, entry, view)
+          ? "starting"
+          : "unreachable",
+    summary: message,
+    problem,
+  };
+}
+
+function isStarting(
+  reason: string,
+  {
+    object: {
+      metadata: { creationTimestamp = "" },
+    },
+  }: ServiceEntry,
+  { snapshot: { at } }: ClusterView,
+): boolean {
+  const age = Date.parse(at) - Date.parse(creationTimestamp);
+  return (reason === "NoPods" || reason === "NoReadyEndpoint") && age >= 0 && age < PODS_START_MS;
+}
+
+function explainPending(service: Service, { cluster }: ClusterView): Explanation {
+  const condition = assignmentOf(service.status);
+  if (condition !== undefined) {
+    const { message, nextStep: advice } = splitAdvice(condition.message);
+    const { nextStep, command } = pendingFix(condition.reason, service, cluster);
+    return {
+      reason: condition.reason,
+      message,
+      nextStep: [advice, nextStep].filter((part) => part !== "").join(" "),
+      command,
+    };
+  }
+  return {
+    reason: "NotAssignedYet",
+    message: "Herald hasn't processed this Service yet.",
+    nextStep: "Wait a few seconds. If nothing changes, check the pods of the controller.",
+    command: `kubectl get pods --namespace ${cluster.parts.namespace} --selector app.kubernetes.io/component=controller`,
+  };
+}
+
+/** The controller's condition about the address. */
+export function assignmentOf(status: Service["status"]): Condition | undefined {
+  return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
+}
+
+function layer2Report({ node, since, reason, mac, interfaces }: LeaderStatus): Layer2Report {
+  return { node, since, why: LEADER_REASONS[reason] ?? "", mac, interfaces };
+}
