@@ -95,8 +95,8 @@ export async function complete(words: readonly string[], context: CliContext): P
 
 /** MetalLB's converter has flags with the rules of Go, such as `-source`. */
 function convert(words: readonly string[], context: CliContext): void {
-  const { code, output, complaints } = convertCommand(words, context.readText);
-  context.process.stderr.write(complaints);
+  const { code, output, diagnostics } = convertCommand(words, context.readText);
+  context.process.stderr.write(diagnostics);
   context.process.stdout.write(output);
   context.process.exitCode = code;
 }

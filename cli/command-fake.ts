@@ -53,8 +53,8 @@ export async function herald(
     stderr: { write: (text) => void (written.err += text) },
     env: {},
   };
-  const ask = (question: string): Promise<string | undefined> => {
-    written.err += question;
+  const prompt = (text: string): Promise<string | undefined> => {
+    written.err += text;
     return Promise.resolve(options.answer);
   };
   const kubectl: CliContext["kubectl"] = async (_flags, args) => {
@@ -68,7 +68,7 @@ export async function herald(
     clock,
     connect: () => ({ client, cluster: "test", namespace: "default" }),
     readText: () => options.file ?? "",
-    ask,
+    prompt,
     kubectl,
     saveArchive,
   };

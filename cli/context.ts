@@ -45,7 +45,7 @@ export interface CliContext extends CommandContext {
    */
   readonly saveArchive: (path: string, files: ReadonlyMap<string, string>) => Promise<void>;
   /** Asks the user a question on standard error. Undefined if standard input isn't a terminal. */
-  readonly ask: (question: string) => Promise<string | undefined>;
+  readonly prompt: (text: string) => Promise<string | undefined>;
   /** The live page. Only the bundled program has it. */
   readonly page?: PageFiles | undefined;
 }

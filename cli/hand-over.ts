@@ -19,7 +19,7 @@ import { type CliContext, CliError } from "./context.ts";
  * Usually, the speakers need less than a second. They wait for up to a minute if the address has
  * moved often.
  */
-const PATIENCE_MS = 75_000;
+const TIMEOUT_MS = 75_000;
 const POLL_MS = 200;
 /** Time in which every speaker has received a change of a Service. */
 const SETTLED_MS = 1000;
@@ -42,8 +42,8 @@ export interface HandOverContext {
  *
  * @throws CliError without a terminal
  */
-export async function isConfirmed({ ask }: CliContext, what: string): Promise<boolean> {
-  const answer = await ask(`${what}\nMove? [y/N] `);
+export async function isConfirmed({ prompt }: CliContext, what: string): Promise<boolean> {
+  const answer = await prompt(`${what}\nMove? [y/N] `);
   if (answer === undefined) {
     throw new CliError(
       "Nothing was changed, because there is no terminal for a question. To move without one, add --yes.",
@@ -62,12 +62,12 @@ export async function handOver(
 ): Promise<boolean> {
   // An address moves only when a preference changes. If the node failed after an earlier move, the
   // annotation still names it.
-  if (services.some((key) => view.services.get(key)?.facts.preferredNode === to)) {
+  if (services.some((key) => view.services.get(key)?.info.preferredNode === to)) {
     await prefer(services, from, { client, view });
     await sleep(clock, SETTLED_MS);
   }
   await prefer(services, to, { client, view });
-  const end = clock.now() + PATIENCE_MS;
+  const end = clock.now() + TIMEOUT_MS;
   while (clock.now() < end) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
     if (

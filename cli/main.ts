@@ -11,7 +11,7 @@ import { writeTarFile } from "./bundle/tar-file.ts";
 import { COMPLETE } from "./commands/completion.ts";
 import { type CliContext, CliError, type Connection, type ConnectionFlags } from "./context.ts";
 import type { PageFiles } from "./page/page-server.ts";
-import { ask } from "./prompt.ts";
+import { prompt } from "./prompt.ts";
 
 /** scripts/build.ts defines it. */
 declare const HERALD_PAGE: PageFiles | undefined;
@@ -27,7 +27,7 @@ const context: CliContext = {
   readText,
   kubectl,
   saveArchive,
-  ask,
+  prompt,
   page: typeof HERALD_PAGE === "undefined" ? undefined : HERALD_PAGE,
 };
 const [command, ...rest] = commandLineArguments();

@@ -5,11 +5,11 @@ import { createInterface } from "node:readline/promises";
  * The answer. Undefined if standard input isn't a terminal. The question goes to standard error, so
  * that it isn't part of a result.
  */
-export async function ask(question: string): Promise<string | undefined> {
+export async function prompt(text: string): Promise<string | undefined> {
   if (!process.stdin.isTTY) return undefined;
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    return await terminal.question(question);
+    return await terminal.question(text);
   } finally {
     terminal.close();
   }

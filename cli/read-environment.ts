@@ -1,4 +1,4 @@
-import type { Surroundings } from "../lib/diagnosis/checks/environment-problems.ts";
+import type { Environment } from "../lib/diagnosis/checks/environment-problems.ts";
 /**
  * Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is
  * left out.
@@ -26,18 +26,18 @@ const CONFIGURATION = [
   communities,
 ];
 
-export interface SurroundingsRead {
-  readonly surroundings: Surroundings;
+export interface EnvironmentRead {
+  readonly environment: Environment;
   readonly checked: readonly string[];
   /** What the user isn't allowed to read. */
   readonly forbidden: readonly string[];
 }
 
 /** @throws KubeError */
-export async function readSurroundings(
+export async function readEnvironment(
   client: KubeClient,
   options: Pick<Snapshot, "namespace" | "nodes" | "pools">,
-): Promise<SurroundingsRead> {
+): Promise<EnvironmentRead> {
   const checked: string[] = [];
   const forbidden: string[] = [];
   const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {
@@ -67,7 +67,7 @@ export async function readSurroundings(
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
   ]);
   return {
-    surroundings: {
+    environment: {
       misplaced: misplaced.flat(),
       kubeProxy: proxy?.data?.["config.conf"],
       metalLb: metalLb?.metadata,

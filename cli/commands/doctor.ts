@@ -3,14 +3,14 @@
  * checks what `status` can't see.
  */
 import { buildCommand } from "@stricli/core";
-import { surroundingProblems } from "../../lib/diagnosis/checks/environment-problems.ts";
+import { environmentProblems } from "../../lib/diagnosis/checks/environment-problems.ts";
 import type { Problem } from "../../lib/diagnosis/problem.ts";
 import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { describeProblem, print } from "../layout.ts";
-import { readSurroundings } from "../read-environment.ts";
+import { readEnvironment } from "../read-environment.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 
 interface Diagnosis {
@@ -23,7 +23,7 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
   async func({ output, heraldNamespace, ...connection }) {
     const { client } = this.connect(connection);
     const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    const { surroundings, checked, forbidden } = await readSurroundings(client, snapshot);
+    const { environment, checked, forbidden } = await readEnvironment(client, snapshot);
     const report = explainCluster(snapshot);
     const { services, pools, nodes, sessions } = report;
     const counts = [
@@ -37,7 +37,7 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
         ? ""
         : ` You don't have the right to read ${listOf(forbidden)}, so this wasn't checked.`;
     const diagnosis: Diagnosis = {
-      findings: [...surroundingProblems(surroundings, report), ...report.problems],
+      findings: [...environmentProblems(environment, report), ...report.problems],
       checked: `Checked ${listOf([...counts, "Herald's configuration and pods", ...checked], Infinity)}.${skipped}`,
     };
     print(this, output, { data: diagnosis, text: () => describe(diagnosis) });

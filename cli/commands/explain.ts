@@ -37,7 +37,7 @@ export const explainCommand = buildCommand<ExplainFlags, [wanted: string], CliCo
       .filter(({ service, addresses }) => service === key || addresses.includes(wanted))
       .map((each): Story => {
         const backup = backupOf(each.service, view);
-        const sample = view.services.get(each.service)?.facts.sample;
+        const sample = view.services.get(each.service)?.info.sample;
         return {
           ...each,
           ...(backup === undefined ? {} : { backup }),

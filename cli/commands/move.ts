@@ -85,6 +85,6 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
 
 /** "namespace/name" of the Service with this name or address. */
 function keyOf({ services }: ClusterView, wanted: string, namespace: string): string {
-  const withAddress = [...services.values()].find(({ facts }) => facts.ingress.includes(wanted));
-  return withAddress?.facts.key ?? serviceKey(wanted, namespace);
+  const withAddress = [...services.values()].find(({ info }) => info.ingress.includes(wanted));
+  return withAddress?.info.key ?? serviceKey(wanted, namespace);
 }

@@ -16,7 +16,7 @@ import { readSnapshot } from "../read-snapshot.ts";
 
 const OUTPUTS = ["table", "wide", "json", "yaml"] as const;
 /** Time between two looks with --watch (milliseconds). */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 interface ServicesFlags extends Omit<ClusterFlags, "output"> {
   readonly output: (typeof OUTPUTS)[number];
@@ -55,7 +55,7 @@ export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
     const live = new LiveSnapshot({ client, clock: this.clock, namespace: snapshot.namespace });
     await live.start();
     const shown = new Map(first.map((service) => [service.service, cells(service, flags).join()]));
-    for (let version = -1; ; await sleep(this.clock, LOOK_MS)) {
+    for (let version = -1; ; await sleep(this.clock, POLL_MS)) {
       if (live.version === version) continue;
       ({ version } = live);
       const changed = found(explainCluster(live.read())).filter(

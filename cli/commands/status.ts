@@ -13,8 +13,8 @@ import { readSnapshot } from "../read-snapshot.ts";
 const MAX_SHOWN = 20;
 
 /** Longest wait for a cluster that works, and the time between two looks (milliseconds). */
-const PATIENCE_MS = 300_000;
-const LOOK_MS = 2_000;
+const TIMEOUT_MS = 300_000;
+const POLL_MS = 2_000;
 
 interface StatusFlags extends ClusterFlags {
   readonly wait: boolean;
@@ -25,7 +25,7 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
     const { client } = this.connect(connection);
     const read = async (): Promise<ClusterReport> =>
       explainCluster(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }));
-    const end = this.clock.now() + (wait ? PATIENCE_MS : 0);
+    const end = this.clock.now() + (wait ? TIMEOUT_MS : 0);
     // MetalLB's definition of ServiceL2Status has no field for the MAC address, and none for a
     // test.
     const isDone = ({ healthy, services }: ClusterReport): boolean =>
@@ -37,7 +37,7 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
         ));
     let report = await read();
     while (!isDone(report) && this.clock.now() < end) {
-      await sleep(this.clock, LOOK_MS);
+      await sleep(this.clock, POLL_MS);
       report = await read();
     }
     print(this, output, { data: report, text: () => describeReport(report) });

@@ -27,7 +27,7 @@ import { serviceArgument, serviceKey } from "../service-argument.ts";
  * Service that doesn't answer. Together, the speakers test 20 Services per second, so each one
  * pauses longer in a larger cluster.
  */
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 const PER_SPEAKER_MS = 100;
 const POLL_MS = 300;
 
@@ -88,15 +88,15 @@ async function testServices(
 ): Promise<TestReport & { readonly exitCode: number }> {
   const view = viewOf(await readSnapshot(options));
   const entries = [...view.services.values()].filter(
-    ({ facts }) =>
-      wanted === undefined || facts.key === wanted.key || facts.ingress.includes(wanted.address),
+    ({ info }) =>
+      wanted === undefined || info.key === wanted.key || info.ingress.includes(wanted.address),
   );
   if (wanted !== undefined && entries.length === 0) {
     throw new CliError(explainUnmanagedService(wanted.key, view));
   }
   await testAgain(entries, view, options);
   const report = reportOf(viewOf(await readSnapshot(options)));
-  const keys = new Set(entries.map(({ facts }) => facts.key));
+  const keys = new Set(entries.map(({ info }) => info.key));
   const services = report.services.filter(({ service }) => keys.has(service));
   const problems = report.problems.filter(
     ({ severity, subject }) =>
@@ -133,7 +133,7 @@ async function testAgain(
         : reachabilityOf({ ...entry, leader: { ...entry.leader, test: undefined } }, cluster);
     return state?.kind === "announced" && state.proof === "untested";
   };
-  const services = new Set(entries.filter(isTestable).map(({ facts }) => facts.key));
+  const services = new Set(entries.filter(isTestable).map(({ info }) => info.key));
   const tested = l2Statuses.filter((object) => services.has(leaderStatus(object).service));
   for (const {
     metadata: { name },
@@ -145,8 +145,8 @@ async function testAgain(
       { subresource: "status" },
     );
   }
-  const patienceMs = PATIENCE_MS + cluster.parts.speakers.ready.size * PER_SPEAKER_MS;
-  let end = clock.now() + patienceMs;
+  const timeoutMs = TIMEOUT_MS + cluster.parts.speakers.ready.size * PER_SPEAKER_MS;
+  let end = clock.now() + timeoutMs;
   for (let left = tested.length, fewest = left; left > 0 && clock.now() < end;) {
     await sleep(clock, POLL_MS);
     const { items } = await client.list(serviceL2Statuses, { namespace });
@@ -155,7 +155,7 @@ async function testAgain(
       .filter(({ service, test }) => test === undefined && services.has(service)).length;
     if (left >= fewest) continue;
     fewest = left;
-    end = clock.now() + patienceMs;
+    end = clock.now() + timeoutMs;
   }
 }
 

@@ -7,7 +7,7 @@ import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import {
   type AddressReport,
   type HostAnswer,
-  planInquiry,
+  planProbe,
   readAnswers,
 } from "../../lib/diagnosis/reachability/who-has.ts";
 import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
@@ -26,31 +26,31 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     const view = viewOf(
       await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
     );
-    const inquiry = planInquiry(view, address);
-    if (inquiry === undefined) {
+    const probe = planProbe(view, address);
+    if (probe === undefined) {
       throw new CliError(
         "No speaker is ready, so none can ask the local network. Run 'kubectl herald status' for the reason.",
       );
     }
-    const { asker, nodes } = inquiry;
+    const { prober, nodes } = probe;
     const answers = await this.kubectl(flags, [
       "exec",
       "--namespace",
       view.snapshot.namespace,
-      asker.pod,
+      prober.pod,
       "--container",
       "speaker",
       "--",
       ...PROGRAM,
-      inquiry.address,
+      probe.address,
       ...nodes.keys(),
     ]).catch((error: unknown) => {
       throw new CliError(
-        `The speaker on ${asker.node} couldn't ask the local network: ${error instanceof Error ? error.message : String(error)}\nCheck that you have the right to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
+        `The speaker on ${prober.node} couldn't ask the local network: ${error instanceof Error ? error.message : String(error)}\nCheck that you have the right to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
       );
     });
     // The program prints a list of this type.
-    const report = readAnswers(inquiry, JSON.parse(answers) as HostAnswer[], view);
+    const report = readAnswers(probe, JSON.parse(answers) as HostAnswer[], view);
     print(this, output, { data: report, text: () => describe(report) });
     if (report.isRight !== true) {
       this.process.exitCode = report.isRight === undefined ? COULD_NOT_FIND_OUT : PROBLEMS_FOUND;

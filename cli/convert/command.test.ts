@@ -23,7 +23,7 @@ describe("kubectl herald convert", () => {
     const result = convertCommand(["--source", file], (path) =>
       readFileSync(join(GOLDEN, path), "utf8"),
     );
-    expect(result.code, result.complaints).toBe(0);
+    expect(result.code, result.diagnostics).toBe(0);
     expect(result.output).toBe(
       readFileSync(join(GOLDEN, file.replace(EXTENSION, ".resources.yaml")), "utf8"),
     );
@@ -36,7 +36,7 @@ describe("kubectl herald convert", () => {
       return "address-pools: [{name: a, protocol: layer2, addresses: [10.0.0.0/24]}]";
     });
     assert.deepEqual(read, ["-"]);
-    expect(result).toMatchObject({ code: 0, complaints: "" });
+    expect(result).toMatchObject({ code: 0, diagnostics: "" });
     expect(result.output).toContain("namespace: lb");
   });
 
@@ -52,7 +52,7 @@ describe("kubectl herald convert", () => {
     expect(result).toMatchObject({
       code: 1,
       output: "",
-      complaints: expect.stringContaining(message),
+      diagnostics: expect.stringContaining(message),
     });
   });
 
@@ -112,7 +112,7 @@ describe("kubectl herald convert", () => {
     );
     expect(convertCommand(["-only-data", "-stdout"], read)).toMatchObject({
       code: 0,
-      complaints: "",
+      diagnostics: "",
     });
   });
 

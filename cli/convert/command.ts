@@ -38,7 +38,7 @@ export interface CommandResult {
   readonly code: number;
   readonly output: string;
   /** Text for standard error: warnings, or the reason why there is no output. */
-  readonly complaints: string;
+  readonly diagnostics: string;
 }
 
 /** Runs the command; `read` gives the text of a file and may throw. Never throws. */
@@ -47,9 +47,9 @@ export function convertCommand(
   read: (path: string) => string,
 ): CommandResult {
   const parsed = parseFlags(flags, argv, {});
-  if (parsed.kind === "help") return { code: 0, output: HELP + parsed.text, complaints: "" };
+  if (parsed.kind === "help") return { code: 0, output: HELP + parsed.text, diagnostics: "" };
   if (parsed.kind === "version") {
-    return { code: 0, output: `kubectl herald ${heraldVersion}\n`, complaints: "" };
+    return { code: 0, output: `kubectl herald ${heraldVersion}\n`, diagnostics: "" };
   }
   if (parsed.kind === "error") return refusal([parsed.message]);
   const { source, namespace } = parsed.values;
@@ -71,10 +71,10 @@ export function convertCommand(
   return {
     code: 0,
     output: header + documents.join(""),
-    complaints: result.warnings.map((warning) => `warning: ${warning}\n`).join(""),
+    diagnostics: result.warnings.map((warning) => `warning: ${warning}\n`).join(""),
   };
 }
 
 function refusal(errors: readonly string[]): CommandResult {
-  return { code: 1, output: "", complaints: errors.map((error) => `error: ${error}\n`).join("") };
+  return { code: 1, output: "", diagnostics: errors.map((error) => `error: ${error}\n`).join("") };
 }

@@ -119,7 +119,7 @@ class Converter {
     }
     const errors = [
       ...this.#errors.list.map(({ path, message }) => `${path}: ${message}`),
-      ...(this.#errors.list.length === 0 ? this.#judge() : []),
+      ...(this.#errors.list.length === 0 ? this.#validate() : []),
     ];
     if (errors.length > 0) return { kind: "refused", errors };
     const resources = [
@@ -134,7 +134,7 @@ class Converter {
   }
 
   /** Checks the result as Herald will. */
-  #judge(): string[] {
+  #validate(): string[] {
     const layer2 = parseConfig({ pools: this.#pools, l2Advertisements: this.#l2Advertisements });
     const bgp = parseBgp(
       {

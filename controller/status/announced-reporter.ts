@@ -45,7 +45,7 @@ import { isNextHop } from "../../lib/placement/next-hops.ts";
  * `lib/diagnosis/`, and so from the rules of the speakers. This is less urgent than addresses, so
  * it waits for them.
  */
-import { isNotReady, nodeFacts, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -138,7 +138,7 @@ export class AnnouncedReporter {
     this.#nodes = new Informer({
       ...common,
       type: nodes,
-      onChange: onChangeOf((node) => [nodeFacts(node), isNotReady(node)]),
+      onChange: onChangeOf((node) => [nodeInfo(node), isNotReady(node)]),
     });
     this.#pods = new Informer({
       ...own,
@@ -311,7 +311,7 @@ export class AnnouncedReporter {
       { pools, l2Advertisements: this.#l2Advertisements.list() },
       this.#config,
     ).config;
-    const facts = all.map(nodeFacts);
+    const facts = all.map(nodeInfo);
     this.#bgp = parseBgp(
       { advertisements: this.#bgpAdvertisements.list(), pools },
       facts.map(({ labels }) => labels),

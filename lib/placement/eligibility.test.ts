@@ -10,7 +10,7 @@ import {
   type EligibilityOptions,
   type EndpointInfo,
   EXCLUDE_LABEL,
-  type NodeFacts,
+  type NodeInfo,
   type ServiceInfo,
   servingOf,
 } from "./eligibility.ts";
@@ -65,18 +65,18 @@ function service(overrides: Partial<ServiceInfo> = {}): ServiceInfo {
   };
 }
 
-function node(name: string, overrides: Partial<NodeFacts> = {}): NodeFacts {
+function node(name: string, overrides: Partial<NodeInfo> = {}): NodeInfo {
   return { name, labels: {}, networkUnavailable: false, ...overrides };
 }
 
 const threeNodes = [node("node1"), node("node2"), node("node3")];
 const ready: EndpointInfo[] = [{ nodeName: "node2", ready: true }];
 
-function judge(parts: {
+function evaluate(parts: {
   service?: ServiceInfo;
   endpoints?: EndpointInfo[];
   config?: Config;
-  nodes?: NodeFacts[];
+  nodes?: NodeInfo[];
   options?: Partial<EligibilityOptions>;
 }): Eligibility {
   const coverage = new Coverage(
@@ -100,8 +100,8 @@ it("a pool with an error doesn't take the address from those that had it before,
   };
   const { config: read } = parseConfig(resources);
   expect([
-    judge({ config: read, service: service({ pool: "pool" }) }).kind,
-    judge({ config: read }).kind,
+    evaluate({ config: read, service: service({ pool: "pool" }) }).kind,
+    evaluate({ config: read }).kind,
   ]).toEqual(["announce", "withdraw"]);
 });
 
@@ -150,13 +150,15 @@ describe("a Service stays announced while its pool", () => {
         },
         running,
       ).config;
-      expect(judge({ config: running, service: service({ pool: "old" }) }).kind).toBe("announce");
+      expect(evaluate({ config: running, service: service({ pool: "old" }) }).kind).toBe(
+        "announce",
+      );
     }
   });
 });
 
 describe("why a Service is not announced", () => {
-  const cases: [title: string, parts: Parameters<typeof judge>[0], reason: string][] = [
+  const cases: [title: string, parts: Parameters<typeof evaluate>[0], reason: string][] = [
     [
       "another class",
       { service: service({ loadBalancerClass: "example.com/lb" }) },
@@ -250,13 +252,13 @@ describe("why a Service is not announced", () => {
     ],
   ];
   it.each(cases)("%s", (_title, parts, reason) => {
-    expect(judge(parts)).toEqual({ kind: "withdraw", reason });
+    expect(evaluate(parts)).toEqual({ kind: "withdraw", reason });
   });
 });
 
 describe("who may announce", () => {
   it("is every node, sorted by name, when nothing restricts it", () => {
-    expect(judge({ nodes: [node("node3"), node("node1"), node("node2")] })).toEqual({
+    expect(evaluate({ nodes: [node("node3"), node("node1"), node("node2")] })).toEqual({
       kind: "announce",
       addresses: ["172.20.255.200"],
       candidates: [
@@ -268,7 +270,7 @@ describe("who may announce", () => {
     });
   });
 
-  const cases: [title: string, parts: Parameters<typeof judge>[0], candidates: string[]][] = [
+  const cases: [title: string, parts: Parameters<typeof evaluate>[0], candidates: string[]][] = [
     [
       "an endpoint without conditions counts as ready",
       { endpoints: [{ nodeName: "node1" }] },
@@ -368,13 +370,13 @@ describe("who may announce", () => {
     ],
   ];
   it.each(cases)("%s", (_title, parts, candidates) => {
-    expect(names(judge(parts))).toEqual(candidates);
+    expect(names(evaluate(parts))).toEqual(candidates);
   });
 
   it("adds up the weights of all advertisements that cover a node", () => {
     const ssd = { weight: 40, preference: label("disk", "ssd") };
     const rackA = { weight: 2, preference: label("rack", "a") };
-    const eligibility = judge({
+    const eligibility = evaluate({
       config: config(
         advertisement({ name: "a", preferredNodes: [ssd, rackA] }),
         advertisement({ name: "b", preferredNodes: [ssd], nodeSelectors: [label("rack", "a")] }),
@@ -400,7 +402,11 @@ describe("who may announce", () => {
     );
     const nodes = [node("node1", { labels: { rack: "a" } }), node("node2")];
     const order = (preferredNode: string): string[] | undefined => {
-      const eligibility = judge({ config: preferring, nodes, service: service({ preferredNode }) });
+      const eligibility = evaluate({
+        config: preferring,
+        nodes,
+        service: service({ preferredNode }),
+      });
       return eligibility.kind === "announce"
         ? eligibility.candidates
             .toSorted((a, b) => b.score - a.score)
@@ -412,7 +418,7 @@ describe("who may announce", () => {
   });
 
   it("puts the IPv4 address first, whatever the order of the status, and drops doubles", () => {
-    const eligibility = judge({
+    const eligibility = evaluate({
       service: service({ ingress: ["fd00:20::0:1", "172.20.255.201", "fd00:20::1"] }),
     });
     expect(eligibility).toMatchObject({ addresses: ["172.20.255.201", "fd00:20::1"] });
@@ -459,14 +465,14 @@ describe("interfaces", () => {
     ],
   ];
   it.each(cases)("%s", (_title, ads, interfaces) => {
-    expect(judge({ config: config(...ads), nodes })).toMatchObject({
+    expect(evaluate({ config: config(...ads), nodes })).toMatchObject({
       kind: "announce",
       interfaces,
     });
   });
 
   it("are none on a node that no advertisement covers, which still knows the candidates", () => {
-    const eligibility = judge({
+    const eligibility = evaluate({
       config: config(advertisement({ nodeSelectors: rackA })),
       nodes,
       options: { node: "node2" },
@@ -540,8 +546,8 @@ describe("determinism", () => {
         arbitraryEndpoints,
         arbitraryService,
         (nodes, ads, endpoints, subject) => {
-          const forward = judge({ nodes, config: config(...ads), endpoints, service: subject });
-          const backward = judge({
+          const forward = evaluate({ nodes, config: config(...ads), endpoints, service: subject });
+          const backward = evaluate({
             nodes: nodes.toReversed(),
             config: config(...ads.toReversed()),
             endpoints: endpoints.toReversed(),
@@ -562,7 +568,7 @@ describe("determinism", () => {
         arbitraryService,
         (nodes, ads, endpoints, subject) => {
           const views = ["node1", "node2", "elsewhere"].map((name) => {
-            const eligibility = judge({
+            const eligibility = evaluate({
               nodes,
               config: config(...ads),
               endpoints,

@@ -1,4 +1,4 @@
-/** Reads the few facts of Kubernetes objects that decide which node announces a Service. */
+/** Reads the few fields of Kubernetes objects that decide which node announces a Service. */
 import { formerPool, PREFERRED_NODE, readServiceAnnotations } from "../config/annotations.ts";
 import {
   type EndpointSlice,
@@ -7,7 +7,7 @@ import {
   type Service,
   SERVICE_NAME_LABEL,
 } from "../kube/objects.ts";
-import type { ClientSample, EndpointInfo, NodeFacts, ServiceInfo } from "./eligibility.ts";
+import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligibility.ts";
 
 /** The used data of a Service. */
 export function serviceInfo(service: Service): ServiceInfo {
@@ -43,7 +43,7 @@ function sampleOf({
 }
 
 /** The used data of a Node. */
-export function nodeFacts(node: Node): NodeFacts {
+export function nodeInfo(node: Node): NodeInfo {
   return {
     name: node.metadata.name,
     labels: node.metadata.labels ?? {},

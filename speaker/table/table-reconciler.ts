@@ -13,7 +13,7 @@ import {
   type Eligibility,
   eligibilityOf,
   type EligibilityOptions,
-  type NodeFacts,
+  type NodeInfo,
   parseIngress,
   poolOf,
   type Serving,
@@ -24,7 +24,7 @@ import { isNextHop, nextHopsOf } from "../../lib/placement/next-hops.ts";
 import {
   endpointInfo,
   isNotReady,
-  nodeFacts,
+  nodeInfo,
   serviceInfo,
   serviceKeyOfSlice,
 } from "../../lib/placement/object-info.ts";
@@ -56,7 +56,7 @@ export interface TableReconcilerOptions {
 /** Turns changes of the cluster into changes of the table. Sends nothing before `start`. */
 export class TableReconciler {
   readonly #options: TableReconcilerOptions;
-  readonly #nodes = new Map<string, NodeFacts>();
+  readonly #nodes = new Map<string, NodeInfo>();
   readonly #notReady = new Set<string>();
   #frozen: ReadonlySet<string> = new Set();
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
@@ -129,7 +129,7 @@ export class TableReconciler {
       if (this.#nodes.delete(name)) this.#invalidateAll();
       return;
     }
-    const facts = nodeFacts(change.object);
+    const facts = nodeInfo(change.object);
     const before = this.#nodes.get(name);
     this.#nodes.set(name, facts);
     if (

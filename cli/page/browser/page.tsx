@@ -126,15 +126,15 @@ function toneOf(problems: readonly Problem[]): "good" | "warning" | "error" {
 }
 
 /** Shows the state also while the user looks at another tab. */
-function showInTab(title: string, tone: keyof typeof ICON_COLOURS): void {
+function showInTab(title: string, tone: keyof typeof ICON_COLORS): void {
   document.title = title;
-  const icon = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="${ICON_COLOURS[tone]}"/></svg>`;
+  const icon = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="${ICON_COLORS[tone]}"/></svg>`;
   document
     .querySelector("link[rel=icon]")
     ?.setAttribute("href", `data:image/svg+xml,${encodeURIComponent(icon)}`);
 }
 
-const ICON_COLOURS = { good: "#3fb950", warning: "#d29922", error: "#f85149" } as const;
+const ICON_COLORS = { good: "#3fb950", warning: "#d29922", error: "#f85149" } as const;
 
 function Section({
   title,
@@ -304,7 +304,7 @@ const STATES: Readonly<Record<string, string>> = {
 function ServiceItem({ service, problems }: Row): JSX.Element {
   const { service: key, addresses, state, summary, pool, layer2, bgp, history } = service;
   const [namespace, name] = key.split("/");
-  const facts: readonly (readonly [string, string])[] = [
+  const details: readonly (readonly [string, string])[] = [
     ["Pool", pool ?? ""],
     ["Leader", layer2 === undefined ? "" : `${layer2.node}. ${layer2.why}`],
     ["BGP", bgp.map(({ node, peers }) => `${node} to ${listOf(peers)}`).join(", ")],
@@ -326,7 +326,7 @@ function ServiceItem({ service, problems }: Row): JSX.Element {
           problems.map((problem) => <Explained key={problem.reason} problem={problem} />)
         )}
         <dl>
-          {facts.flatMap(([term, value]) =>
+          {details.flatMap(([term, value]) =>
             value === "" ? (
               []
             ) : (

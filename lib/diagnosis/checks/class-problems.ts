@@ -17,9 +17,9 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
         metadata: { namespace = "", name },
         spec: { loadBalancerIP = "" },
       } = service;
-      const facts = serviceInfo(service);
-      const isSilent = wasServed(facts, cluster);
-      if (!isSilent && facts.ingress.length > 0) return [];
+      const info = serviceInfo(service);
+      const isSilent = wasServed(info, cluster);
+      if (!isSilent && info.ingress.length > 0) return [];
       // Kubernetes allows a change of the class only together with the type. The type NodePort
       // keeps the ports.
       const patch = (spec: object, metadata?: object): string =>
@@ -30,12 +30,12 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
           ? undefined
           : {
               annotations: {
-                [`${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}`]: facts.ingress.join(","),
+                [`${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}`]: info.ingress.join(","),
               },
             };
       return [
         {
-          ...explainClass(facts, cluster),
+          ...explainClass(info, cluster),
           severity: isSilent ? "error" : "warning",
           subject: { kind: "Service", namespace, name },
           nextStep: "If Herald should handle this Service, change its class with this command.",

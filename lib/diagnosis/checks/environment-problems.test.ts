@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { resource, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../reports/cluster-report.ts";
-import { surroundingProblems, type Surroundings } from "./environment-problems.ts";
+import { environmentProblems, type Environment } from "./environment-problems.ts";
 
-const NOTHING: Surroundings = {
+const NOTHING: Environment = {
   misplaced: [],
   kubeProxy: undefined,
   metalLb: undefined,
@@ -13,7 +13,7 @@ const NOTHING: Surroundings = {
 const IPVS = 'kind: KubeProxyConfiguration\nipvs:\n  strictARP: false\nmode: "ipvs"\n';
 const elsewhere = { ...resource("other", {}), metadata: { name: "other", namespace: "default" } };
 
-it.each<[string, Partial<Surroundings>, string[]]>([
+it.each<[string, Partial<Environment>, string[]]>([
   ["nothing", {}, []],
   [
     "kube-proxy in IPVS mode without strict ARP",
@@ -53,7 +53,7 @@ it.each<[string, Partial<Surroundings>, string[]]>([
     ["PoolInClusterNetwork IPAddressPool metallb-system/pool"],
   ],
 ])("finds %s", (_name, found, expected) => {
-  const problems = surroundingProblems({ ...NOTHING, ...found }, explainCluster(snapshotWith()));
+  const problems = environmentProblems({ ...NOTHING, ...found }, explainCluster(snapshotWith()));
   expect(
     problems.map(
       ({ reason, subject: { kind, namespace, name } }) => `${reason} ${kind} ${namespace}/${name}`,
@@ -63,7 +63,7 @@ it.each<[string, Partial<Surroundings>, string[]]>([
 
 it("ignores the mode of kube-proxy when Herald announces only over BGP", () => {
   expect(
-    surroundingProblems(
+    environmentProblems(
       { ...NOTHING, kubeProxy: IPVS },
       explainCluster(snapshotWith({ l2Advertisements: [] })),
     ),

@@ -8,7 +8,7 @@ import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterReport } from "../reports/cluster-report.ts";
 
-export interface Surroundings {
+export interface Environment {
   /** Herald's resources in other namespaces. */
   readonly misplaced: readonly { readonly kind: string; readonly object: KubeObject }[];
   /** The configuration file of kube-proxy, if it's in the ConfigMap of kubeadm. */
@@ -19,8 +19,8 @@ export interface Surroundings {
   readonly networks: ClusterNetworks;
 }
 
-export function surroundingProblems(
-  { misplaced, kubeProxy = "", metalLb, pools: resources, networks }: Surroundings,
+export function environmentProblems(
+  { misplaced, kubeProxy = "", metalLb, pools: resources, networks }: Environment,
   { namespace, pools }: ClusterReport,
 ): Problem[] {
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
@@ -50,7 +50,7 @@ const WITHOUT_STRICT_ARP: Problem = {
   command: `kubectl get configmap ${PROXY} --output yaml | sed 's/strictARP: false/strictARP: true/' | kubectl replace --filename - && kubectl rollout restart daemonset ${PROXY}`,
 };
 
-function metalLbRuns({ name, namespace = "" }: NonNullable<Surroundings["metalLb"]>): Problem {
+function metalLbRuns({ name, namespace = "" }: NonNullable<Environment["metalLb"]>): Problem {
   return {
     severity: "error",
     subject: { kind: "Pod", namespace, name },

@@ -36,28 +36,31 @@ export function networkProblems(view: ClusterView): Problem[] {
         creationTimestamp,
       ),
   );
-  return [...unreachable, ...[...view.services.values()].flatMap((entry) => contests(view, entry))];
+  return [
+    ...unreachable,
+    ...[...view.services.values()].flatMap((entry) => conflictsOf(view, entry)),
+  ];
 }
 
 /** Another machine had the address of the Service first, so no node announces it. */
 export function addressConflict(entry: ServiceEntry, view: ClusterView): Problem | undefined {
-  return contests(view, entry).find(({ reason }) => reason === "AddressConflict");
+  return conflictsOf(view, entry).find(({ reason }) => reason === "AddressConflict");
 }
 
 /** Other programs or machines that use the address of the Service. */
-function contests(
+function conflictsOf(
   view: ClusterView,
   {
     object: {
       metadata: { namespace = "", name },
     },
-    facts,
+    info,
   }: ServiceEntry,
 ): Problem[] {
   const subject = { kind: "Service", namespace, name };
-  const pool = poolOfService(facts, view.cluster)?.name;
+  const pool = poolOfService(info, view.cluster)?.name;
   const conflicts = recent(view, subject, [ADDRESS_CONFLICT])
-    .filter(({ message }) => facts.ingress.includes(readConflict(message)?.address))
+    .filter(({ message }) => info.ingress.includes(readConflict(message)?.address))
     .map((problem) =>
       pool === undefined
         ? problem

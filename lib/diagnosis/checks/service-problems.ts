@@ -19,7 +19,7 @@ export function serviceProblems(
       }
       // With the policy Local, pods see the addresses of clients, so a NetworkPolicy can allow
       // clients but not nodes.
-      if (proof === "silent" && services.get(service)?.facts.localTraffic !== true) {
+      if (proof === "silent" && services.get(service)?.info.localTraffic !== true) {
         return [
           {
             severity: "warning",

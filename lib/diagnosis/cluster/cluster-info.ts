@@ -1,7 +1,7 @@
 /** What the answer for every Service depends on, apart from the Service itself. */
 import type { Config } from "../../config/config.ts";
 import type { BgpConfig } from "../../config/parse-bgp.ts";
-import { Coverage, type NodeFacts } from "../../placement/eligibility.ts";
+import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
 import type { NextHop } from "../reachability/next-hops.ts";
 import type { Speakers } from "./speaker-settings.ts";
 import type { SessionStatus } from "./speaker-statuses.ts";
@@ -9,7 +9,7 @@ import type { SessionStatus } from "./speaker-statuses.ts";
 export interface ClusterParts {
   /** Herald's own namespace. */
   readonly namespace: string;
-  readonly nodes: readonly NodeFacts[];
+  readonly nodes: readonly NodeInfo[];
   /** Names of the nodes that Kubernetes reports as not ready. */
   readonly notReady: ReadonlySet<string>;
   /** Without the resources that have errors. */

@@ -7,7 +7,7 @@ import type { CoreEvent, KubeObject, Service } from "../../kube/objects.ts";
 import { AddressTable, type TableChange } from "../../placement/address-table.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
-import { isNotReady, nodeFacts, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/reachability.ts";
 import { ClusterInfo } from "./cluster-info.ts";
@@ -47,7 +47,7 @@ export interface ClusterView {
 }
 
 export function viewOf(snapshot: Snapshot): ClusterView {
-  const nodes = snapshot.nodes.map(nodeFacts);
+  const nodes = snapshot.nodes.map(nodeInfo);
   const notReady = new Set(snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name));
   const speakers = speakersOf(snapshot.pods);
   const config = parseConfig({
@@ -70,7 +70,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     snapshot.l2Statuses
       .map(leaderStatus)
       .sort((a, b) => compareText(a.since, b.since))
-      .map((fact) => [fact.service, fact]),
+      .map((status) => [status.service, status]),
   );
   const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
@@ -152,8 +152,8 @@ function tableOf(
   const table = new AddressTable();
   table.apply([
     ...nextHopsOf(coverage.config, coverage),
-    ...[...services].map(([key, { facts, serving }]): TableChange => {
-      const eligibility = eligibilityOf(facts, serving, coverage);
+    ...[...services].map(([key, { info, serving }]): TableChange => {
+      const eligibility = eligibilityOf(info, serving, coverage);
       return [key, eligibility.kind === "announce" ? eligibility : undefined];
     }),
   ]);
@@ -161,11 +161,11 @@ function tableOf(
 }
 
 function leadersOf(
-  facts: ReadonlyMap<string, LeaderStatus>,
+  statuses: ReadonlyMap<string, LeaderStatus>,
   table: AddressTable,
 ): ReadonlyMap<string, string> {
   const leaders = new Map<string, string>();
-  for (const [key, { node }] of facts) {
+  for (const [key, { node }] of statuses) {
     const group = table.row(table.addressesOf(key)[0] ?? "")?.group;
     if (group !== undefined) leaders.set(group, node);
   }

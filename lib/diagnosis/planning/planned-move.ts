@@ -2,7 +2,7 @@
  * Whether an address can move to a node that you choose, and what moves with it. The speakers
  * decide with the same table.
  */
-import { advertisementsFor, type NodeFacts } from "../../placement/eligibility.ts";
+import { advertisementsFor, type NodeInfo } from "../../placement/eligibility.ts";
 import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
 import { describeObstacles } from "../reachability/node-obstacles.ts";
 import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
@@ -33,7 +33,7 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   }
   const row = table.row(table.addressesOf(key)[0] ?? "");
   if (entry.leader === undefined || row === undefined) {
-    return refused(explainStillness(entry, view));
+    return refused(whyNothingMoves(entry, view));
   }
   const from = entry.leader.node;
   if (from === to) {
@@ -61,12 +61,12 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
 }
 
 /** Why there is nothing to move. */
-function explainStillness(entry: ServiceEntry, { cluster }: ClusterView): string {
+function whyNothingMoves(entry: ServiceEntry, { cluster }: ClusterView): string {
   const state = reachabilityOf(
     entry.leader === undefined ? entry : { ...entry, leader: undefined, routes: [] },
     cluster,
   );
-  if (state === undefined) return `${entry.facts.key} has no address yet.`;
+  if (state === undefined) return `${entry.info.key} has no address yet.`;
   return state.kind !== "unreachable"
     ? `${state.message} No single node answers on the local network, so there is nothing to move.`
     : `${state.message} ${state.nextStep}`;
@@ -74,21 +74,21 @@ function explainStillness(entry: ServiceEntry, { cluster }: ClusterView): string
 
 /** The obstacle can concern another Service that has the same address. */
 function obstaclesOf(
-  node: NodeFacts,
+  node: NodeInfo,
   together: readonly string[],
   { services, cluster }: ClusterView,
 ): string {
   const texts = together.flatMap((key) => {
     const entry = services.get(key);
-    const pool = entry === undefined ? undefined : poolOfService(entry.facts, cluster);
+    const pool = entry === undefined ? undefined : poolOfService(entry.info, cluster);
     if (entry === undefined || pool === undefined) return [];
     const {
       config,
       speakers: { settings },
     } = cluster.parts;
-    const advertisements = advertisementsFor(entry.facts, pool, config.l2Advertisements);
+    const advertisements = advertisementsFor(entry.info, pool, config.l2Advertisements);
     const text = describeObstacles([node], {
-      service: entry.facts,
+      service: entry.info,
       serving: entry.serving,
       advertisements,
       settings,

@@ -65,11 +65,11 @@ function planMoves(
     const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
     if (
       !ready.has(leader) ||
-      together.some((key) => services.get(key)?.facts.preferredNode !== undefined)
+      together.some((key) => services.get(key)?.info.preferredNode !== undefined)
     ) {
       continue;
     }
-    const others = rivalsOf(leader, rows[0]?.candidates ?? []).filter(
+    const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter(
       (node) => ready.has(node) && !cordoned.has(node),
     );
     movable.set(leader, [
@@ -84,7 +84,7 @@ function planMoves(
   return moves;
 }
 
-function rivalsOf(leader: string, candidates: readonly Candidate[]): string[] {
+function alternativesTo(leader: string, candidates: readonly Candidate[]): string[] {
   const own = candidates.find(({ node }) => node === leader)?.score ?? 0;
   return candidates
     .filter(({ node, score }) => node !== leader && score >= own)

@@ -102,13 +102,13 @@ interface Change {
 /** Undefined if nothing changes for the Service. */
 function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
   const { before, after, succession } = change;
-  const { facts } = entry;
-  const { key } = facts;
+  const { info } = entry;
+  const { key } = info;
   const from = entry.leader?.node;
   const subject = { ...subjectOf(entry), ...(from === undefined ? {} : { from }) };
   if (subject.addresses.length === 0) return undefined;
-  if (poolOfService(facts, after.cluster) === undefined) {
-    return poolOfService(facts, before.cluster) === undefined
+  if (poolOfService(info, after.cluster) === undefined) {
+    return poolOfService(info, before.cluster) === undefined
       ? undefined
       : {
           ...subject,
@@ -211,7 +211,7 @@ function scoresOf({ candidates }: AddressRow): ReadonlyMap<string, number> {
 
 /** Whether a node may announce the Service over BGP. */
 function isAnnounced(
-  { facts, serving }: ServiceEntry,
+  { info, serving }: ServiceEntry,
   {
     cluster: {
       coverage,
@@ -222,7 +222,7 @@ function isAnnounced(
   if (bgp.peers.size === 0) return false;
   return nodes.some(
     (node) =>
-      announcementsOf(facts, serving, {
+      announcementsOf(info, serving, {
         config: coverage.config,
         options: coverage.options,
         bgp,

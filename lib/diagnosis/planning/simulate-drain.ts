@@ -85,7 +85,7 @@ function groupsOf(
   const led = [...services.values()].filter(({ leader }) => leader?.node === node);
   const groups = Map.groupBy(
     led,
-    ({ facts: { key, ingress } }) =>
+    ({ info: { key, ingress } }) =>
       table.row(table.addressesOf(key)[0] ?? "")?.group ?? ingress[0] ?? key,
   );
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -100,7 +100,7 @@ function rowAfter(
   entries: readonly ServiceEntry[],
 ): AddressRow | undefined {
   return entries.flatMap(
-    ({ facts: { key } }) => table.row(table.addressesOf(key)[0] ?? "") ?? [],
+    ({ info: { key } }) => table.row(table.addressesOf(key)[0] ?? "") ?? [],
   )[0];
 }
 
@@ -121,7 +121,7 @@ function lostRoutes({ services }: ClusterView, node: string): Move[] {
 }
 
 export function subjectOf({
-  facts: { key, ingress },
+  info: { key, ingress },
 }: ServiceEntry): Pick<Move, "service" | "addresses"> {
   return { service: key, addresses: ingress.flatMap((address) => address ?? []) };
 }

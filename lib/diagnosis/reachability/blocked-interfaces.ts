@@ -9,16 +9,16 @@ import { listOf } from "../wording.ts";
 import { poolOfService } from "./reachability.ts";
 
 export function explainInterfaces(
-  { object, facts }: ServiceEntry,
+  { object, info }: ServiceEntry,
   { cluster, events, snapshot: { namespace } }: ClusterView,
 ): Explanation | undefined {
   const latest = events
     .get(subjectKey({ ...object.metadata, kind: "Service" }))
     ?.findLast(({ reason }) => reason === "announceFailed" || reason === "nodeAssigned");
-  const pool = poolOfService(facts, cluster);
+  const pool = poolOfService(info, cluster);
   if (latest?.reason !== "announceFailed" || pool === undefined) return undefined;
   const where = latest.source.host ?? "The node that should answer";
-  const limited = advertisementsFor(facts, pool, cluster.parts.config.l2Advertisements).filter(
+  const limited = advertisementsFor(info, pool, cluster.parts.config.l2Advertisements).filter(
     ({ interfaces }) => interfaces.length > 0,
   );
   const [first] = limited;

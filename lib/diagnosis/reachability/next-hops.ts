@@ -127,7 +127,7 @@ function loopRules(
 }
 
 interface Routed {
-  readonly facts: ServiceInfo;
+  readonly info: ServiceInfo;
   readonly serving: Serving;
   /** For a sentence. */
   readonly address: string;
@@ -136,18 +136,16 @@ interface Routed {
 
 /** @param hops those with a live leader */
 export function explainNextHops(
-  { facts, serving, address, pool }: Routed,
+  { info, serving, address, pool }: Routed,
   hops: readonly NextHop[],
   config: Config,
 ): string | (Explanation & { readonly reason: "NoNextHop" | "NextHopWithoutPods" }) {
   const able = new Set(
-    advertisementsFor(facts, pool, config.l2Advertisements).flatMap(
-      ({ nextHops = [] }) => nextHops,
-    ),
+    advertisementsFor(info, pool, config.l2Advertisements).flatMap(({ nextHops = [] }) => nextHops),
   );
   const own = hops.filter((hop) => able.has(hop.address));
   const nodes = [...new Set(own.flatMap(({ node }) => node ?? []))].sort();
-  const unserved = (parseIngress(facts.ingress) ?? []).filter(
+  const unserved = (parseIngress(info.ingress) ?? []).filter(
     ({ family }) => !own.some((hop) => parseIpAddress(hop.address).family === family),
   );
   if (unserved.length > 0) {
@@ -159,7 +157,7 @@ export function explainNextHops(
       command: "kubectl herald next-hops",
     };
   }
-  const without = facts.localTraffic ? nodes.filter((node) => !serving.nodes.has(node)) : [];
+  const without = info.localTraffic ? nodes.filter((node) => !serving.nodes.has(node)) : [];
   if (without.length > 0) {
     return {
       reason: "NextHopWithoutPods",

@@ -4,7 +4,7 @@ import { matchesAny } from "../../config/label-selector.ts";
 import {
   EXCLUDE_LABEL,
   isUsable,
-  type NodeFacts,
+  type NodeInfo,
   type ServiceInfo,
   type Serving,
 } from "../../placement/eligibility.ts";
@@ -13,7 +13,7 @@ import { listOf } from "../wording.ts";
 
 export type Obstacle = "networkUnavailable" | "excluded" | "notSelected" | "noLocalEndpoint";
 
-export interface ObstacleQuestion {
+export interface NodeCriteria {
   readonly service: Pick<ServiceInfo, "localTraffic">;
   readonly serving: Serving;
   /** The advertisements that include the Service. */
@@ -23,8 +23,8 @@ export interface ObstacleQuestion {
 
 /** Undefined if the node may announce the Service. */
 export function obstacleOf(
-  node: NodeFacts,
-  { service, serving, advertisements, settings }: ObstacleQuestion,
+  node: NodeInfo,
+  { service, serving, advertisements, settings }: NodeCriteria,
 ): Obstacle | undefined {
   if (!isUsable(node, settings)) return node.networkUnavailable ? "networkUnavailable" : "excluded";
   if (!advertisements.some(({ nodeSelectors }) => matchesAny(nodeSelectors, node.labels))) {
@@ -44,8 +44,8 @@ const TEXTS: Readonly<Record<Obstacle, (nodes: string, isOne: boolean) => string
 };
 
 /** One part of a sentence for each obstacle, such as "node1 has the label ...". */
-export function describeObstacles(nodes: readonly NodeFacts[], question: ObstacleQuestion): string {
-  const groups = Map.groupBy(nodes, (node) => obstacleOf(node, question));
+export function describeObstacles(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
+  const groups = Map.groupBy(nodes, (node) => obstacleOf(node, criteria));
   return [...groups]
     .flatMap(([obstacle, some]) =>
       obstacle === undefined

@@ -24,7 +24,7 @@ import type { Explanation } from "../explanation.ts";
 import { countOf, listOf } from "../wording.ts";
 import { type Proof, type TestFailure, verdictOf } from "./connection-result.ts";
 import { explainNextHops } from "./next-hops.ts";
-import { describeObstacles, obstacleOf, type ObstacleQuestion } from "./node-obstacles.ts";
+import { describeObstacles, obstacleOf, type NodeCriteria } from "./node-obstacles.ts";
 
 export type UnreachableReason =
   | TestFailure
@@ -61,7 +61,7 @@ export type Reachability =
 
 /** A Service, and what the speakers report about it. */
 export interface ServiceState {
-  readonly facts: ServiceInfo;
+  readonly info: ServiceInfo;
   readonly serving: Serving;
   /** The Service has pods, ready or not. */
   readonly hasPods: boolean;
@@ -83,7 +83,7 @@ export function isOnPurpose({ reason }: Pick<Explanation, "reason">): boolean {
 export function backendsOf(
   service: Service,
   slices: readonly EndpointSlice[],
-): Pick<ServiceState, "facts" | "serving" | "hasPods" | "lacksPort" | "selector"> {
+): Pick<ServiceState, "info" | "serving" | "hasPods" | "lacksPort" | "selector"> {
   const endpoints = slices.flatMap(endpointInfo);
   const used = slices.filter((slice) => (slice.endpoints ?? []).length > 0);
   // Informers keep only empty lists.
@@ -93,7 +93,7 @@ export function backendsOf(
     .map(([key, value]) => `${key}=${value}`)
     .join(",");
   return {
-    facts: serviceInfo(service),
+    info: serviceInfo(service),
     serving: servingOf(endpoints),
     hasPods: endpoints.length > 0,
     lacksPort,
@@ -108,15 +108,15 @@ export function reachabilityOf(
   state: ServiceState,
   cluster: ClusterInfo,
 ): Reachability | undefined {
-  const { facts } = state;
+  const { info } = state;
   const {
     notReady,
     speakers: { settings, ready },
   } = cluster.parts;
-  if (facts.type !== "LoadBalancer" || facts.ingress.length === 0) return undefined;
-  if (facts.loadBalancerClass !== settings.loadBalancerClass) {
-    return wasServed(facts, cluster)
-      ? { kind: "unreachable", ...explainClass(facts, cluster) }
+  if (info.type !== "LoadBalancer" || info.ingress.length === 0) return undefined;
+  if (info.loadBalancerClass !== settings.loadBalancerClass) {
+    return wasServed(info, cluster)
+      ? { kind: "unreachable", ...explainClass(info, cluster) }
       : undefined;
   }
   // The objects of a dead node stay until another node takes over. A node without a speaker still
@@ -125,19 +125,19 @@ export function reachabilityOf(
     ready.has(node) || !notReady.has(node);
   const leader = state.leader !== undefined && isAlive(state.leader) ? state.leader : undefined;
   const routes = state.routes.filter((route) => isAlive(route) && hasSession(route, cluster));
-  if (leader === undefined && routes.length === 0) return explainSilence(state, cluster);
+  if (leader === undefined && routes.length === 0) return explainUnannounced(state, cluster);
   if (state.lacksPort) {
     return {
       ...unreachable(
         "NoTargetPort",
         "The Service's pods have no port with the name in its targetPort, so connections fail.",
         "Correct the targetPort of the Service, or give the port of the pods this name.",
-        `kubectl get service ${named(facts).service} --output jsonpath='{.spec.ports}'`,
+        `kubectl get service ${named(info).service} --output jsonpath='{.spec.ports}'`,
       ),
       isAnnounced: true,
     };
   }
-  const address = addressesOf(facts);
+  const address = addressesOf(info);
   const parts = [
     ...(leader === undefined
       ? []
@@ -151,8 +151,8 @@ export function reachabilityOf(
   if (leader === undefined) {
     return { kind: "announced", protocol: "bgp", message: parts.join(" "), proof: "untestable" };
   }
-  const editPool = `kubectl edit ipaddresspool ${poolOfService(facts, cluster)?.name ?? ""} --namespace ${cluster.parts.namespace}`;
-  const verdict = verdictOf(facts, leader, {
+  const editPool = `kubectl edit ipaddresspool ${poolOfService(info, cluster)?.name ?? ""} --namespace ${cluster.parts.namespace}`;
+  const verdict = verdictOf(info, leader, {
     otherSpeakers: [...ready].filter((node) => node !== leader.node).length,
     editPool,
   });
@@ -182,27 +182,27 @@ export function reachabilityOf(
  * Herald assigned the addresses, but its loadBalancerClass has changed since then. Other load
  * balancers can have pools of the same name.
  */
-export function wasServed(facts: ServiceInfo, cluster: ClusterInfo): boolean {
-  return facts.pool !== undefined && poolOfService(facts, cluster)?.name === facts.pool;
+export function wasServed(info: ServiceInfo, cluster: ClusterInfo): boolean {
+  return info.pool !== undefined && poolOfService(info, cluster)?.name === info.pool;
 }
 
 /** Why Herald ignores a Service of type LoadBalancer. */
 export function explainClass(
-  facts: ServiceInfo,
+  info: ServiceInfo,
   cluster: ClusterInfo,
 ): Explanation & { readonly reason: "OtherLoadBalancerClass" } {
   const own = cluster.parts.speakers.settings.loadBalancerClass;
   const describe = (name: string | undefined): string =>
     name === undefined ? "no loadBalancerClass" : `the loadBalancerClass "${name}"`;
-  const isForeign = facts.ingress.length > 0 && !wasServed(facts, cluster);
+  const isForeign = info.ingress.length > 0 && !wasServed(info, cluster);
   const effect = isForeign
-    ? `Another load balancer assigned ${addressesOf(facts)}`
-    : facts.ingress.length === 0
+    ? `Another load balancer assigned ${addressesOf(info)}`
+    : info.ingress.length === 0
       ? "The Service has no address"
-      : `No node announces ${addressesOf(facts)} any more`;
+      : `No node announces ${addressesOf(info)} any more`;
   return {
     reason: "OtherLoadBalancerClass",
-    message: `${effect}. Herald ignores the Service, because it has ${describe(facts.loadBalancerClass)}, and Herald handles Services with ${describe(own)}.`,
+    message: `${effect}. Herald ignores the Service, because it has ${describe(info.loadBalancerClass)}, and Herald handles Services with ${describe(own)}.`,
     nextStep: isForeign
       ? "The tools of that load balancer say more."
       : "If Herald should handle this Service, change its class. 'kubectl herald doctor' prints the command.",
@@ -219,20 +219,20 @@ function hasSession(
 }
 
 /** Why no speaker reports that it announces the Service. Next hops are the only good reason. */
-function explainSilence(state: ServiceState, cluster: ClusterInfo): Reachability {
-  const { facts, serving } = state;
+function explainUnannounced(state: ServiceState, cluster: ClusterInfo): Reachability {
+  const { info, serving } = state;
   const {
     coverage,
     parts: { namespace, nodes, bgp, speakers },
   } = cluster;
-  const address = addressesOf(facts);
-  const eligibility = eligibilityOf(facts, serving, coverage);
+  const address = addressesOf(info);
+  const eligibility = eligibilityOf(info, serving, coverage);
   const context = { config: coverage.config, options: coverage.options };
   const overBgp =
     bgp.advertisements.length === 0
       ? []
       : nodes.filter(
-          (node) => announcementsOf(facts, serving, { ...context, bgp, node }).length > 0,
+          (node) => announcementsOf(info, serving, { ...context, bgp, node }).length > 0,
         );
   const able =
     eligibility.kind === "announce"
@@ -258,7 +258,7 @@ function explainSilence(state: ServiceState, cluster: ClusterInfo): Reachability
     );
   }
   if (eligibility.kind === "withdraw") return explainSessions(running, state, cluster);
-  const { service } = named(facts);
+  const { service } = named(info);
   return unreachable(
     "NotAnnouncedYet",
     `${listOf(running)} can answer for ${address}, but no speaker reports that it does.`,
@@ -267,14 +267,14 @@ function explainSilence(state: ServiceState, cluster: ClusterInfo): Reachability
   );
 }
 
-function explainRouter({ facts, serving }: ServiceState, cluster: ClusterInfo): Reachability {
+function explainRouter({ info, serving }: ServiceState, cluster: ClusterInfo): Reachability {
   const { config, nextHops, notReady, speakers } = cluster.parts;
-  const pool = poolOfService(facts, cluster);
+  const pool = poolOfService(info, cluster);
   if (pool === undefined) {
-    return unreachable("AddressNotInPool", `No pool contains ${addressesOf(facts)}.`, "");
+    return unreachable("AddressNotInPool", `No pool contains ${addressesOf(info)}.`, "");
   }
   const answer = explainNextHops(
-    { facts, serving, address: addressesOf(facts), pool },
+    { info, serving, address: addressesOf(info), pool },
     nextHops.filter(
       ({ node }) => node !== undefined && (speakers.ready.has(node) || !notReady.has(node)),
     ),
@@ -290,10 +290,10 @@ function explainWithdrawal(
   state: ServiceState,
   cluster: ClusterInfo,
 ): Unreachable {
-  const { facts } = state;
-  const address = addressesOf(facts);
-  const { service } = named(facts);
-  const pool = poolOfService(facts, cluster);
+  const { info } = state;
+  const address = addressesOf(info);
+  const { service } = named(info);
+  const pool = poolOfService(info, cluster);
   if (reason === "noEndpoints") return explainPods(state);
   if (reason === "sharedIPWithServiceSelector") {
     return unreachable(
@@ -310,15 +310,15 @@ function explainWithdrawal(
       `kubectl describe service ${service}`,
     );
   }
-  const question = questionOf(state, pool, cluster);
-  return question.advertisements.length === 0
-    ? explainAdvertisements(pool, facts, cluster)
-    : explainNodes(question, facts, cluster);
+  const criteria = criteriaOf(state, pool, cluster);
+  return criteria.advertisements.length === 0
+    ? explainAdvertisements(pool, info, cluster)
+    : explainNodes(criteria, info, cluster);
 }
 
-function explainPods({ facts, hasPods, selector }: ServiceState): Unreachable {
-  const address = addressesOf(facts);
-  const pods = `kubectl get pods --namespace ${named(facts).namespace}`;
+function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
+  const address = addressesOf(info);
+  const pods = `kubectl get pods --namespace ${named(info).namespace}`;
   if (!hasPods) {
     const compare =
       selector === ""
@@ -339,7 +339,7 @@ function explainPods({ facts, hasPods, selector }: ServiceState): Unreachable {
   );
 }
 
-function explainAdvertisements(pool: Pool, facts: ServiceInfo, cluster: ClusterInfo): Unreachable {
+function explainAdvertisements(pool: Pool, info: ServiceInfo, cluster: ClusterInfo): Unreachable {
   const { namespace, config, bgp } = cluster.parts;
   const ofPool = [...config.l2Advertisements, ...bgp.advertisements].filter(({ pools }) =>
     pools.includes(pool.name),
@@ -347,7 +347,7 @@ function explainAdvertisements(pool: Pool, facts: ServiceInfo, cluster: ClusterI
   if (ofPool.length > 0) {
     return unreachable(
       "NoAdvertisement",
-      `${listOf(ofPool.map(({ name }) => `"${name}"`))} would announce pool "${pool.name}", but ${ofPool.length === 1 ? "its serviceSelectors don't" : "their serviceSelectors don't"} match the labels of ${facts.key}.`,
+      `${listOf(ofPool.map(({ name }) => `"${name}"`))} would announce pool "${pool.name}", but ${ofPool.length === 1 ? "its serviceSelectors don't" : "their serviceSelectors don't"} match the labels of ${info.key}.`,
       "Add the labels to the Service, or change the serviceSelectors.",
       `kubectl get l2advertisements,bgpadvertisements --namespace ${namespace} --output yaml`,
     );
@@ -388,13 +388,13 @@ export function createAdvertisement(
 }
 
 function explainNodes(
-  question: ObstacleQuestion,
-  facts: ServiceInfo,
+  criteria: NodeCriteria,
+  info: ServiceInfo,
   { parts: { nodes } }: ClusterInfo,
 ): Unreachable {
-  const message = `No node can announce ${addressesOf(facts)}: ${nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, question)}.`;
+  const message = `No node can announce ${addressesOf(info)}: ${nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, criteria)}.`;
   const excluded = nodes
-    .filter((node) => obstacleOf(node, question) === "excluded")
+    .filter((node) => obstacleOf(node, criteria) === "excluded")
     .map(({ name }) => name);
   if (excluded.length === nodes.length && excluded.length > 0) {
     return unreachable(
@@ -414,10 +414,10 @@ function explainNodes(
 
 function explainSessions(
   running: readonly string[],
-  { facts }: ServiceState,
+  { info }: ServiceState,
   { parts: { namespace, sessions } }: ClusterInfo,
 ): Unreachable {
-  const address = addressesOf(facts);
+  const address = addressesOf(info);
   const command = `kubectl get bgpsessionstates --namespace ${namespace}`;
   const own = sessions.filter(({ node }) => running.includes(node));
   if (own.length === 0) {
@@ -448,25 +448,25 @@ function explainSessions(
 }
 
 /** What decides which nodes may announce the Service. */
-function questionOf(
-  { facts, serving }: Pick<ServiceState, "facts" | "serving">,
+function criteriaOf(
+  { info, serving }: Pick<ServiceState, "info" | "serving">,
   pool: Pool,
   { parts: { config, bgp, speakers } }: ClusterInfo,
-): ObstacleQuestion {
+): NodeCriteria {
   const advertisements = [
-    ...advertisementsFor(facts, pool, config.l2Advertisements),
-    ...advertisementsFor(facts, pool, bgp.advertisements),
+    ...advertisementsFor(info, pool, config.l2Advertisements),
+    ...advertisementsFor(info, pool, bgp.advertisements),
   ];
-  return { service: facts, serving, advertisements, settings: speakers.settings };
+  return { service: info, serving, advertisements, settings: speakers.settings };
 }
 
 /** The pool with the addresses of the Service. */
 export function poolOfService(
-  facts: ServiceInfo,
+  info: ServiceInfo,
   { parts: { config } }: ClusterInfo,
 ): Pool | undefined {
-  const addresses = parseIngress(facts.ingress) ?? [];
-  return addresses.length === 0 ? undefined : poolOf(config, facts, addresses);
+  const addresses = parseIngress(info.ingress) ?? [];
+  return addresses.length === 0 ? undefined : poolOf(config, info, addresses);
 }
 
 function addressesOf({ ingress }: ServiceInfo): string {

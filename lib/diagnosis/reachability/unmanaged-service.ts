@@ -5,13 +5,13 @@ import { explainClass } from "./reachability.ts";
 
 /** @param key "namespace/name" that isn't among the Services of the view */
 export function explainUnmanagedService(key: string, { snapshot, cluster }: ClusterView): string {
-  const facts = snapshot.services.map(serviceInfo).find((each) => each.key === key);
-  if (facts === undefined) {
+  const info = snapshot.services.map(serviceInfo).find((each) => each.key === key);
+  if (info === undefined) {
     return `There is no Service ${key}. 'kubectl get services --all-namespaces' lists all.`;
   }
-  if (facts.type !== "LoadBalancer") {
-    return `${key} has the type ${facts.type}. Only Services of the type LoadBalancer get an address from Herald.`;
+  if (info.type !== "LoadBalancer") {
+    return `${key} has the type ${info.type}. Only Services of the type LoadBalancer get an address from Herald.`;
   }
-  const { message, nextStep } = explainClass(facts, cluster);
+  const { message, nextStep } = explainClass(info, cluster);
   return `${message} ${nextStep}`;
 }

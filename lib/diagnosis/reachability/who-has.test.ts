@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { viewOf } from "../cluster/cluster-view.ts";
 import { node, pod, resource, snapshotWith } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { planInquiry, readAnswers } from "./who-has.ts";
+import { planProbe, readAnswers } from "./who-has.ts";
 
 const LEADER = "02:00:00:00:00:01";
 const SECOND = "02:00:00:00:00:02";
@@ -28,10 +28,10 @@ function result(
   { address = "10.0.0.1", ...changes }: Partial<Snapshot> & { readonly address?: string } = {},
 ): unknown {
   const view = viewOf(snapshotWith({ nodes, ...changes }));
-  const inquiry = planInquiry(view, address);
-  if (inquiry === undefined) return undefined;
+  const probe = planProbe(view, address);
+  if (probe === undefined) return undefined;
   const { isRight, message, answers } = readAnswers(
-    inquiry,
+    probe,
     [{ address: "192.0.2.2", mac: SECOND }, ...macs.map((mac) => ({ address, mac }))],
     view,
   );
@@ -40,13 +40,13 @@ function result(
 
 describe("who has an address", () => {
   it("asks from a node that isn't the leader", () => {
-    const inquiry = planInquiry(viewOf(snapshotWith({ nodes })), "10.0.0.1");
-    expect(inquiry).toMatchObject({
+    const probe = planProbe(viewOf(snapshotWith({ nodes })), "10.0.0.1");
+    expect(probe).toMatchObject({
       address: "10.0.0.1",
       leader: "node1",
-      asker: { node: "node2", pod: "speaker-node2" },
+      prober: { node: "node2", pod: "speaker-node2" },
     });
-    expect([...(inquiry?.nodes ?? [])]).toEqual([
+    expect([...(probe?.nodes ?? [])]).toEqual([
       ["192.0.2.1", "node1"],
       ["192.0.2.2", "node2"],
       ["192.0.2.3", "node3"],

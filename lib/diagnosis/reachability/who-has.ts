@@ -1,6 +1,6 @@
 /**
  * Which hosts have an address on the local network, compared with the node that should.
- * `planInquiry` says which speaker has to ask, and for what. `readAnswers` explains the result.
+ * `planProbe` says which speaker has to ask, and for what. `readAnswers` explains the result.
  */
 import { formatIpAddress, parseIpAddress } from "../../net/ip-address.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -8,7 +8,7 @@ import { isReady, podsOf } from "../cluster/speaker-settings.ts";
 import { leaderStatus } from "../cluster/speaker-statuses.ts";
 import { countOf, listOf } from "../wording.ts";
 
-export interface Inquiry {
+export interface AddressProbe {
   /** As canonical text. */
   readonly address: string;
   /** The node that should answer. Undefined if none should. */
@@ -17,7 +17,7 @@ export interface Inquiry {
    * The speaker that asks. If possible it isn't the leader, because a host doesn't receive its own
    * questions.
    */
-  readonly asker: { readonly node: string; readonly pod: string };
+  readonly prober: { readonly node: string; readonly pod: string };
   /** Nodes by their own address. Their answers show which MAC address belongs to which node. */
   readonly nodes: ReadonlyMap<string, string>;
 }
@@ -49,27 +49,27 @@ const MAX_NODES = 250;
  *
  * @throws AddressError
  */
-export function planInquiry(
+export function planProbe(
   { snapshot, services, table, cluster }: ClusterView,
   text: string,
-): Inquiry | undefined {
+): AddressProbe | undefined {
   const address = formatIpAddress(parseIpAddress(text));
   // The table lacks what an error in the configuration hides from the model, but not from the
   // speakers.
   const leader =
     cluster.parts.nextHops.find((hop) => hop.address === address)?.node ??
     [...services.values()].find(
-      (entry) => entry.leader !== undefined && entry.facts.ingress.includes(address),
+      (entry) => entry.leader !== undefined && entry.info.ingress.includes(address),
     )?.leader?.node;
   const able = new Set(table.row(address)?.candidates.map(({ node }) => node));
   // The other candidates are probably on the network of the address.
-  const order = ({ node }: Inquiry["asker"]): number =>
+  const order = ({ node }: AddressProbe["prober"]): number =>
     node === leader ? 2 : able.has(node) ? 0 : 1;
   const speakers = podsOf(snapshot.pods, "speaker")
     .filter(isReady)
     .map(({ metadata, spec }) => ({ node: spec?.nodeName ?? "", pod: metadata.name }));
-  const asker = speakers.toSorted((a, b) => order(a) - order(b))[0];
-  if (asker === undefined) return undefined;
+  const prober = speakers.toSorted((a, b) => order(a) - order(b))[0];
+  if (prober === undefined) return undefined;
   const nodes = snapshot.nodes
     .slice(0, MAX_NODES)
     .flatMap(({ metadata, status }) =>
@@ -77,11 +77,11 @@ export function planInquiry(
         .filter(({ type }) => type === "InternalIP")
         .map((own) => [own.address, metadata.name] as const),
     );
-  return { address, leader, asker, nodes: new Map(nodes) };
+  return { address, leader, prober, nodes: new Map(nodes) };
 }
 
 export function readAnswers(
-  { address, leader, asker, nodes }: Inquiry,
+  { address, leader, prober, nodes }: AddressProbe,
   found: readonly HostAnswer[],
   { snapshot }: ClusterView,
 ): AddressReport {
@@ -97,25 +97,25 @@ export function readAnswers(
       const node = names.get(mac);
       return { mac, ...(node === undefined ? {} : { node }) };
     });
-  const facts = {
+  const report = {
     address,
     ...(leader === undefined ? {} : { leader }),
-    askedFrom: asker.node,
+    askedFrom: prober.node,
     answers,
   };
   const say = (isRight: boolean | undefined, message: string, nextStep = ""): AddressReport => ({
-    ...facts,
+    ...report,
     ...(isRight === undefined ? {} : { isRight }),
     message,
     nextStep,
   });
 
-  const strangers = answers.filter(({ node }) => node === undefined).map(({ mac }) => mac);
+  const unknownMacs = answers.filter(({ node }) => node === undefined).map(({ mac }) => mac);
   const should = leader === undefined ? "no node should" : `only ${leader} should`;
-  if (strangers.length > 0) {
+  if (unknownMacs.length > 0) {
     return say(
       false,
-      `${countOf(strangers.length, "host")} outside the cluster ${strangers.length === 1 ? "answers" : "answer"} for ${address}, but ${should}: ${listOf(strangers)}.`,
+      `${countOf(unknownMacs.length, "host")} outside the cluster ${unknownMacs.length === 1 ? "answers" : "answer"} for ${address}, but ${should}: ${listOf(unknownMacs)}.`,
       "Find the machine with this MAC address, for example in the tables of your switch. Give it another address, or remove this one from the pool.",
     );
   }
@@ -130,7 +130,7 @@ export function readAnswers(
     );
   }
   if (leader === undefined) return say(true, `No host answers for ${address}, and no node should.`);
-  if (asker.node === leader) {
+  if (prober.node === leader) {
     return say(
       undefined,
       `${leader} should answer for ${address}, and no other host does. No other node has a ready speaker that could ask ${leader}.`,
@@ -140,6 +140,6 @@ export function readAnswers(
   return say(
     false,
     `No host answers for ${address}, but ${leader} should.`,
-    `Check that ${asker.node} and ${leader} are on the same local network, and run 'kubectl herald status'.`,
+    `Check that ${prober.node} and ${leader} are on the same local network, and run 'kubectl herald status'.`,
   );
 }

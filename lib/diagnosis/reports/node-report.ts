@@ -1,6 +1,6 @@
 /** What a node does for Herald, and whether it may do more. */
 import type { Serving } from "../../placement/eligibility.ts";
-import { isNotReady, nodeFacts } from "../../placement/object-info.ts";
+import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { describeObstacles } from "../reachability/node-obstacles.ts";
 
@@ -33,13 +33,13 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
     ({ node }) => node,
   );
   return snapshot.nodes.map((node) => {
-    const facts = nodeFacts(node);
-    const { name } = facts;
+    const info = nodeInfo(node);
+    const { name } = info;
     const speaker = ready.has(name) ? "ready" : all.has(name) ? "notReady" : "missing";
     const blocked =
       advertisements.length === 0
         ? ""
-        : describeObstacles([facts], {
+        : describeObstacles([info], {
             service: { localTraffic: false },
             serving: ANYWHERE,
             advertisements,
@@ -51,7 +51,7 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
       ready: !isNotReady(node),
       speaker,
       leads: [
-        ...(led.get(name) ?? []).map(({ facts: { key } }) => key),
+        ...(led.get(name) ?? []).map(({ info: { key } }) => key),
         ...parts.nextHops.filter((hop) => hop.node === name).map(({ address }) => address),
       ],
       bgpServices: routes.get(name)?.length ?? 0,

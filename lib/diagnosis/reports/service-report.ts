@@ -63,14 +63,14 @@ const PODS_START_MS = 30_000;
 const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
 
 export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
-  const { object, facts, leader, routes } = entry;
+  const { object, info, leader, routes } = entry;
   const pool =
     object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
-    poolOfService(facts, view.cluster)?.name;
+    poolOfService(info, view.cluster)?.name;
   const events = view.events.get(subjectKey({ ...object.metadata, kind: "Service" })) ?? [];
   return {
-    service: facts.key,
-    addresses: facts.ingress.flatMap((address) => address ?? []),
+    service: info.key,
+    addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
     ...stateOf(entry, view),
     ...(leader === undefined ? {} : { layer2: layer2Report(leader) }),
