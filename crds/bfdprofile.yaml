@@ -18,19 +18,19 @@ spec:
         - name: Passive Mode
           jsonPath: .spec.passiveMode
           type: boolean
-          description: Whether the peer must start the session
+          description: Whether the speaker waits for the peer to start the session
         - name: Transmit Interval
           jsonPath: .spec.transmitInterval
           type: integer
-          description: Milliseconds between sent packets
+          description: Transmit interval in milliseconds
         - name: Receive Interval
           jsonPath: .spec.receiveInterval
           type: integer
-          description: Milliseconds between received packets
+          description: Receive interval in milliseconds
         - name: Multiplier
           jsonPath: .spec.detectMultiplier
           type: integer
-          description: Number of lost packets after which the peer is down
+          description: Number of missed packets after which the peer is declared down
       subresources:
         status: {}
       schema:
@@ -51,37 +51,48 @@ spec:
               type: object
               properties:
                 receiveInterval:
-                  description: Shortest time between packets that the speaker can receive, in milliseconds. The default is 300.
+                  description: >-
+                    Minimum interval at which the speaker can receive control packets, in
+                    milliseconds. Defaults to 300.
                   type: integer
                   format: int32
                   minimum: 10
                   maximum: 60000
                 transmitInterval:
-                  description: Shortest time between packets that the speaker sends, in milliseconds. The default is 300.
+                  description: >-
+                    Minimum interval at which the speaker sends control packets, in milliseconds.
+                    Defaults to 300.
                   type: integer
                   format: int32
                   minimum: 10
                   maximum: 60000
                 detectMultiplier:
-                  description: Number of packets in a row that must be lost before the peer counts as down. The default is 3.
+                  description: >-
+                    Number of consecutive missed packets after which the peer is declared down.
+                    Defaults to 3.
                   type: integer
                   format: int32
                   minimum: 2
                   maximum: 255
                 echoInterval:
-                  description: Not used, because Herald doesn't support echo packets.
+                  description: Ignored, because Herald doesn't support echo mode.
                   type: integer
                   format: int32
                   minimum: 10
                   maximum: 60000
                 echoMode:
-                  description: Not supported. The session works without echo packets, and BGPSessionState says so.
+                  description: >-
+                    Not supported. The session runs without echo mode, and its BGPSessionState
+                    reports that.
                   type: boolean
                 passiveMode:
-                  description: Waits for the first packet from the peer before sending any.
+                  description: >-
+                    If true, the speaker sends no control packets until it receives one from the
+                    peer.
                   type: boolean
                 minimumTtl:
-                  description: Lowest TTL that the speaker accepts when the peer is several hops away. The default is 254.
+                  description: >-
+                    Minimum TTL of incoming packets in a multihop session. Defaults to 254.
                   type: integer
                   format: int32
                   minimum: 1

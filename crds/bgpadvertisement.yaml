@@ -19,11 +19,11 @@ spec:
         - name: IPAddressPools
           jsonPath: .spec.ipAddressPools
           type: string
-          description: Names of the announced pools
+          description: Names of the advertised pools
         - name: IPAddressPool Selectors
           jsonPath: .spec.ipAddressPoolSelectors
           type: string
-          description: Labels of the announced pools
+          description: Label selectors for the advertised pools
         - name: Peers
           jsonPath: .spec.peers
           type: string
@@ -31,13 +31,13 @@ spec:
         - name: Node Selectors
           jsonPath: .spec.nodeSelectors
           type: string
-          description: Nodes that can announce the addresses
+          description: Label selectors for the eligible nodes
           priority: 10
       subresources:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A BGPAdvertisement announces addresses from IP address pools to BGP peers.
+          description: A BGPAdvertisement advertises the IPs of address pools to BGP peers.
           type: object
           properties:
             apiVersion:
@@ -49,7 +49,8 @@ spec:
             metadata:
               type: object
             spec:
-              description: The pools to announce, the peers that receive them, and the attributes of the routes.
+              description: >-
+                The pools to advertise, the peers to advertise them to, and the route attributes.
               type: object
               x-kubernetes-validations:
                 - rule: "!has(self.serviceSelectors) || size(self.serviceSelectors) == 0 || ((!has(self.aggregationLength) || self.aggregationLength
@@ -57,48 +58,62 @@ spec:
                   message: serviceSelectors cannot be combined with an aggregationLength other than 32 or an aggregationLengthV6 other than 128
               properties:
                 aggregationLength:
-                  description: Prefix length of the IPv4 routes. Addresses with the same prefix share one route.
+                  description: >-
+                    Prefix length for aggregating IPv4 routes. VIPs in the same prefix share one
+                    route.
                   type: integer
                   format: int32
                   minimum: 1
                   maximum: 32
                   default: 32
                 aggregationLengthV6:
-                  description: Prefix length of the IPv6 routes. Addresses with the same prefix share one route.
+                  description: >-
+                    Prefix length for aggregating IPv6 routes. VIPs in the same prefix share one
+                    route.
                   type: integer
                   format: int32
                   maximum: 128
                   default: 128
                 localPref:
-                  description: LOCAL_PREF of the routes, for internal peers. Routes with a higher value are preferred.
+                  description: >-
+                    LOCAL_PREF attribute of the routes, for iBGP peers. Routes with a higher value
+                    are preferred.
                   type: integer
                   format: int64
                   minimum: 0
                   maximum: 4294967295
                 asPathPrepend:
-                  description: How many extra times to add the speakers' ASN to the AS_PATH. This makes the routes less preferred.
+                  description: >-
+                    Number of extra times to prepend the local ASN to the AS_PATH, which makes the
+                    routes less preferred.
                   type: integer
                   minimum: 1
                   maximum: 10
                 communities:
-                  description: "BGP communities of the routes: values such as 65535:65282 or large:1:2:3, or names from a Community
-                    resource."
+                  description: >-
+                    BGP communities to attach to the routes. Each is a value, such as 65535:65282 or
+                    large:1:2:3, or a name from a Community resource.
                   type: array
                   items:
                     type: string
                 weightByPods:
-                  description: Whether routers send each node traffic in proportion to its pods. This is for Services with
-                    externalTrafficPolicy Local, and uses the extended community for link bandwidth.
+                  description: >-
+                    Enables weighted ECMP for Services with externalTrafficPolicy Local. Each node
+                    attaches the link bandwidth extended community, so that routers send it traffic
+                    in proportion to its pods.
                   type: boolean
                 ipAddressPools:
-                  description: Names of the IPAddressPools to announce. If ipAddressPools and ipAddressPoolSelectors are both empty, all
-                    pools are announced. Names of missing pools are ignored. "*" means all pools. MetalLB ignores it.
+                  description: >-
+                    Names of the IPAddressPools to advertise. If both ipAddressPools and
+                    ipAddressPoolSelectors are empty, all pools are advertised. Names that match no
+                    pool are ignored. The name "*" matches all pools in Herald, and none in MetalLB.
                   type: array
                   items:
                     type: string
                 ipAddressPoolSelectors:
-                  description: Labels of the IPAddressPools to announce, in addition to those in ipAddressPools. A pool needs to match only
-                    one entry.
+                  description: >-
+                    Label selectors for IPAddressPools to advertise, in addition to those in
+                    ipAddressPools. A pool must match at least one.
                   type: array
                   items:
                     description: Selects pools with matching labels.
@@ -106,12 +121,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -122,7 +139,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -134,8 +151,9 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 nodeSelectors:
-                  description: Labels of the nodes that receive the traffic (the next hops). A node needs to match only one entry. If this
-                    is empty, all nodes do.
+                  description: >-
+                    Label selectors for the nodes that advertise the routes, and so become their
+                    next hops. A node must match at least one. If empty, all nodes are selected.
                   type: array
                   items:
                     description: Selects nodes with matching labels.
@@ -143,12 +161,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -159,7 +179,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -171,8 +191,10 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 serviceSelectors:
-                  description: Labels of the Services to announce. A Service needs to match only one entry. If this is empty, all Services
-                    are announced. You can't combine this with aggregationLength or aggregationLengthV6.
+                  description: >-
+                    Label selectors for the Services to advertise. A Service must match at least
+                    one. If empty, all Services are selected. Can't be combined with
+                    aggregationLength or aggregationLengthV6.
                   type: array
                   items:
                     description: Selects Services with matching labels.
@@ -180,12 +202,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -196,7 +220,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -208,7 +232,9 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 peers:
-                  description: Names of the BGPPeers that receive the routes. If this is empty, all peers do.
+                  description: >-
+                    Names of the BGPPeers to advertise the routes to. If empty, all peers are
+                    selected.
                   type: array
                   items:
                     type: string

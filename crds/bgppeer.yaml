@@ -43,12 +43,14 @@ spec:
         - name: Multi Hops
           jsonPath: .spec.ebgpMultiHop
           type: string
-          description: Whether the peer can be several hops away
+          description: Whether eBGP multihop is enabled
       subresources:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A BGPPeer is a router that the speakers connect to with BGP. This version is deprecated.
+          description: >-
+            A BGPPeer is a router that the speakers establish BGP sessions with. This version is
+            deprecated.
           type: object
           required:
             - spec
@@ -62,7 +64,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: The peer and the settings of the session.
+              description: The peer and the session settings.
               type: object
               required:
                 - myASN
@@ -80,7 +82,7 @@ spec:
                   message: password and passwordSecret exclude each other
               properties:
                 myASN:
-                  description: ASN of the speakers.
+                  description: Local ASN, which the speakers use.
                   type: integer
                   format: int64
                   minimum: 0
@@ -95,40 +97,45 @@ spec:
                   description: IP address of the peer. Set either peerAddress or interface.
                   type: string
                 sourceAddress:
-                  description: Source IP address of the connection. By default, the kernel chooses it.
+                  description: Source IP address of the session. By default, the kernel chooses it.
                   type: string
                 peerPort:
-                  description: TCP port of the peer. If this is 0 or not set, it's 179.
+                  description: TCP port of the peer. If 0 or unset, port 179 is used.
                   type: integer
                   minimum: 0
                   maximum: 16384
                 holdTime:
-                  description: Hold time to propose to the peer, such as 90s. It's 0s or at least 3s (RFC 4271, section 4.2).
+                  description: >-
+                    Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
+                    4271, section 4.2).
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
-                  description: Time between KEEPALIVE messages, such as 30s.
+                  description: Interval between KEEPALIVE messages, such as 30s.
                   type: string
                 routerID:
-                  description: BGP identifier of the speaker in this session, written as an IPv4 address.
+                  description: >-
+                    Router ID (BGP identifier) of the speaker in this session, written as an IPv4
+                    address.
                   type: string
                 nodeSelectors:
-                  description: Labels of the nodes that connect to the peer. A node needs to match only one entry. If this is empty, all
-                    nodes connect.
+                  description: >-
+                    Label selectors for the nodes that peer with this router. A node must match at
+                    least one. If empty, all nodes are selected.
                   type: array
                   items:
                     description: Selects nodes with matching labels. All fields must match.
                     type: object
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have.
+                        description: Labels that the object must have.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         items:
                           description: "One requirement: a label, an operator, and values."
@@ -138,7 +145,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -150,14 +157,16 @@ spec:
                                 type: string
                               minItems: 1
                 password:
-                  description: Password of the session (TCP MD5, RFC 2385). Everyone who can read this object can read the password, so
-                    prefer passwordSecret.
+                  description: >-
+                    TCP MD5 password of the session (RFC 2385). Anyone who can read this object can
+                    read the password, so prefer passwordSecret.
                   type: string
                 bfdProfile:
-                  description: Name of the BFDProfile for this session. If this isn't set, BFD is off.
+                  description: Name of the BFDProfile for this session. If unset, BFD is disabled.
                   type: string
                 ebgpMultiHop:
-                  description: Whether an external peer can be several hops away.
+                  description: >-
+                    Enables eBGP multihop, for an external peer that isn't directly connected.
                   type: boolean
                 localASN:
                   description: ASN to use with this peer instead of myASN.
@@ -166,17 +175,21 @@ spec:
                   minimum: 1
                   maximum: 4294967295
                 dynamicASN:
-                  description: Accepts the ASN that the peer sends. With internal, it must equal myASN; with external, it must differ.
+                  description: >-
+                    Accepts the ASN that the peer sends, instead of a fixed peerASN. With internal,
+                    it must equal myASN. With external, it must differ.
                   type: string
                   enum:
                     - internal
                     - external
                 interface:
-                  description: Name of the interface that leads to the peer, for an unnumbered session. The peer must be the only neighbor
-                    on it.
+                  description: >-
+                    Interface for an unnumbered BGP session. The peer must be the only neighbor on
+                    the link.
                   type: string
                 connectTime:
-                  description: Time between attempts to connect, in whole seconds from 1s to 65535s.
+                  description: >-
+                    Interval between connection attempts, in whole seconds from 1s to 65535s.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) >= duration('1s') && duration(self) <= duration('65535s')
@@ -184,8 +197,10 @@ spec:
                     - rule: duration(self).getMilliseconds() % 1000 == 0
                       message: connectTime must be a whole number of seconds
                 passwordSecret:
-                  description: Secret that contains the password under the key password. It must be in Herald's namespace and have the type
-                    kubernetes.io/basic-auth. Set either password or passwordSecret.
+                  description: >-
+                    Secret that holds the password in its password key. It must be in Herald's
+                    namespace and have the type kubernetes.io/basic-auth. Set either password or
+                    passwordSecret.
                   type: object
                   x-kubernetes-map-type: atomic
                   properties:
@@ -196,20 +211,21 @@ spec:
                       description: Namespace of the Secret.
                       type: string
                 enableGracefulRestart:
-                  description: "Enables graceful restart (RFC 4724): the peer keeps the routes while a speaker restarts. You can't change
-                    this later."
+                  description: >-
+                    Enables graceful restart (RFC 4724), so that the peer keeps the routes while a
+                    speaker restarts. This field is immutable.
                   type: boolean
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: "enableGracefulRestart cannot be changed: delete the object and create another"
                 vrf:
-                  description: VRF on the node that leads to the peer.
+                  description: VRF on the node through which the peer is reached.
                   type: string
                 disableMP:
                   description: Deprecated. This has no effect.
                   type: boolean
                 dualStackAddressFamily:
-                  description: Announces both IPv4 and IPv6 routes over this session.
+                  description: Advertises both IPv4 and IPv6 routes over this session.
                   type: boolean
             status:
               description: Not used.
@@ -233,12 +249,12 @@ spec:
         - name: Multi Hops
           jsonPath: .spec.ebgpMultiHop
           type: string
-          description: Whether the peer can be several hops away
+          description: Whether eBGP multihop is enabled
       subresources:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A BGPPeer is a router that the speakers connect to with BGP.
+          description: A BGPPeer is a router that the speakers establish BGP sessions with.
           type: object
           required:
             - spec
@@ -252,7 +268,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: The peer and the settings of the session.
+              description: The peer and the session settings.
               type: object
               required:
                 - myASN
@@ -270,7 +286,7 @@ spec:
                   message: password and passwordSecret exclude each other
               properties:
                 myASN:
-                  description: ASN of the speakers.
+                  description: Local ASN, which the speakers use.
                   type: integer
                   format: int64
                   minimum: 0
@@ -282,7 +298,9 @@ spec:
                   minimum: 0
                   maximum: 4294967295
                 dynamicASN:
-                  description: Accepts the ASN that the peer sends. With internal, it must equal myASN; with external, it must differ.
+                  description: >-
+                    Accepts the ASN that the peer sends, instead of a fixed peerASN. With internal,
+                    it must equal myASN. With external, it must differ.
                   type: string
                   enum:
                     - internal
@@ -297,11 +315,12 @@ spec:
                   description: IP address of the peer. Set either peerAddress or interface.
                   type: string
                 interface:
-                  description: Name of the interface that leads to the peer, for an unnumbered session. The peer must be the only neighbor
-                    on it.
+                  description: >-
+                    Interface for an unnumbered BGP session. The peer must be the only neighbor on
+                    the link.
                   type: string
                 sourceAddress:
-                  description: Source IP address of the connection. By default, the kernel chooses it.
+                  description: Source IP address of the session. By default, the kernel chooses it.
                   type: string
                 peerPort:
                   description: TCP port of the peer.
@@ -310,16 +329,19 @@ spec:
                   maximum: 16384
                   default: 179
                 holdTime:
-                  description: Hold time to propose to the peer, such as 90s. It's 0s or at least 3s (RFC 4271, section 4.2).
+                  description: >-
+                    Hold time to propose to the peer, such as 90s. Must be 0s or at least 3s (RFC
+                    4271, section 4.2).
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) == duration('0s') || duration(self) >= duration('3s')
                       message: holdTime must be 0s or at least 3s
                 keepaliveTime:
-                  description: Time between KEEPALIVE messages, such as 30s.
+                  description: Interval between KEEPALIVE messages, such as 30s.
                   type: string
                 connectTime:
-                  description: Time between attempts to connect, in whole seconds from 1s to 65535s.
+                  description: >-
+                    Interval between connection attempts, in whole seconds from 1s to 65535s.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) >= duration('1s') && duration(self) <= duration('65535s')
@@ -327,11 +349,14 @@ spec:
                     - rule: duration(self).getMilliseconds() % 1000 == 0
                       message: connectTime must be a whole number of seconds
                 routerID:
-                  description: BGP identifier of the speaker in this session, written as an IPv4 address.
+                  description: >-
+                    Router ID (BGP identifier) of the speaker in this session, written as an IPv4
+                    address.
                   type: string
                 nodeSelectors:
-                  description: Labels of the nodes that connect to the peer. A node needs to match only one entry. If this is empty, all
-                    nodes connect.
+                  description: >-
+                    Label selectors for the nodes that peer with this router. A node must match at
+                    least one. If empty, all nodes are selected.
                   type: array
                   items:
                     description: Selects nodes with matching labels.
@@ -339,12 +364,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -355,7 +382,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -367,12 +394,15 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 password:
-                  description: Password of the session (TCP MD5, RFC 2385). Everyone who can read this object can read the password, so
-                    prefer passwordSecret.
+                  description: >-
+                    TCP MD5 password of the session (RFC 2385). Anyone who can read this object can
+                    read the password, so prefer passwordSecret.
                   type: string
                 passwordSecret:
-                  description: Secret that contains the password under the key password. It must be in Herald's namespace and have the type
-                    kubernetes.io/basic-auth. Set either password or passwordSecret.
+                  description: >-
+                    Secret that holds the password in its password key. It must be in Herald's
+                    namespace and have the type kubernetes.io/basic-auth. Set either password or
+                    passwordSecret.
                   type: object
                   x-kubernetes-map-type: atomic
                   properties:
@@ -383,27 +413,29 @@ spec:
                       description: Namespace of the Secret.
                       type: string
                 bfdProfile:
-                  description: Name of the BFDProfile for this session. If this isn't set, BFD is off.
+                  description: Name of the BFDProfile for this session. If unset, BFD is disabled.
                   type: string
                 enableGracefulRestart:
-                  description: "Enables graceful restart (RFC 4724): the peer keeps the routes while a speaker restarts. You can't change
-                    this later."
+                  description: >-
+                    Enables graceful restart (RFC 4724), so that the peer keeps the routes while a
+                    speaker restarts. This field is immutable.
                   type: boolean
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: "enableGracefulRestart cannot be changed: delete the object and create another"
                 ebgpMultiHop:
-                  description: Whether an external peer can be several hops away.
+                  description: >-
+                    Enables eBGP multihop, for an external peer that isn't directly connected.
                   type: boolean
                 vrf:
-                  description: VRF on the node that leads to the peer.
+                  description: VRF on the node through which the peer is reached.
                   type: string
                 disableMP:
                   description: Deprecated. This has no effect.
                   type: boolean
                   default: false
                 dualStackAddressFamily:
-                  description: Announces both IPv4 and IPv6 routes over this session.
+                  description: Advertises both IPv4 and IPv6 routes over this session.
                   type: boolean
                   default: false
             status:

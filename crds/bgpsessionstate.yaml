@@ -38,15 +38,15 @@ spec:
         - name: Prefixes
           jsonPath: .status.prefixesSent
           type: integer
-          description: Number of prefixes that the peer has from the node
+          description: Number of prefixes advertised to the peer
         - name: Since
           jsonPath: .status.since
           type: date
-          description: Time since the BGP session changed its state
+          description: Time since the BGP session last changed state
         - name: Last Error
           jsonPath: .status.lastError
           type: string
-          description: Why the session isn't established, or doesn't announce everything
+          description: Why the session is down, or isn't advertising all routes
       subresources:
         status: {}
       schema:
@@ -79,19 +79,22 @@ spec:
                   description: VRF of the session. Empty for the default VRF.
                   type: string
                 bgpStatus:
-                  description: State of the BGP session. Only an Established session announces routes.
+                  description: >-
+                    State of the BGP session. Routes are advertised only in the Established state.
                   type: string
                   enum: [Idle, Connect, OpenSent, OpenConfirm, Established]
                 bfdStatus:
                   description: State of the BFD session. N/A if the peer has no BFD profile.
                   type: string
                 since:
-                  description: Time of the last change of the BGP session's state.
+                  description: When the BGP session last changed state.
                   type: string
                   format: date-time
                 prefixesSent:
-                  description: Number of prefixes that the peer has from this node.
+                  description: Number of prefixes that this node advertises to the peer.
                   type: integer
                 lastError:
-                  description: The last error of the session, as a sentence. Empty if everything is announced.
+                  description: >-
+                    Human-readable description of the last error. Empty if all routes are
+                    advertised.
                   type: string

@@ -18,7 +18,9 @@ spec:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A Community gives names to BGP community values, for use in BGPAdvertisements.
+          description: >-
+            A Community defines named aliases for BGP community values, for use in
+            BGPAdvertisements.
           type: object
           properties:
             apiVersion:
@@ -30,14 +32,14 @@ spec:
             metadata:
               type: object
             spec:
-              description: The names and their values.
+              description: The community aliases.
               type: object
               properties:
                 communities:
-                  description: The names and their values. A name must be unique across all Community resources.
+                  description: The aliases. Each name must be unique across all Community resources.
                   type: array
                   items:
-                    description: One name and its value.
+                    description: An alias for a community value.
                     type: object
                     properties:
                       name:

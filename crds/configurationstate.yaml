@@ -31,8 +31,9 @@ spec:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A ConfigurationState shows whether the controller or a speaker accepts the current configuration. Herald writes one
-            for the controller and one for each node.
+          description: >-
+            A ConfigurationState shows whether the controller or a speaker accepts the current
+            configuration. Herald maintains one for the controller and one for each node.
           type: object
           properties:
             apiVersion:
@@ -44,19 +45,21 @@ spec:
             metadata:
               type: object
             status:
-              description: Result of checking the configuration.
+              description: Result of validating the configuration.
               type: object
               properties:
                 result:
-                  description: Valid, Invalid, or Unknown. While it's Invalid, Herald uses the rest of the configuration. It's Unknown
-                    until the first check.
+                  description: >-
+                    Valid, Invalid, or Unknown. If Invalid, Herald still applies the valid part of
+                    the configuration. Unknown until the first validation.
                   type: string
                   enum:
                     - Valid
                     - Invalid
                     - Unknown
                 errorSummary:
-                  description: Messages of all failed conditions, one per line. It's empty if there are no errors.
+                  description: >-
+                    Messages of all failed conditions, one per line. Empty if there are no errors.
                   type: string
                 conditions:
                   description: Results of the individual checks.
@@ -65,7 +68,7 @@ spec:
                   x-kubernetes-list-map-keys:
                     - type
                   items:
-                    description: One condition, with the reason for it.
+                    description: A standard Kubernetes condition.
                     type: object
                     required:
                       - type
@@ -80,7 +83,7 @@ spec:
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       status:
-                        description: "Whether the condition applies: True, False, or Unknown."
+                        description: Status of the condition. One of True, False, or Unknown.
                         type: string
                         enum:
                           - "True"
@@ -97,12 +100,12 @@ spec:
                         type: string
                         format: date-time
                       reason:
-                        description: Reason for the status, as one word for programs.
+                        description: Machine-readable reason for the status.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Reason for the status, as a sentence for people.
+                        description: Human-readable explanation of the status.
                         type: string
                         maxLength: 32768

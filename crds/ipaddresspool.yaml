@@ -20,7 +20,7 @@ spec:
         - name: Auto Assign
           jsonPath: .spec.autoAssign
           type: boolean
-          description: Whether Services that don't request a pool can get an address from this one
+          description: Whether IPs from this pool are assigned automatically
         - name: Avoid Buggy IPs
           jsonPath: .spec.avoidBuggyIPs
           type: boolean
@@ -32,11 +32,11 @@ spec:
         - name: Valid
           jsonPath: .status.conditions[?(@.type=="Valid")].status
           type: string
-          description: Whether the pool has no error
+          description: Whether the pool is valid
         - name: Used
           jsonPath: .status.assignedIPv4
           type: integer
-          description: Number of IPv4 addresses that Services have
+          description: Number of assigned IPv4 addresses
         - name: Free
           jsonPath: .status.availableIPv4
           type: integer
@@ -45,7 +45,7 @@ spec:
           jsonPath: .status.assignedIPv6
           type: integer
           priority: 1
-          description: Number of IPv6 addresses that Services have
+          description: Number of assigned IPv6 addresses
         - name: Free IPv6
           jsonPath: .status.availableIPv6
           type: integer
@@ -69,34 +69,41 @@ spec:
             metadata:
               type: object
             spec:
-              description: The addresses of the pool, and the Services that can use them.
+              description: The pool's IP addresses, and the Services that can use them.
               type: object
               required:
                 - addresses
               properties:
                 addresses:
-                  description: IPv4 or IPv6 addresses, as CIDRs (192.168.10.0/24) or ranges (192.168.9.1-192.168.9.5). Write a single
-                    address with /32 or /128. Entries must not overlap, neither in this pool nor with other pools.
+                  description: >-
+                    IPv4 or IPv6 addresses, as CIDRs (192.168.10.0/24) or ranges
+                    (192.168.9.1-192.168.9.5). Write a single address with /32 or /128. Entries must
+                    not overlap each other or other pools.
                   type: array
                   items:
                     type: string
                   minItems: 1
                 autoAssign:
-                  description: Whether Herald assigns these addresses automatically. If false, only Services that request this pool or one
-                    of its addresses get one.
+                  description: >-
+                    Whether Herald assigns IPs from this pool automatically. If false, a Service
+                    must request the pool or one of its IPs.
                   type: boolean
                   default: true
                 avoidBuggyIPs:
-                  description: Don't assign IPv4 addresses that end in .0 or .255. Some old network equipment drops their traffic.
+                  description: >-
+                    Skips IPv4 addresses that end in .0 or .255, because some older network
+                    equipment drops their traffic.
                   type: boolean
                   default: false
                 serviceAllocation:
-                  description: Reserves the pool for certain Services. If this isn't set, every Service can use the pool.
+                  description: >-
+                    Reserves the pool for certain Services. If unset, any Service can use the pool.
                   type: object
                   properties:
                     priority:
-                      description: "Order in which Herald tries the pools that are reserved for a Service: lowest number first. Pools with 0
-                        or no priority come last."
+                      description: >-
+                        Order in which Herald tries the pools that are reserved for a Service,
+                        lowest number first. Pools with priority 0 or no priority come last.
                       type: integer
                     namespaces:
                       description: Names of the namespaces whose Services can use the pool.
@@ -104,8 +111,9 @@ spec:
                       items:
                         type: string
                     namespaceSelectors:
-                      description: Labels of the namespaces whose Services can use the pool. A namespace needs to match only one entry. The
-                        namespaces listed under namespaces are selected too.
+                      description: >-
+                        Label selectors for the namespaces whose Services can use the pool, in
+                        addition to those in namespaces. A namespace must match at least one.
                       type: array
                       items:
                         description: Selects namespaces with matching labels.
@@ -113,12 +121,14 @@ spec:
                         x-kubernetes-map-type: atomic
                         properties:
                           matchLabels:
-                            description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                            description: >-
+                              Labels that the object must have. All of them, and all
+                              matchExpressions, must match.
                             type: object
                             additionalProperties:
                               type: string
                           matchExpressions:
-                            description: Requirements for labels. All of them must match.
+                            description: Label requirements. All of them must match.
                             type: array
                             x-kubernetes-list-type: atomic
                             items:
@@ -129,7 +139,7 @@ spec:
                                 - operator
                               properties:
                                 key:
-                                  description: Name of the label.
+                                  description: The label key.
                                   type: string
                                 operator:
                                   description: In, NotIn, Exists, or DoesNotExist.
@@ -141,8 +151,10 @@ spec:
                                     type: string
                                   x-kubernetes-list-type: atomic
                     serviceSelectors:
-                      description: Labels of the Services that can use the pool. A Service needs to match only one entry. If namespaces are
-                        limited too, the Service must also be in one of them.
+                      description: >-
+                        Label selectors for the Services that can use the pool. A Service must match
+                        at least one. If the pool also restricts namespaces, the Service must be in
+                        one of them.
                       type: array
                       items:
                         description: Selects Services with matching labels.
@@ -150,12 +162,14 @@ spec:
                         x-kubernetes-map-type: atomic
                         properties:
                           matchLabels:
-                            description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                            description: >-
+                              Labels that the object must have. All of them, and all
+                              matchExpressions, must match.
                             type: object
                             additionalProperties:
                               type: string
                           matchExpressions:
-                            description: Requirements for labels. All of them must match.
+                            description: Label requirements. All of them must match.
                             type: array
                             x-kubernetes-list-type: atomic
                             items:
@@ -166,7 +180,7 @@ spec:
                                 - operator
                               properties:
                                 key:
-                                  description: Name of the label.
+                                  description: The label key.
                                   type: string
                                 operator:
                                   description: In, NotIn, Exists, or DoesNotExist.
@@ -178,7 +192,7 @@ spec:
                                     type: string
                                   x-kubernetes-list-type: atomic
             status:
-              description: How much of the pool is in use. The controller writes this.
+              description: Usage of the pool, as reported by the controller.
               type: object
               required:
                 - assignedIPv4
@@ -187,11 +201,11 @@ spec:
                 - availableIPv6
               properties:
                 assignedIPv4:
-                  description: Number of IPv4 addresses that Services use.
+                  description: Number of assigned IPv4 addresses.
                   type: integer
                   format: int64
                 assignedIPv6:
-                  description: Number of IPv6 addresses that Services use.
+                  description: Number of assigned IPv6 addresses.
                   type: integer
                   format: int64
                 availableIPv4:
@@ -203,13 +217,13 @@ spec:
                   type: integer
                   format: int64
                 conditions:
-                  description: Herald's addition. Whether Herald uses the pool, and if not, why.
+                  description: Herald's addition. Whether the pool is valid and, if not, why.
                   type: array
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
                   items:
-                    description: One condition, with the reason for it.
+                    description: A standard Kubernetes condition.
                     type: object
                     required:
                       - type
@@ -224,7 +238,7 @@ spec:
                         maxLength: 316
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       status:
-                        description: "Whether the condition applies: True, False, or Unknown."
+                        description: Status of the condition. One of True, False, or Unknown.
                         type: string
                         enum:
                           - "True"
@@ -241,12 +255,12 @@ spec:
                         type: string
                         format: date-time
                       reason:
-                        description: Reason for the status, as one word for programs.
+                        description: Machine-readable reason for the status.
                         type: string
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
-                        description: Reason for the status, as a sentence for people.
+                        description: Human-readable explanation of the status.
                         type: string
                         maxLength: 32768

@@ -18,26 +18,27 @@ spec:
         - name: IPAddressPools
           jsonPath: .spec.ipAddressPools
           type: string
-          description: Names of the announced pools
+          description: Names of the advertised pools
         - name: IPAddressPool Selectors
           jsonPath: .spec.ipAddressPoolSelectors
           type: string
-          description: Labels of the announced pools
+          description: Label selectors for the advertised pools
         - name: Interfaces
           jsonPath: .spec.interfaces
           type: string
-          description: Interfaces that announce the addresses
+          description: Interfaces on which the VIPs are announced
         - name: Node Selectors
           jsonPath: .spec.nodeSelectors
           type: string
-          description: Nodes that can announce the addresses
+          description: Label selectors for the eligible nodes
           priority: 10
       subresources:
         status: {}
       schema:
         openAPIV3Schema:
-          description: An L2Advertisement makes addresses from IP address pools reachable on the local network, using ARP and NDP. One node
-            answers for each address.
+          description: >-
+            An L2Advertisement announces the IPs of address pools on the local network, using ARP
+            and NDP. One node, the leader, answers for each VIP.
           type: object
           properties:
             apiVersion:
@@ -53,14 +54,17 @@ spec:
               type: object
               properties:
                 ipAddressPools:
-                  description: Names of the IPAddressPools to announce. If ipAddressPools and ipAddressPoolSelectors are both empty, all
-                    pools are announced. Names of missing pools are ignored. "*" means all pools. MetalLB ignores it.
+                  description: >-
+                    Names of the IPAddressPools to advertise. If both ipAddressPools and
+                    ipAddressPoolSelectors are empty, all pools are advertised. Names that match no
+                    pool are ignored. The name "*" matches all pools in Herald, and none in MetalLB.
                   type: array
                   items:
                     type: string
                 ipAddressPoolSelectors:
-                  description: Labels of the IPAddressPools to announce, in addition to those in ipAddressPools. A pool needs to match only
-                    one entry.
+                  description: >-
+                    Label selectors for IPAddressPools to advertise, in addition to those in
+                    ipAddressPools. A pool must match at least one.
                   type: array
                   items:
                     description: Selects pools with matching labels.
@@ -68,12 +72,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -84,7 +90,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -96,8 +102,9 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 nodeSelectors:
-                  description: Labels of the nodes that can announce the addresses. A node needs to match only one entry. If this is empty,
-                    all nodes can.
+                  description: >-
+                    Label selectors for the nodes that are eligible to announce the VIPs. A node
+                    must match at least one. If empty, all nodes are selected.
                   type: array
                   items:
                     description: Selects nodes with matching labels.
@@ -105,12 +112,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -121,7 +130,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -133,14 +142,17 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 interfaces:
-                  description: Names of the network interfaces that announce the addresses. If this is empty, all interfaces do. A node
-                    without any of these interfaces announces nothing.
+                  description: >-
+                    Names of the network interfaces to announce on. A node that has none of them
+                    announces nothing. If empty, a node uses its interfaces in the VIP's subnet, or
+                    all usable interfaces if it has none in that subnet.
                   type: array
                   items:
                     type: string
                 serviceSelectors:
-                  description: Labels of the Services to announce. A Service needs to match only one entry. If this is empty, all Services
-                    are announced.
+                  description: >-
+                    Label selectors for the Services to announce. A Service must match at least one.
+                    If empty, all Services are selected.
                   type: array
                   items:
                     description: Selects Services with matching labels.
@@ -148,12 +160,14 @@ spec:
                     x-kubernetes-map-type: atomic
                     properties:
                       matchLabels:
-                        description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                        description: >-
+                          Labels that the object must have. All of them, and all matchExpressions,
+                          must match.
                         type: object
                         additionalProperties:
                           type: string
                       matchExpressions:
-                        description: Requirements for labels. All of them must match.
+                        description: Label requirements. All of them must match.
                         type: array
                         x-kubernetes-list-type: atomic
                         items:
@@ -164,7 +178,7 @@ spec:
                             - operator
                           properties:
                             key:
-                              description: Name of the label.
+                              description: The label key.
                               type: string
                             operator:
                               description: In, NotIn, Exists, or DoesNotExist.
@@ -176,15 +190,18 @@ spec:
                                 type: string
                               x-kubernetes-list-type: atomic
                 nextHops:
-                  description: Herald's addition, for pools whose addresses a router forwards. Free addresses of the nodes' network that the
-                    router sends the traffic of the pools to, as CIDRs and ranges. Nodes answer for these instead of for the addresses of
-                    Services, and all nodes share the traffic. At most 64 addresses.
+                  description: >-
+                    Herald's addition, for ECMP without BGP. Unused IPs in the node subnet, as CIDRs
+                    or ranges, that your router uses as the next hops of a static route to the
+                    pools. Nodes answer ARP and NDP for the next hops instead of the VIPs, so all
+                    nodes share the traffic. At most 64 addresses.
                   type: array
                   items:
                     type: string
                 preferredNodeSelectors:
-                  description: Nodes that Herald prefers for announcing the addresses. Each entry adds its weight to the nodes that it
-                    selects, and the node with the highest total comes first.
+                  description: >-
+                    Preferences for leader election. Each entry adds its weight to the nodes that it
+                    selects, and the node with the highest total is preferred.
                   type: array
                   items:
                     description: A weight, and the nodes that it applies to.
@@ -205,12 +222,14 @@ spec:
                         x-kubernetes-map-type: atomic
                         properties:
                           matchLabels:
-                            description: Labels and values that the object must have. All of them and all matchExpressions must match.
+                            description: >-
+                              Labels that the object must have. All of them, and all
+                              matchExpressions, must match.
                             type: object
                             additionalProperties:
                               type: string
                           matchExpressions:
-                            description: Requirements for labels. All of them must match.
+                            description: Label requirements. All of them must match.
                             type: array
                             x-kubernetes-list-type: atomic
                             items:
@@ -221,7 +240,7 @@ spec:
                                 - operator
                               properties:
                                 key:
-                                  description: Name of the label.
+                                  description: The label key.
                                   type: string
                                 operator:
                                   description: In, NotIn, Exists, or DoesNotExist.

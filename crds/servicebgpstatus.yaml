@@ -31,7 +31,7 @@ spec:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A ServiceBGPStatus shows which BGP peers a node announces a Service to.
+          description: A ServiceBGPStatus shows which BGP peers a node advertises a Service to.
           type: object
           properties:
             apiVersion:
@@ -68,7 +68,9 @@ spec:
                     - rule: self == oldSelf
                       message: "serviceNamespace cannot be changed: delete the object and create another"
                 peers:
-                  description: Names of the BGPPeers that the routes are for, whatever the state of their sessions. Sorted.
+                  description: >-
+                    Sorted names of the BGPPeers that the Service is advertised to, regardless of
+                    session state.
                   type: array
                   items:
                     type: string

@@ -18,7 +18,7 @@ spec:
         - name: Allocated Node
           jsonPath: .status.node
           type: string
-          description: Node that answers for the Service
+          description: Node that announces the Service
         - name: Service Name
           jsonPath: .status.serviceName
           type: string
@@ -31,8 +31,9 @@ spec:
         status: {}
       schema:
         openAPIV3Schema:
-          description: A ServiceL2Status shows which node answers for the addresses of a Service on the local network. The speaker on that
-            node writes it.
+          description: >-
+            A ServiceL2Status shows which node is the layer 2 leader for a Service's VIPs. The
+            speaker on that node maintains it.
           type: object
           properties:
             apiVersion:
@@ -47,11 +48,11 @@ spec:
               description: Not used.
               type: object
             status:
-              description: The Service, the node, and when the node started to answer.
+              description: The Service, its leader, and when that node became the leader.
               type: object
               properties:
                 node:
-                  description: Name of the node that answers for the Service.
+                  description: Name of the leader node.
                   type: string
                   x-kubernetes-validations:
                     - rule: self == oldSelf
@@ -69,7 +70,9 @@ spec:
                     - rule: self == oldSelf
                       message: "serviceNamespace cannot be changed: delete the object and create another"
                 interfaces:
-                  description: Network interfaces that the node answers on. If this is empty, it answers on all interfaces.
+                  description: >-
+                    Network interfaces that the node announces on. Empty if the advertisements don't
+                    restrict them.
                   type: array
                   items:
                     description: One interface of the node.
@@ -79,26 +82,31 @@ spec:
                         description: Name of the interface.
                         type: string
                 since:
-                  description: Herald's addition. When the node started to answer for the Service.
+                  description: Herald's addition. When the node became the leader.
                   type: string
                   format: date-time
                 reason:
-                  description: Herald's addition. Why this node answers, as one word for programs.
+                  description: >-
+                    Herald's addition. Machine-readable reason why this node became the leader.
                   type: string
                 mac:
-                  description: Herald's addition. MAC address that the node answers with. If it answers on several interfaces, this is the
-                    MAC address of the first one by name.
+                  description: >-
+                    Herald's addition. MAC address in the node's ARP and NDP replies. If the node
+                    uses several interfaces, this is the MAC address of the first one by name.
                   type: string
                 test:
-                  description: Herald's addition. The latest test of the Service. A speaker on another node connects to it, as a client would.
+                  description: >-
+                    Herald's addition. Result of the latest connection test, in which a speaker on
+                    another node connects to the Service as a client would.
                   type: object
                   properties:
                     from:
                       description: Name of the node that tested the Service.
                       type: string
                     result:
-                      description: The result as one word for programs. "Connected" means that clients reach the Service.
+                      description: >-
+                        Machine-readable result. "Connected" means that the Service is reachable.
                       type: string
                     mac:
-                      description: MAC address of another machine that has the address of the Service.
+                      description: MAC address of another host that uses the Service's IP.
                       type: string
