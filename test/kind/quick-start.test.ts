@@ -82,7 +82,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     const leader = (isWanted: (node: string) => boolean): Promise<string> =>
       eventually(
         async () => {
-          const node = / (\S+) +hello /.exec(await tutorial.run("Find the node that answers"))?.[1];
+          const node = / (\S+) +hello /.exec(await tutorial.run("Find the leader node"))?.[1];
           assert.ok(node !== undefined && isWanted(node), `${node ?? "no node"} answers`);
           return node;
         },
@@ -100,12 +100,12 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     await lab.kubectl(["delete", "service,deployment", "hello", "--ignore-not-found"]);
     await tutorial.run("Expose an application");
     const first = await leader(() => true);
-    await tutorial.run("Move the address to another node");
+    await tutorial.run("Move the VIP to another node");
     await leader((node) => node !== first);
     await tutorial.run("Bring the node back");
-    await tutorial.run("Request an address");
+    await tutorial.run("Request a specific IP address");
     await service("get", / 172\.20\.255\.245 /);
-    await tutorial.run("See why a request is refused");
+    await tutorial.run("See why a request is rejected");
     await service("describe", /AllocationFailed.*10\.1\.2\.3/);
     await service("get", / 172\.20\.255\.245 /);
     await tutorial.run("Clean up");
