@@ -1,6 +1,6 @@
 apiVersion: v2
 name: herald
-description: A bare-metal LoadBalancer for Kubernetes, which speaks MetalLB's API
+description: A load balancer for bare-metal Kubernetes clusters, compatible with MetalLB
 type: application
 # Both are the version in package.json. A test compares them.
 version: 0.1.0

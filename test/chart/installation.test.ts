@@ -142,7 +142,7 @@ describe.skipIf(missing !== undefined)(
     it("installs, upgrades, and leaves users' resources when it is uninstalled; the next installation takes them up", async () => {
       const where = ["-n", NAMESPACE];
       const installed = mustHelm("install", "herald", CHART, ...where).stdout;
-      expect(installed).toContain("Choose the addresses that Herald can assign");
+      expect(installed).toContain("Create an address pool");
       expect(installed).toContain(`load the image herald:${packageVersion()} onto every node`);
       expect(
         (
@@ -177,7 +177,7 @@ describe.skipIf(missing !== undefined)(
         "--set",
         "controller.replicas=3",
       ).stdout;
-      expect(upgraded).not.toContain("Choose the addresses");
+      expect(upgraded).not.toContain("Create an address pool");
       expect(
         mustHelm(
           "upgrade",
@@ -410,7 +410,7 @@ describe.skipIf(missing !== undefined)(
       [
         "MetalLB's speakers use its ports",
         metalLb("DaemonSet", {}, "example.com/mirrored-metallb-speaker:v0.15"),
-        "Herald's speakers would have the name or a port of MetalLB's speakers (lb, port 7946). Nothing was changed.",
+        "Herald's speakers would use the same name or host port as MetalLB's speakers (lb, port 7946). Nothing was changed.",
       ],
     ])("isn't installed while %s", async (_why, workload, message) => {
       await apply(workload);

@@ -13,7 +13,7 @@ const MONITORED = "serviceAccount: p, namespace: m";
 const REFUSED: readonly (readonly [values: string, answer: string])[] = [
   [
     "configInline: {address-pools: []}",
-    "configInline isn't supported any more. Convert it to resources: kubectl herald convert --source VALUES-FILE",
+    "configInline is no longer supported. Convert it to custom resources: kubectl herald convert --source VALUES-FILE",
   ],
   [
     "existingConfigMap: config",
@@ -21,21 +21,21 @@ const REFUSED: readonly (readonly [values: string, answer: string])[] = [
   ],
   [
     "controller: {image: {repository: example.com/herald}}",
-    "controller.image isn't supported, because one image contains both of Herald's programs. Remove it, and set image.repository",
+    "controller.image isn't supported, because one image contains both the controller and the speaker. Remove it, and set image.repository",
   ],
-  ["image: {repository: quay.io/metallb/speaker}", "image.repository names an image of MetalLB"],
+  ["image: {repository: quay.io/metallb/speaker}", "image.repository refers to a MetalLB image"],
   [
     "speaker: {command: /speaker}",
     "speaker.command isn't supported, because Herald's chart sets the command itself. Remove it.",
   ],
-  ["frrk8s: {enabled: false, external: true}", "a separate frr-k8s announces addresses by BGP"],
+  ["frrk8s: {enabled: false, external: true}", "an external frr-k8s advertises your routes"],
   [
     `prometheus: {${MONITORED}, podMonitor: {enabled: true}, serviceMonitor: {enabled: true}}`,
     "Set one of them to false.",
   ],
   [
     "prometheus: {podMonitor: {enabled: true}}",
-    "prometheus.serviceAccount and prometheus.namespace are missing",
+    "prometheus.serviceAccount and prometheus.namespace are required",
   ],
   [
     "speaker: {memberlist: {enabled: false}, nodeSelector: {a: b}}",

@@ -1,6 +1,6 @@
 {{/*
-Refuses values that can't work, and says what to write instead. values.schema.json refuses unknown names and wrong types.
-It lets values through that only MetalLB's chart knows, so that this file can explain them.
+Rejects values that can't work, and says what to set instead. values.schema.json rejects unknown names and wrong types.
+It accepts MetalLB-only values, so that this file can explain them.
 */}}
 {{- define "herald.refusals" -}}
 {{- include "herald.refuseGone" . -}}
@@ -10,20 +10,20 @@ It lets values through that only MetalLB's chart knows, so that this file can ex
 {{- /* MetalLB's image may stay in the values of a release that Herald takes over. */}}
 {{- $repository := dig "repository" "" ($values.image | default dict) -}}
 {{- if and $repository (not (regexMatch "(?i)metallb" $repository)) -}}
-{{- fail (printf "\n\nvalues: %s.image isn't supported, because one image contains both of Herald's programs. Remove it, and set image.repository and image.tag instead." $component) -}}
+{{- fail (printf "\n\nvalues: %s.image isn't supported, because one image contains both the controller and the speaker. Remove it, and set image.repository and image.tag instead." $component) -}}
 {{- end -}}
 {{- if $values.command -}}
 {{- fail (printf "\n\nvalues: %s.command isn't supported, because Herald's chart sets the command itself. Remove it." $component) -}}
 {{- end -}}
 {{- end -}}
 {{- if regexMatch "(^|/)metallb/(controller|speaker|frr-k8s)$" .Values.image.repository -}}
-{{- fail "\n\nvalues: image.repository names an image of MetalLB, which doesn't contain Herald. Remove it, or set it to the repository of Herald's image." -}}
+{{- fail "\n\nvalues: image.repository refers to a MetalLB image. Remove it, or set it to the repository of the Herald image." -}}
 {{- end -}}
 {{- if and .Values.prometheus.podMonitor.enabled .Values.prometheus.serviceMonitor.enabled -}}
-{{- fail "\n\nvalues: prometheus.podMonitor.enabled and prometheus.serviceMonitor.enabled are both true, so Prometheus would collect every metric twice. Set one of them to false." -}}
+{{- fail "\n\nvalues: prometheus.podMonitor.enabled and prometheus.serviceMonitor.enabled are both true, so Prometheus would scrape every metric twice. Set one of them to false." -}}
 {{- end -}}
 {{- if and (or .Values.prometheus.podMonitor.enabled .Values.prometheus.serviceMonitor.enabled) .Values.prometheus.rbacPrometheus (not (and .Values.prometheus.serviceAccount .Values.prometheus.namespace)) -}}
-{{- fail "\n\nvalues: prometheus.serviceAccount and prometheus.namespace are missing, so Prometheus couldn't read the metrics. Set both to the ones that Prometheus uses. If Prometheus already has access, set prometheus.rbacPrometheus to false instead." -}}
+{{- fail "\n\nvalues: prometheus.serviceAccount and prometheus.namespace are required to give Prometheus access to the metrics. Set them to the ServiceAccount and namespace that Prometheus uses. If Prometheus already has access, set prometheus.rbacPrometheus to false instead." -}}
 {{- end -}}
 {{- if and .Values.speaker.enabled (not .Values.speaker.memberlist.enabled) .Values.speaker.nodeSelector -}}
 {{- fail "\n\nvalues: speaker.nodeSelector needs speaker.memberlist.enabled, because without it Herald assumes that every node runs a speaker. Set speaker.memberlist.enabled to true, or remove speaker.nodeSelector." -}}
@@ -37,14 +37,14 @@ It lets values through that only MetalLB's chart knows, so that this file can ex
 {{/* The configuration of MetalLB 0.12 and earlier. */}}
 {{- define "herald.refuseGone" -}}
 {{- if .Values.configInline -}}
-{{- fail "\n\nvalues: configInline isn't supported any more. Convert it to resources:\n\n    kubectl herald convert --source VALUES-FILE > pools.yaml\n\nRun this command again with '--set configInline=null'. Then apply pools.yaml." -}}
+{{- fail "\n\nvalues: configInline is no longer supported. Convert it to custom resources:\n\n    kubectl herald convert --source VALUES-FILE > pools.yaml\n\nRun this command again with '--set configInline=null'. Then apply pools.yaml." -}}
 {{- end -}}
 {{- if .Values.existingConfigMap -}}
-{{- fail (printf "\n\nvalues: existingConfigMap isn't supported any more. Convert the ConfigMap to resources:\n\n    kubectl -n %s get configmap %s -o yaml | kubectl herald convert --source - > pools.yaml\n\nRun this command again with '--set existingConfigMap=null'. Then apply pools.yaml." .Release.Namespace .Values.existingConfigMap) -}}
+{{- fail (printf "\n\nvalues: existingConfigMap is no longer supported. Convert the ConfigMap to custom resources:\n\n    kubectl -n %s get configmap %s -o yaml | kubectl herald convert --source - > pools.yaml\n\nRun this command again with '--set existingConfigMap=null'. Then apply pools.yaml." .Release.Namespace .Values.existingConfigMap) -}}
 {{- end -}}
 {{- end -}}
 
-{{/* Names the values that are set and have no effect, one per line. Values files of MetalLB contain them. */}}
+{{/* Lists the MetalLB values that are set but have no effect, one per line. */}}
 {{- define "herald.withoutEffect" -}}
 {{- range $path, $now := dict
   "psp" ""
@@ -73,21 +73,21 @@ It lets values through that only MetalLB's chart knows, so that this file can ex
 {{- end -}}
 {{- end -}}
 
-{{/* Herald announces by BGP itself, so MetalLB's values for FRR have no effect. A separate frr-k8s would continue to announce. */}}
+{{/* Herald implements BGP itself, so MetalLB's FRR values have no effect. An external frr-k8s would keep advertising routes. */}}
 {{- define "herald.refuseFrr" -}}
 {{- if (.Values.frrk8s | default dict).external -}}
-{{- fail "\n\nvalues: frrk8s.external is true, so a separate frr-k8s announces addresses by BGP. It would continue next to Herald. If no MetalLB uses it any more, set frrk8s.external to false. Otherwise keep MetalLB: Herald can't replace it yet." -}}
+{{- fail "\n\nvalues: frrk8s.external is true, so an external frr-k8s advertises your routes, and would keep doing so alongside Herald. If MetalLB no longer uses it, set frrk8s.external to false. Otherwise, stay with MetalLB, because Herald can't replace this setup yet." -}}
 {{- end -}}
 {{- end -}}
 
 {{/*
-Two controllers would take each other's addresses back. MetalLB's speakers can run alongside Herald's, but not with the same ports of
-the nodes. "helm template" has no cluster to look at, and finds neither.
+Two controllers would overwrite each other's assignments. MetalLB's speakers can run alongside Herald's, but not on the same host
+ports. "helm template" has no cluster to query, so it detects neither.
 */}}
 {{- define "herald.refuseMetalLb" -}}
 {{- range (lookup "apps/v1" "Deployment" "" "").items -}}
 {{- if and .spec.replicas (regexMatch "metallb.controller" (first .spec.template.spec.containers).image) -}}
-{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\nTo replace MetalLB, follow docs/guides/migrate-from-metallb.md. Don't run 'helm uninstall' for MetalLB and don't delete its manifests: both also delete your address pools." .metadata.namespace .metadata.name) -}}
+{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\nTo replace MetalLB, follow docs/guides/migrate-from-metallb.md. Don't run 'helm uninstall' on MetalLB or delete its manifests, because either one deletes your address pools." .metadata.namespace .metadata.name) -}}
 {{- end -}}
 {{- end -}}
 {{- $ports := list (int .Values.prometheus.metricsPort) (int .Values.speaker.memberlist.mlBindPort) -}}
@@ -95,7 +95,7 @@ the nodes. "helm template" has no cluster to look at, and finds neither.
 {{- range .spec.template.spec.containers -}}
 {{- range ternary .ports list (regexMatch "metallb.speaker" .image) -}}
 {{- if or (has (int .containerPort) $ports) (eq $speakers.metadata.name (include "herald.speaker.name" $)) -}}
-{{- fail (printf "\n\nvalues: Herald's speakers would have the name or a port of MetalLB's speakers (%s, port %d). Nothing was changed.\nRemove fullnameOverride, prometheus.metricsPort, and speaker.memberlist.mlBindPort, because the speakers of both run at the same time." $speakers.metadata.name (int .containerPort)) -}}
+{{- fail (printf "\n\nvalues: Herald's speakers would use the same name or host port as MetalLB's speakers (%s, port %d). Nothing was changed.\nRemove fullnameOverride, prometheus.metricsPort, and speaker.memberlist.mlBindPort, because both sets of speakers run during the migration." $speakers.metadata.name (int .containerPort)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -353,7 +353,7 @@ describe.skipIf(reason !== undefined)(
           const first = async (panel: string): Promise<Sample | undefined> =>
             (await prometheus.query(dashboardQueries().get(panel)?.[0] ?? ""))[0];
           await eventually(
-            async () => assert.equal((await first("Addresses without a leader"))?.value, 0),
+            async () => assert.equal((await first("VIPs without a leader"))?.value, 0),
             { ...WITHIN, what: "Prometheus knows the speakers" },
           );
           // Its address is assigned while Prometheus watches.
@@ -390,7 +390,7 @@ describe.skipIf(reason !== undefined)(
             ...WITHIN,
             what: "a dead node on the dashboard",
           });
-          const moves = dashboardQueries().get("Moves of addresses by reason")?.[0] ?? "";
+          const moves = dashboardQueries().get("Leader changes by reason")?.[0] ?? "";
           await eventually(
             async () =>
               assert.ok(
@@ -401,7 +401,7 @@ describe.skipIf(reason !== undefined)(
             { ...WITHIN, what: "the move on the dashboard" },
           );
           await eventually(
-            async () => assert.equal((await first("Addresses without a leader"))?.value, 0),
+            async () => assert.equal((await first("VIPs without a leader"))?.value, 0),
             { ...WITHIN, what: "a leader for each address" },
           );
           await lab().restore(leader);

@@ -6,44 +6,44 @@
 {{- $job := printf "job=~\"(%s).*\"" $jobs }}
 {{- $where := "{{ $labels.container }} on {{ $labels.pod }}" }}
 
-{{- /* A controller on standby has no configuration. This is correct while another one works. */}}
+{{- /* The standby controller loads no configuration, which is fine while another replica is active. */}}
 {{- $notLoaded := printf "metallb_k8s_client_config_loaded_bool{%s,container!=\"controller\"} == 0 or max by (namespace, container) (metallb_k8s_client_config_loaded_bool{%s,container=\"controller\"}) == 0" $job $job }}
 {{- $exhausted := ternary (printf "%s,pool!~%q" $job .addressPoolExhausted.excludePools) $job (ne .addressPoolExhausted.excludePools "") }}
 {{- $expected := printf "max by (namespace) (herald_layer2_addresses{%s} unless herald_api_fresh{%s} == 0)" $job $job }}
 {{- $announced := printf "count by (namespace) (count by (namespace, ip) (metallb_speaker_announced{%s,protocol=\"layer2\"}))" $job }}
 
-{{- /* Without the metrics of a living speaker, its addresses are unknown. */}}
+{{- /* If a live speaker isn't scraped, its VIPs are unknown. */}}
 {{- $alive := printf "by (namespace) (herald_members{%s,state=\"alive\"})" $job }}
 
 {{- /* values: the settings of the alert. see: its heading in docs/troubleshooting.md. */}}
 {{- $alerts := list
-  (dict "alert" "MetalLBStaleConfig" "summary" "The configuration of Herald has an error" "values" .staleConfig "for" "1m" "see" "a-change-has-no-effect"
+  (dict "alert" "MetalLBStaleConfig" "summary" "Herald's configuration is invalid" "values" .staleConfig "for" "1m" "see" "a-change-has-no-effect"
     "expr" (printf "metallb_k8s_client_config_stale_bool{%s} == 1" $job)
-    "message" (printf "%s uses an old configuration, because the latest one has an error" $where))
+    "message" (printf "%s is using a stale configuration, because the latest one is invalid" $where))
   (dict "alert" "MetalLBConfigNotLoaded" "summary" "Herald has no configuration" "values" .configNotLoaded "for" "1m" "see" "a-change-has-no-effect"
     "expr" $notLoaded
     "message" "{{ $labels.container }} {{ $labels.pod }} has had no valid configuration for more than a minute")
-  (dict "alert" "MetalLBAddressPoolExhausted" "summary" "An address pool is full" "values" .addressPoolExhausted "for" "1m" "see" "the-external-ip-is-pending"
+  (dict "alert" "MetalLBAddressPoolExhausted" "summary" "An address pool is exhausted" "values" .addressPoolExhausted "for" "1m" "see" "the-external-ip-is-pending"
     "expr" (printf "metallb_allocator_addresses_in_use_total{%s} >= metallb_allocator_addresses_total{%s} > 0" $exhausted $exhausted)
-    "message" "Pool {{ $labels.pool }} has had no free address for more than a minute")
+    "message" "Pool {{ $labels.pool }} has had no free IPs for more than a minute")
   (dict "alert" "MetalLBBGPSessionDown" "summary" "A BGP session is down" "values" .bgpSessionDown "for" "1m" "see" "a-router-doesnt-receive-the-routes"
     "expr" (printf "metallb_bgp_session_up{%s} == 0" $job)
     "message" (printf "%s has had no BGP session with {{ $labels.peer }} for more than a minute" $where))
   (dict "alert" "HeraldBFDSessionDown" "summary" "A BFD session is down" "values" .bgpSessionDown "for" "1m" "see" "a-router-doesnt-receive-the-routes"
     "expr" (printf "metallb_bfd_session_up{%s} == 0" $job)
-    "message" (printf "%s has had no BFD session with {{ $labels.peer }} for more than a minute, so failures are noticed late" $where))
-  (dict "alert" "HeraldAddressWithoutLeader" "summary" "Clients can't reach some addresses" "values" .addressWithoutLeader "for" "1m" "see" "no-node-announces-the-address"
+    "message" (printf "%s has had no BFD session with {{ $labels.peer }} for more than a minute, so failure detection is slower" $where))
+  (dict "alert" "HeraldAddressWithoutLeader" "summary" "Some VIPs have no leader" "values" .addressWithoutLeader "for" "1m" "see" "no-node-announces-the-vip"
     "expr" (printf "%s - (%s or 0 * %s) > 0 and max %s < count %s" $expected $announced $expected $alive $alive)
-    "message" "Clients can't reach some addresses, because no node has announced them for more than a minute. Number of addresses: {{ $value }}")
+    "message" "Some VIPs are unreachable, because no node has announced them for more than a minute. Affected VIPs: {{ $value }}")
   (dict "alert" "HeraldSpeakersUnreachable" "summary" "Speakers can't reach each other" "values" .speakersUnreachable "for" "1m" "see" "speakers-cant-reach-each-other"
     "expr" (printf "herald_speakers_unreachable{%s} > 0" $job)
-    "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Open port 7947 for UDP and TCP between all nodes")
-  (dict "alert" "HeraldNodeDead" "summary" "A node failed, and its addresses moved" "values" .nodeDead "see" "addresses-move-although-no-node-failed"
+    "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Open UDP and TCP port 7947 between all nodes")
+  (dict "alert" "HeraldNodeDead" "summary" "A node is down, and its VIPs failed over" "values" .nodeDead "see" "vips-fail-over-unexpectedly"
     "expr" (printf "max by (namespace) (increase(herald_node_deaths_total{%s}[10m])) > 0" $job)
-    "message" "A node stopped answering in the last 10 minutes, and its addresses moved to other nodes")
+    "message" "A node was declared dead in the last 10 minutes, and its VIPs failed over to other nodes")
   (dict "alert" "HeraldAPIServerUnreachable" "summary" "Herald can't reach the API server" "values" .apiServerUnreachable "for" "5m" "see" "herald-cant-reach-the-api-server"
     "expr" (printf "herald_api_fresh{%s} == 0" $job)
-    "message" (printf "%s has had no connection to the API server for more than 5 minutes. Addresses stay where they are, but changes have no effect" $where))
+    "message" (printf "%s has been unable to reach the API server for more than 5 minutes. Existing VIPs keep working, but changes don't take effect" $where))
 }}
 {{- $usage := .addressPoolUsage }}
 {{- $pools := ternary (printf "%s,pool!~%q" $job $usage.excludePools) $job (ne $usage.excludePools "") }}
@@ -51,7 +51,7 @@
 {{- $percent := int .percent }}
 {{- $alerts = append $alerts (dict "alert" (printf "MetalLBAddressPoolUsage%dPercent" $percent) "summary" "An address pool is filling up" "values" (dict "enabled" $usage.enabled "labels" .labels) "see" "the-external-ip-is-pending"
   "expr" (printf "metallb_allocator_addresses_in_use_total{%s} / metallb_allocator_addresses_total{%s} * 100 > %d" $pools $pools $percent)
-  "message" (printf "Pool {{ $labels.pool }} has more than %d%% of its addresses in use" $percent)) }}
+  "message" (printf "Pool {{ $labels.pool }} has more than %d%% of its IPs in use" $percent)) }}
 {{- end }}
 
 {{- $rules := list }}
