@@ -258,6 +258,6 @@ export class Cluster {
     return this.api
       .peekAll(events)
       .filter((event) => event.reason === reason)
-      .map((event) => ({ name: event.involvedObject.name, message: event.message }));
+      .map(({ involvedObject: { name = "" }, message = "" }) => ({ name, message }));
   }
 }

@@ -15,7 +15,7 @@ import {
 } from "./objects.ts";
 
 /** The object that an event is about. */
-export type ObjectReference = CoreEvent["involvedObject"];
+export type ObjectReference = CoreEvent["involvedObject"] & { kind: string; name: string };
 
 export interface EventRecorderOptions {
   readonly client: KubeClient;
@@ -38,9 +38,11 @@ const maxMessageLength = 1_024;
 /** Time between two attempts while the API server is busy or away (milliseconds). */
 const retryMs = 1_000;
 
+type CountedEvent = CoreEvent & { count: number };
+
 interface Entry {
   /** As the API server should have it. */
-  readonly event: CoreEvent;
+  readonly event: CountedEvent;
   repeatedMs: number;
   isCreated: boolean;
 }
@@ -88,7 +90,7 @@ export class EventRecorder {
     await this.#writing;
   }
 
-  #newEvent(reference: ObjectReference, body: EventBody): CoreEvent {
+  #newEvent(reference: ObjectReference, body: EventBody): CountedEvent {
     const { clock, random, component, host } = this.#options;
     const suffix = Math.floor(random.next() * 2 ** 48)
       .toString(16)

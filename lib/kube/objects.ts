@@ -1,34 +1,37 @@
 /**
- * The fields of Kubernetes objects that Herald reads or writes. Informers drop the others, which
- * would need most of the memory.
+ * The Kubernetes objects that Herald reads or writes, and their resource types.
+ *
+ * Each type picks its fields from the official model in `@kubernetes/client-node`. Informers drop
+ * the other fields to save memory (strip.ts), so the types hide them too. The official models
+ * declare enumerations as `string`. Those that Herald compares are narrowed here.
  */
+import type * as k8s from "@kubernetes/client-node";
 
-export interface ObjectMeta {
+/** A model as it arrives in JSON, where timestamps are RFC 3339 strings. */
+type Json<T> = T extends Date ? string : T extends object ? { [K in keyof T]: Json<T[K]> } : T;
+
+/** The named fields of an official model. */
+type Fields<Model, Names extends keyof Model> = Json<Pick<Model, Names>>;
+
+export interface ObjectMeta extends Fields<
+  k8s.V1ObjectMeta,
+  | "namespace"
+  | "generateName"
+  | "uid"
+  | "resourceVersion"
+  | "generation"
+  | "creationTimestamp"
+  | "deletionTimestamp"
+  | "labels"
+  | "annotations"
+  | "ownerReferences"
+> {
   name: string;
-  namespace?: string;
-  generateName?: string;
-  uid?: string;
-  resourceVersion?: string;
-  generation?: number;
-  creationTimestamp?: string;
-  deletionTimestamp?: string;
-  labels?: Record<string, string>;
-  annotations?: Record<string, string>;
-  ownerReferences?: OwnerReference[];
 }
 
-export interface OwnerReference {
-  apiVersion: string;
-  kind: string;
-  name: string;
-  uid: string;
-  controller?: boolean;
-  blockOwnerDeletion?: boolean;
-}
+export type OwnerReference = Json<k8s.V1OwnerReference>;
 
-export interface KubeObject {
-  apiVersion?: string;
-  kind?: string;
+export interface KubeObject extends Fields<k8s.KubernetesObject, "apiVersion" | "kind"> {
   metadata: ObjectMeta;
 }
 
@@ -42,102 +45,87 @@ export interface ResourceType<T extends KubeObject> {
   readonly shape?: T;
 }
 
-export interface Condition {
-  type: string;
+export interface Condition extends Json<k8s.V1Condition> {
   status: "True" | "False" | "Unknown";
-  observedGeneration?: number;
-  lastTransitionTime: string;
-  reason: string;
-  message: string;
 }
 
 export interface Service extends KubeObject {
-  spec: {
-    type?: "ClusterIP" | "NodePort" | "LoadBalancer" | "ExternalName";
-    clusterIP?: string;
-    clusterIPs?: string[];
-    ipFamilies?: ("IPv4" | "IPv6")[];
-    ipFamilyPolicy?: "SingleStack" | "PreferDualStack" | "RequireDualStack";
-    loadBalancerIP?: string;
-    loadBalancerClass?: string;
-    externalTrafficPolicy?: "Cluster" | "Local";
-    selector?: Record<string, string>;
-    ports?: ServicePort[];
-    loadBalancerSourceRanges?: string[];
-  };
+  spec: ServiceSpec;
   status?: {
     loadBalancer?: { ingress?: LoadBalancerIngress[] };
     conditions?: Condition[];
   };
 }
 
-export interface ServicePort {
-  name?: string;
-  protocol?: "TCP" | "UDP" | "SCTP";
-  port: number;
+interface ServiceSpec extends Fields<
+  k8s.V1ServiceSpec,
+  | "clusterIP"
+  | "clusterIPs"
+  | "loadBalancerIP"
+  | "loadBalancerClass"
+  | "loadBalancerSourceRanges"
+  | "selector"
+> {
+  type?: "ClusterIP" | "NodePort" | "LoadBalancer" | "ExternalName";
+  ipFamilies?: ("IPv4" | "IPv6")[];
+  ipFamilyPolicy?: "SingleStack" | "PreferDualStack" | "RequireDualStack";
+  externalTrafficPolicy?: "Cluster" | "Local";
+  ports?: ServicePort[];
 }
 
-export interface LoadBalancerIngress {
-  ip?: string;
-  hostname?: string;
-  ipMode?: "VIP" | "Proxy";
+export interface ServicePort extends Fields<k8s.V1ServicePort, "name" | "port"> {
+  protocol?: "TCP" | "UDP" | "SCTP";
 }
+
+export type LoadBalancerIngress = Fields<k8s.V1LoadBalancerIngress, "ip" | "hostname" | "ipMode">;
 
 export interface Node extends KubeObject {
-  spec?: { podCIDRs?: string[]; unschedulable?: boolean };
-  status?: {
-    conditions?: { type: string; status: string }[];
-    addresses?: { type: string; address: string }[];
-    daemonEndpoints?: { kubeletEndpoint?: { Port?: number } };
-  };
+  spec?: Fields<k8s.V1NodeSpec, "podCIDRs" | "unschedulable">;
+  status?: NodeStatus;
+}
+
+interface NodeStatus extends Fields<k8s.V1NodeStatus, "addresses" | "daemonEndpoints"> {
+  conditions?: Fields<k8s.V1NodeCondition, "type" | "status">[];
 }
 
 export interface Namespace extends KubeObject {}
 
 export interface Pod extends KubeObject {
-  spec?: { nodeName?: string; hostNetwork?: boolean; containers?: Container[] };
-  status?: {
-    phase?: string;
-    podIP?: string;
-    podIPs?: { ip: string }[];
-    hostIP?: string;
-    hostIPs?: { ip: string }[];
-    conditions?: { type: string; status: string; message?: string }[];
-    containerStatuses?: ContainerStatus[];
-  };
+  spec?: PodSpec;
+  status?: PodStatus;
+}
+
+interface PodSpec extends Fields<k8s.V1PodSpec, "nodeName" | "hostNetwork"> {
+  containers?: Container[];
+}
+
+interface PodStatus extends Fields<
+  k8s.V1PodStatus,
+  "phase" | "podIP" | "podIPs" | "hostIP" | "hostIPs"
+> {
+  conditions?: Fields<k8s.V1PodCondition, "type" | "status" | "message">[];
+  containerStatuses?: ContainerStatus[];
 }
 
 /** Only `kubectl herald` reads this. */
-export interface ContainerStatus {
-  name?: string;
-  image?: string;
-  state?: { waiting?: { reason?: string } };
-}
+export type ContainerStatus = Partial<Fields<k8s.V1ContainerStatus, "name" | "image" | "state">>;
 
-export interface Container {
-  name: string;
-  image?: string;
-  command?: string[];
-  args?: string[];
+export interface Container extends Fields<k8s.V1Container, "name" | "image" | "command" | "args"> {
   /** Only `kubectl herald` reads this. */
-  env?: { name: string }[];
+  env?: Fields<k8s.V1EnvVar, "name">[];
 }
 
 export interface Deployment extends KubeObject {}
 
-export interface ConfigMap extends KubeObject {
-  data?: Record<string, string>;
-}
+export interface ConfigMap extends KubeObject, Fields<k8s.V1ConfigMap, "data"> {}
 
-export interface Secret extends KubeObject {
-  type?: string;
-  /** Base64. */
-  data?: Record<string, string>;
-}
+/** The values of `data` are in Base64. */
+export interface Secret extends KubeObject, Fields<k8s.V1Secret, "type" | "data"> {}
 
-/** Label of an EndpointSlice with the name of its Service. */
+/** The label of an EndpointSlice that names its Service. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
+/** The API server sends `null` for an empty list, which the official model doesn't declare. */
 export interface EndpointSlice extends KubeObject {
   addressType: "IPv4" | "IPv6" | "FQDN";
   endpoints?: Endpoint[] | null;
@@ -145,65 +133,44 @@ export interface EndpointSlice extends KubeObject {
   ports?: object[] | null;
 }
 
-export interface Endpoint {
-  addresses: string[];
-  nodeName?: string;
-  conditions?: { ready?: boolean; serving?: boolean; terminating?: boolean };
-}
+export type Endpoint = Fields<k8s.V1Endpoint, "addresses" | "nodeName" | "conditions">;
 
 export interface Lease extends KubeObject {
-  spec?: {
-    holderIdentity?: string | null;
-    leaseDurationSeconds?: number | null;
-    acquireTime?: string | null;
-    renewTime?: string | null;
-    leaseTransitions?: number | null;
-  };
+  /** In a merge patch, `null` removes a field. */
+  spec?: { [Name in keyof LeaseSpec]: LeaseSpec[Name] | null };
 }
 
-export interface CoreEvent extends KubeObject {
-  involvedObject: {
-    apiVersion?: string;
-    kind: string;
-    namespace?: string;
-    name: string;
-    uid?: string;
-    resourceVersion?: string;
-  };
-  type: "Normal" | "Warning";
-  reason: string;
-  message: string;
-  source: { component: string; host?: string };
-  firstTimestamp: string;
-  lastTimestamp: string;
-  count: number;
-  reportingComponent?: string;
-  reportingInstance?: string;
+type LeaseSpec = Fields<
+  k8s.V1LeaseSpec,
+  "holderIdentity" | "leaseDurationSeconds" | "acquireTime" | "renewTime" | "leaseTransitions"
+>;
+
+export interface CoreEvent
+  extends
+    KubeObject,
+    Fields<
+      k8s.CoreV1Event,
+      | "involvedObject"
+      | "reason"
+      | "message"
+      | "source"
+      | "firstTimestamp"
+      | "lastTimestamp"
+      | "count"
+      | "reportingComponent"
+      | "reportingInstance"
+    > {
+  type?: "Normal" | "Warning";
 }
 
-/** Asks whose token this is. The API server answers in `status`, and stores nothing. */
-export interface TokenReview extends KubeObject {
-  spec: { token: string };
-  status?: {
-    authenticated?: boolean;
-    user?: { username?: string; uid?: string; groups?: string[]; extra?: Record<string, string[]> };
-    error?: string;
-  };
-}
+/** Authenticates a token. The API server responds in `status`, and stores nothing. */
+export interface TokenReview extends KubeObject, Fields<k8s.V1TokenReview, "spec" | "status"> {}
 
-/** Asks whether a user may do something. The API server answers in `status`, and stores nothing. */
-export interface SubjectAccessReview extends KubeObject {
-  spec: {
-    user: string;
-    uid?: string;
-    groups?: string[];
-    extra?: Record<string, string[]>;
-    nonResourceAttributes: { path: string; verb: string };
-  };
-  status?: { allowed?: boolean; reason?: string };
-}
+/** Authorizes a user's request. The API server responds in `status`, and stores nothing. */
+export interface SubjectAccessReview
+  extends KubeObject, Fields<k8s.V1SubjectAccessReview, "spec" | "status"> {}
 
-/** A custom resource before lib/config/ has validated it: `spec` and `status` can have any content. */
+/** A custom resource before lib/config/ validates it. `spec` and `status` can contain anything. */
 export interface CustomResource extends KubeObject {
   spec?: unknown;
   status?: unknown;
@@ -293,6 +260,6 @@ export interface EventBody {
   readonly type: "Normal" | "Warning";
   /** CamelCase. */
   readonly reason: string;
-  /** The API takes 1,024 characters; the rest is cut off. */
+  /** Truncated to 1,024 characters, the limit of the API. */
   readonly message: string;
 }

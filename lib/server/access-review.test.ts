@@ -35,7 +35,7 @@ beforeEach(() => {
   });
   client.answer(subjectAccessReviews, (review) => ({
     ...review,
-    status: { allowed: allowed.has(review.spec.user) },
+    status: { allowed: allowed.has(review.spec.user ?? "") },
   }));
 });
 

@@ -87,13 +87,17 @@ function recent(
   reasons: readonly string[],
   since = "",
 ): Problem[] {
-  const event = events.get(subjectKey(subject))?.findLast(({ reason }) => reasons.includes(reason));
+  const event = events
+    .get(subjectKey(subject))
+    ?.findLast(({ reason = "" }) => reasons.includes(reason));
   if (
-    event === undefined ||
+    event?.reason === undefined ||
     timeOf(event) < since ||
     Date.parse(at) - Date.parse(timeOf(event)) > (LASTS_MS[event.reason] ?? 0)
   ) {
     return [];
   }
-  return [{ severity: "error", subject, reason: event.reason, ...splitAdvice(event.message) }];
+  return [
+    { severity: "error", subject, reason: event.reason, ...splitAdvice(event.message ?? "") },
+  ];
 }

@@ -59,16 +59,16 @@ export function poolProblems(
       );
     const warnings = (events.get(subjectKey(subject)) ?? []).filter(
       (event) =>
-        Object.hasOwn(POOL_WARNINGS, event.reason) &&
+        Object.hasOwn(POOL_WARNINGS, event.reason ?? "") &&
         !(isRouted && event.reason === "PoolOutsideNetwork") &&
         Date.parse(timeOf(event)) >= since &&
-        isStillTrue(event.message, config.pools.get(pool.name)),
+        isStillTrue(event.message ?? "", config.pools.get(pool.name)),
     );
     // Several nodes can write the same.
     const byMessage = new Map(warnings.map((event) => [event.message, event]));
     return [
       ...problems,
-      ...[...byMessage.values()].map(({ reason, message }): Problem => ({
+      ...[...byMessage.values()].map(({ reason = "", message = "" }): Problem => ({
         severity: POOL_WARNINGS[reason] ?? "warning",
         subject,
         reason,

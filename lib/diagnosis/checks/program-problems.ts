@@ -105,7 +105,7 @@ function arePodsForbidden({ snapshot: { namespace }, events }: ClusterView): boo
     return (
       latest?.involvedObject.kind === "DaemonSet" &&
       latest.involvedObject.namespace === namespace &&
-      latest.message.includes("PodSecurity")
+      (latest.message ?? "").includes("PodSecurity")
     );
   });
 }

@@ -3,7 +3,7 @@ import { compareText } from "../../compare-text.ts";
 import type { FieldError } from "../../config/config.ts";
 import { parseBgp } from "../../config/parse-bgp.ts";
 import { parseConfig } from "../../config/parse-config.ts";
-import type { CoreEvent, KubeObject, Service } from "../../kube/objects.ts";
+import type { CoreEvent, Service } from "../../kube/objects.ts";
 import { AddressTable, type TableChange } from "../../placement/address-table.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
@@ -174,11 +174,13 @@ function leadersOf(
 
 function eventsBySubject(events: readonly CoreEvent[]): ReadonlyMap<string, readonly CoreEvent[]> {
   const sorted = events.toSorted((a, b) => compareText(timeOf(a), timeOf(b)));
-  return Map.groupBy(sorted, ({ involvedObject }) => subjectKey(involvedObject));
+  return Map.groupBy(sorted, ({ involvedObject }) =>
+    subjectKey({ kind: "", name: "", ...involvedObject }),
+  );
 }
 
 /** When the event happened last (RFC 3339). */
 export function timeOf(event: CoreEvent): string {
   // Programs that use the newer API for events leave this field empty.
-  return event.lastTimestamp ?? (event as KubeObject).metadata.creationTimestamp ?? "";
+  return event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
 }

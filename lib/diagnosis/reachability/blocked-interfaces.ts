@@ -17,7 +17,7 @@ export function explainInterfaces(
     ?.findLast(({ reason }) => reason === "announceFailed" || reason === "nodeAssigned");
   const pool = poolOfService(info, cluster);
   if (latest?.reason !== "announceFailed" || pool === undefined) return undefined;
-  const where = latest.source.host ?? "The node that should answer";
+  const where = latest.source?.host ?? "The node that should answer";
   const limited = advertisementsFor(info, pool, cluster.parts.config.l2Advertisements).filter(
     ({ interfaces }) => interfaces.length > 0,
   );

@@ -77,8 +77,8 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history: events.map((event) => ({
       at: timeOf(event),
-      reason: event.reason,
-      message: event.message,
+      reason: event.reason ?? "",
+      message: event.message ?? "",
     })),
   };
 }
