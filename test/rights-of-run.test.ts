@@ -9,7 +9,7 @@ import { expect, test } from "vitest";
 import { renderedObjects } from "./chart/objects.ts";
 import { compareRights, distinct, type Excuse, rightsOf } from "./chart/rights.ts";
 import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
-import { HERALD_NAMESPACE } from "./lab/pods.ts";
+import { HERALD_NAMESPACE } from "./lab/kubelet/pods.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
 const EXCUSES: readonly Excuse[] = [];

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
+import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST } from "../../test/lab/cluster/hosts.ts";
 import { eventually } from "../../test/lab/eventually.ts";
-import { checkHeraldBuilt } from "../../test/lab/herald.ts";
-import { BACKEND_HOST } from "../../test/lab/hosts.ts";
 import { CLIENT, Lab } from "../../test/lab/lab.ts";
 import {
   addOutside,

@@ -5,8 +5,8 @@
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { Bird, fileOfGuide, Frr } from "../../test/lab/bgp/routers.ts";
-import { checkHeraldBuilt } from "../../test/lab/herald.ts";
-import { BACKEND_HOST, CONTROL_HOST } from "../../test/lab/hosts.ts";
+import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST, CONTROL_HOST } from "../../test/lab/cluster/hosts.ts";
 import { CLIENT, Lab } from "../../test/lab/lab.ts";
 import { app } from "../../test/lab/walkthrough/manifests.ts";
 

@@ -3,7 +3,7 @@
  * failed connections, and closed connections out of 50 open ones.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CONNECTIONS, Connections } from "../../test/lab/connections.ts";
+import { CONNECTIONS, Connections } from "../../test/lab/observers/connections.ts";
 import { Prober } from "../../test/lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { type Scene, onScene } from "./scene.ts";

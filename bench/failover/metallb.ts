@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../test/lab/eventually.ts";
-import { PROGRAM_ANNOTATION } from "../../test/lab/pods.ts";
+import { PROGRAM_ANNOTATION } from "../../test/lab/kubelet/pods.ts";
 import type { Scene } from "./scene.ts";
 
 const NAMESPACE = "metallb-system";

@@ -3,8 +3,8 @@
  * close.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CONNECTIONS, Connections } from "../../test/lab/connections.ts";
 import { CLIENT } from "../../test/lab/lab.ts";
+import { CONNECTIONS, Connections } from "../../test/lab/observers/connections.ts";
 import { Prober } from "../../test/lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { announcementsIn, movesIn } from "./announcements.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
+import { type HeraldOptions, checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST } from "../../test/lab/cluster/hosts.ts";
 import { eventually } from "../../test/lab/eventually.ts";
-import { type HeraldOptions, checkHeraldBuilt } from "../../test/lab/herald.ts";
-import { BACKEND_HOST } from "../../test/lab/hosts.ts";
 import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
-import { metricOf } from "../../test/lab/metrics.ts";
+import { metricOf } from "../../test/lab/observers/metrics.ts";
 
 /**
  * The scene of the failover benchmarks: three nodes, and a Service. Its pods run on a separate

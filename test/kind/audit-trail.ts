@@ -5,7 +5,7 @@
 import { createReadStream, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { HERALD_NAMESPACE } from "../lab/pods.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { CHECKOUT } from "../lab/programs.ts";
 
 /**

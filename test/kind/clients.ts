@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, turnsOf } from "../lab/answer-watch.ts";
 import { eventually } from "../lab/eventually.ts";
-import { type Leadership, expectAnswersAsTold } from "../lab/leaders.ts";
-import { metricOf } from "../lab/metrics.ts";
-import { untilAnswerFrom } from "../lab/observe.ts";
+import { type Leadership, expectAnswersAsTold } from "../lab/observers/leaders.ts";
+import { metricOf } from "../lab/observers/metrics.ts";
+import { untilAnswerFrom } from "../lab/observers/observe.ts";
 import { type Attempts, type Protocol, Prober } from "../lab/prober.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import { Heartbeats } from "../lab/stalls.ts";

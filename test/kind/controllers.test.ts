@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { onTestFailed, onTestFinished, test } from "vitest";
-import { AddressHistory } from "../lab/address-history.ts";
+import { type LeadingController, leadingController } from "../lab/cluster/herald-processes.ts";
 import { eventually } from "../lab/eventually.ts";
-import { addressesOfAll } from "../lab/observe.ts";
-import { HERALD_NAMESPACE } from "../lab/pods.ts";
-import { type LeadingController, leadingController } from "../lab/programs-of-herald.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { AddressHistory } from "../lab/observers/address-history.ts";
+import { addressesOfAll } from "../lab/observers/observe.ts";
 import { pool } from "../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { describeOnKind } from "./describe-on-kind.ts";

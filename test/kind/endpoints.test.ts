@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
-import { answererOtherThan, type Leadership } from "../lab/leaders.ts";
+import { answererOtherThan, type Leadership } from "../lab/observers/leaders.ts";
 import {
   addressOf,
   answeringLeader,
@@ -10,7 +10,7 @@ import {
   expectLeader,
   expectSilence,
   leaderOf,
-} from "../lab/observe.ts";
+} from "../lab/observers/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import type { Heartbeats } from "../lab/stalls.ts";
 import { service } from "../lab/walkthrough/manifests.ts";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { afterAll, onTestFailed, test } from "vitest";
-import { AddressHistory } from "../lab/address-history.ts";
-import { Connections } from "../lab/connections.ts";
 import { eventually } from "../lab/eventually.ts";
+import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { CLIENT } from "../lab/lab.ts";
-import { answererOtherThan, expectAnswersAsTold } from "../lab/leaders.ts";
-import { expectLeader } from "../lab/observe.ts";
+import { AddressHistory } from "../lab/observers/address-history.ts";
+import { Connections } from "../lab/observers/connections.ts";
+import { answererOtherThan, expectAnswersAsTold } from "../lab/observers/leaders.ts";
+import { expectLeader } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
-import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/pods.ts";
 import { metalLbImages } from "../peers/metallb/images.ts";
 import { METALLB_NAMESPACE, metalLbChart, metalLbValues } from "../peers/metallb/installation.ts";
 import {

@@ -2,13 +2,13 @@ import { execFile } from "node:child_process";
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
-import { Cluster } from "../lab/cluster.ts";
-import type { HeraldOptions } from "../lab/herald.ts";
+import { Cluster } from "../lab/cluster/cluster.ts";
+import type { HeraldOptions } from "../lab/cluster/herald-workloads.ts";
+import { type LabFolder, labFolder, removeFolder } from "../lab/cluster/state.ts";
 import { BACKEND_IMAGE, backendProgram } from "../lab/images.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { type CommandOptions, type CommandResult, Lab } from "../lab/lab.ts";
-import { HERALD_NAMESPACE } from "../lab/pods.ts";
 import { CHECKOUT, LabUnavailable, programPath } from "../lab/programs.ts";
-import { type LabFolder, labFolder, removeFolder } from "../lab/state.ts";
 import { type ReleaseStep, writeTrail } from "./audit-trail.ts";
 import { heraldImage, waitForRelease } from "./release.ts";
 

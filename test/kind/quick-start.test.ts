@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
-import { WITHIN } from "../lab/observe.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { WITHIN } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
-import { HERALD_NAMESPACE } from "../lab/pods.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 
 const ADDRESSES = { "192.168.1.": "172.20.255." } as const;

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { nsenterArgv } from "./cluster/processes.ts";
 import { type Capture, CLIENT, type Lab } from "./lab.ts";
-import { nsenterArgv } from "./processes.ts";
 import { programPath } from "./programs.ts";
 
 /** Pause between two questions, in seconds, as arping takes it. */

@@ -2,11 +2,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { parseCommand, USAGE, type LabCommand } from "./cli-command.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster } from "./cluster/cluster.ts";
+import { nsenterArgv } from "./cluster/processes.ts";
+import { labNames } from "./cluster/state.ts";
 import { Lab } from "./lab.ts";
-import { nsenterArgv } from "./processes.ts";
 import { CHECKOUT, LabUnavailable, checkLabPossible, programPath, searchPath } from "./programs.ts";
-import { labNames } from "./state.ts";
 
 /** Exit code for errors in the machine, the lab, or the command line. */
 const REFUSED = 2;

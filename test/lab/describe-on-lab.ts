@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
-import type { HeraldOptions } from "./herald.ts";
+import type { HeraldOptions } from "./cluster/herald-workloads.ts";
 import { Lab, whyNoLab } from "./lab.ts";
 
 /** The lab for a group of tests. */

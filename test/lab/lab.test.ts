@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
-import { Cluster } from "./cluster.ts";
+import { Cluster } from "./cluster/cluster.ts";
+import { isSameProcess } from "./cluster/processes.ts";
+import { listNamespaces } from "./cluster/topology.ts";
 import { eventually } from "./eventually.ts";
 import { CLIENT, Lab, whyNoLab } from "./lab.ts";
-import { WITHIN } from "./observe.ts";
-import { isSameProcess } from "./processes.ts";
+import { WITHIN } from "./observers/observe.ts";
 import { NODE } from "./programs.ts";
-import { listNamespaces } from "./topology.ts";
 
 const reason = whyNoLab();
 

@@ -1,24 +1,24 @@
 import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { BackendAnswer } from "./backend-server.ts";
-import { type Capture, startCapture } from "./capture.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster } from "./cluster/cluster.ts";
 import {
   type HeraldOptions,
   CRD_FOLDER,
   checkHeraldBuilt,
   heraldNamespace,
   heraldWorkloads,
-} from "./herald.ts";
-import { UPSTREAM_HOST, hostsOf, nodeNames } from "./hosts.ts";
-import { HERALD_NAMESPACE } from "./pods.ts";
+} from "./cluster/herald-workloads.ts";
+import { UPSTREAM_HOST, hostsOf, nodeNames } from "./cluster/hosts.ts";
+import { nsenterArgv } from "./cluster/processes.ts";
+import type { BackendAnswer } from "./kubelet/backend-server.ts";
+import { HERALD_NAMESPACE } from "./kubelet/pods.ts";
+import { type Capture, startCapture } from "./observers/capture.ts";
 import { poll } from "./poll.ts";
-import { nsenterArgv } from "./processes.ts";
 import { checkLabPossible, programPath, searchPath } from "./programs.ts";
 
-export type { BackendAnswer } from "./backend-server.ts";
-export type { Capture } from "./capture.ts";
+export type { BackendAnswer } from "./kubelet/backend-server.ts";
+export type { Capture } from "./observers/capture.ts";
 export { poll } from "./poll.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { ClientProgram } from "./client-program.ts";
 import type { Lab } from "./lab.ts";
+import { ClientProgram } from "./observers/client-program.ts";
 
 /**
  * An attempt in the output of `prober-program.ts`: protocol, time of the request, and time of the

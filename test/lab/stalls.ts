@@ -3,8 +3,8 @@
  * The messages between speakers show it.
  */
 import assert from "node:assert/strict";
-import type { Capture } from "./capture.ts";
 import type { Lab } from "./lab.ts";
+import type { Capture } from "./observers/capture.ts";
 import { pause } from "./poll.ts";
 
 /**

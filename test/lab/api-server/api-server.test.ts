@@ -4,7 +4,7 @@ import { AnswerWatch, type AnswersSeen } from "../answer-watch.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { expectAnswersAsTold } from "../leaders.ts";
+import { expectAnswersAsTold } from "../observers/leaders.ts";
 import {
   WITHIN,
   addressesOfAll,
@@ -13,7 +13,7 @@ import {
   expectLeader,
   expectSilence,
   l2StatusesOf,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { pause } from "../poll.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";

@@ -6,14 +6,19 @@ import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
  * The dashboard and the live page are tested here too, because they also show routers.
  */
 import { withSkipReason } from "../../skip-reason.ts";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-import { BACKEND_HOST } from "../hosts.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { LivePage, whyNoBrowser } from "../live-page.ts";
-import { expectAddress } from "../observe.ts";
+import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
+import { expectAddress } from "../observers/observe.ts";
+import {
+  dashboardQueries,
+  Prometheus,
+  type Sample,
+  whyNoPrometheus,
+} from "../observers/prometheus.ts";
 import { Prober } from "../prober.ts";
-import { dashboardQueries, Prometheus, type Sample, whyNoPrometheus } from "../prometheus.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
 

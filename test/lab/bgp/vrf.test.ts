@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, test } from "vitest";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT } from "../lab.ts";
-import { WITHIN } from "../observe.ts";
+import { WITHIN } from "../observers/observe.ts";
 import { nodeNamed, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Frr, nextHops, whyNoRouters } from "./routers.ts";

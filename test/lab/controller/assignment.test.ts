@@ -11,7 +11,7 @@ import {
   expectAddress,
   expectRefusal,
   serviceOf,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

@@ -3,7 +3,7 @@ import { afterEach, expect, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { WITHIN, assignmentOf, eventsOf, serviceOf } from "../observe.ts";
+import { WITHIN, assignmentOf, eventsOf, serviceOf } from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

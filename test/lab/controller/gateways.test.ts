@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "vitest";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-import { WITHIN } from "../observe.ts";
+import { WITHIN } from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 
 describeOnLab(

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
-import { AddressHistory } from "../address-history.ts";
+import { signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { metricOf } from "../metrics.ts";
+import { AddressHistory } from "../observers/address-history.ts";
+import { metricOf } from "../observers/metrics.ts";
 import {
   type ConditionView,
   WITHIN,
@@ -12,8 +13,7 @@ import {
   assignmentOf,
   eventsOf,
   expectAddress,
-} from "../observe.ts";
-import { signalProgram } from "../programs-of-herald.ts";
+} from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

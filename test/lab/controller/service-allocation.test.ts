@@ -7,7 +7,7 @@ import { afterEach, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { WITHIN, addressOf, expectAddress, expectRefusal } from "../observe.ts";
+import { WITHIN, addressOf, expectAddress, expectRefusal } from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
-import { AddressHistory } from "../address-history.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { metricOf } from "../metrics.ts";
+import { AddressHistory } from "../observers/address-history.ts";
+import { metricOf } from "../observers/metrics.ts";
 import {
   WITHIN,
   addressOf,
@@ -12,7 +12,7 @@ import {
   eventsOf,
   expectAddress,
   expectRefusal,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

@@ -2,12 +2,16 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
-import { AddressHistory } from "../address-history.ts";
+import {
+  type LeadingController,
+  leadingController,
+  signalProgram,
+} from "../cluster/herald-processes.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { WITHIN, addressesOfAll, expectAddress } from "../observe.ts";
-import { type LeadingController, leadingController, signalProgram } from "../programs-of-herald.ts";
+import { AddressHistory } from "../observers/address-history.ts";
+import { WITHIN, addressesOfAll, expectAddress } from "../observers/observe.ts";
 import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 

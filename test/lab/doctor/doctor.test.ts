@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
+import { labFolder } from "../cluster/state.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
+import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { LivePage, whyNoBrowser } from "../live-page.ts";
-import { WITHIN, eventsOf, expectAddress, serviceOf } from "../observe.ts";
-import { HERALD_NAMESPACE } from "../pods.ts";
+import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
+import { WITHIN, eventsOf, expectAddress, serviceOf } from "../observers/observe.ts";
 import { CHECKOUT, NODE, programPath, searchPath } from "../programs.ts";
 import { advertisement } from "../resources.ts";
-import { labFolder } from "../state.ts";
 import { CLIENTS_FAIL, FAULTS, GOOD, LATE } from "./faults.ts";
 
 interface Finding {

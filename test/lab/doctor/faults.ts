@@ -2,7 +2,7 @@
  * The faults that `kubectl herald doctor` has to find, and how to cause each one. They are
  * independent, so that one lab has them all at once.
  */
-import { HERALD_NAMESPACE } from "../pods.ts";
+import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { app, service, type AppOptions } from "../walkthrough/manifests.ts";
 

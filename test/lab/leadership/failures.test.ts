@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
 import { writesIn } from "../../apiserver/writes.ts";
-import { Connections } from "../connections.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { expectAnswersAsTold, expectStays } from "../leaders.ts";
-import { metricOf } from "../metrics.ts";
-import { WITHIN, eventsOf, serviceOf } from "../observe.ts";
+import { Connections } from "../observers/connections.ts";
+import { expectAnswersAsTold, expectStays } from "../observers/leaders.ts";
+import { metricOf } from "../observers/metrics.ts";
+import { WITHIN, eventsOf, serviceOf } from "../observers/observe.ts";
 import {
   BUDGET,
   type Leaders,

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
 import type { NextHop } from "../../../lib/diagnosis/reachability/next-hops.ts";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-import { BACKEND_HOST } from "../hosts.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { WITHIN } from "../observe.ts";
+import { WITHIN } from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 import {

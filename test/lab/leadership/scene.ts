@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, longestContestMs, turnsOf } from "../answer-watch.ts";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { eventually } from "../eventually.ts";
-import { BACKEND_HOST } from "../hosts.ts";
 import type { Lab } from "../lab.ts";
-import { type Leadership, expectAnswersAsTold } from "../leaders.ts";
-import { metricOf } from "../metrics.ts";
-import { expectAnswerFrom } from "../observe.ts";
+import { type Leadership, expectAnswersAsTold } from "../observers/leaders.ts";
+import { metricOf } from "../observers/metrics.ts";
+import { expectAnswerFrom } from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 

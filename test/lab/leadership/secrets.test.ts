@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "vitest";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-import { BACKEND_HOST } from "../hosts.ts";
+import type { ProgramOverride } from "../kubelet/pods.ts";
 import type { Lab } from "../lab.ts";
-import { expectAnswersAsTold } from "../leaders.ts";
-import { metricOf } from "../metrics.ts";
-import { WITHIN, expectAnswerFrom } from "../observe.ts";
-import type { ProgramOverride } from "../pods.ts";
+import { expectAnswersAsTold } from "../observers/leaders.ts";
+import { metricOf } from "../observers/metrics.ts";
+import { WITHIN, expectAnswerFrom } from "../observers/observe.ts";
 import {
   BUDGET,
   type Leaders,

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { afterEach, onTestFailed, test } from "vitest";
+import { expectSpeakersReady, signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { type Lab } from "../lab.ts";
-import { answererOtherThan, expectAnswersAsTold, expectStays } from "../leaders.ts";
+import { answererOtherThan, expectAnswersAsTold, expectStays } from "../observers/leaders.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -13,9 +14,8 @@ import {
   expectSilence,
   l2StatusesOf,
   setNetworkUnavailable,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { Prober } from "../prober.ts";
-import { expectSpeakersReady, signalProgram } from "../programs-of-herald.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { app, BUSY, deployment, service } from "../walkthrough/manifests.ts";

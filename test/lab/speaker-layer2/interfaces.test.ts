@@ -8,8 +8,8 @@ import { afterEach, expect, onTestFailed, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { expectStays } from "../leaders.ts";
-import { metricOf } from "../metrics.ts";
+import { expectStays } from "../observers/leaders.ts";
+import { metricOf } from "../observers/metrics.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -20,7 +20,7 @@ import {
   l2StatusesOf,
   leaderOf,
   untilAnswerFrom,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { app } from "../walkthrough/manifests.ts";

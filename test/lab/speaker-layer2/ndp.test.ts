@@ -4,11 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { afterEach, beforeAll, onTestFailed, test } from "vitest";
+import { signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { answererOtherThan } from "../leaders.ts";
-import { askNeighbors, expectNeighbor } from "../neighbors.ts";
+import { answererOtherThan } from "../observers/leaders.ts";
+import { askNeighbors, expectNeighbor } from "../observers/neighbors.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -16,8 +17,7 @@ import {
   serviceOf,
   settledLeader,
   untilCaptured,
-} from "../observe.ts";
-import { signalProgram } from "../programs-of-herald.ts";
+} from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { app } from "../walkthrough/manifests.ts";

@@ -7,7 +7,7 @@ import { afterEach, test } from "vitest";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { expectNeighbor } from "../neighbors.ts";
+import { expectNeighbor } from "../observers/neighbors.ts";
 import {
   WITHIN,
   expectAddress,
@@ -16,7 +16,7 @@ import {
   l2StatusesOf,
   serviceOf,
   untilAnswerFrom,
-} from "../observe.ts";
+} from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { Heartbeats } from "../stalls.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";

@@ -5,10 +5,11 @@
  */
 import assert from "node:assert/strict";
 import { afterEach, onTestFailed, test } from "vitest";
+import { signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { leaderOtherThan } from "../leaders.ts";
+import { leaderOtherThan } from "../observers/leaders.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -19,8 +20,7 @@ import {
   settledLeader,
   untilAnswerFrom,
   untilCaptured,
-} from "../observe.ts";
-import { signalProgram } from "../programs-of-herald.ts";
+} from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 

@@ -1,5 +1,5 @@
 /** The manifests of the walkthrough, as YAML that users can copy. */
-import { BACKEND_HOST } from "../hosts.ts";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { BACKEND_IMAGE } from "../images.ts";
 
 /** The pool and the advertisement from the documentation, also in pool.yaml. */

@@ -4,9 +4,14 @@ import { onTestFailed, test } from "vitest";
 import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
+/**
+ * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover,
+ * an outage of the API server, and clean-up. Each step builds on those before it.
+ */
+import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { answererOtherThan, expectStays } from "../leaders.ts";
-import { metricOf } from "../metrics.ts";
+import { answererOtherThan, expectStays } from "../observers/leaders.ts";
+import { metricOf } from "../observers/metrics.ts";
 import {
   WITHIN,
   addressOf,
@@ -18,12 +23,7 @@ import {
   settledLeader,
   untilAnswerFrom,
   untilCaptured,
-} from "../observe.ts";
-/**
- * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover,
- * an outage of the API server, and clean-up. Each step builds on those before it.
- */
-import { HERALD_NAMESPACE } from "../pods.ts";
+} from "../observers/observe.ts";
 import { Prober } from "../prober.ts";
 import { Heartbeats, longestOf } from "../stalls.ts";
 import { BUSY, POOL_FILE, app, deployment, service } from "./manifests.ts";

@@ -1,5 +1,5 @@
+import type { Host } from "../cluster/hosts.ts";
 import type { ApiObject } from "./api.ts";
-import type { Host } from "./hosts.ts";
 
 /** The fields of a Pod that the lab uses. */
 export interface Pod extends ApiObject {

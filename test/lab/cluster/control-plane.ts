@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { poll } from "../poll.ts";
+import { programPath, searchPath } from "../programs.ts";
 import { CONTROL_HOST, POD_RANGES, SERVICE_RANGES, hostsOf, namespaceOf } from "./hosts.ts";
-import { poll } from "./poll.ts";
 import { nsenterArgv, type ProcessTable } from "./processes.ts";
-import { programPath, searchPath } from "./programs.ts";
 import type { LabFolder, LabState } from "./state.ts";
 
 /** Seconds without a renewed Lease after which a Node is no longer Ready; Kubernetes has 50. */

@@ -1,6 +1,14 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { API_SERVER_ADDRESS, type Host, namespaceOf } from "./hosts.ts";
+import { API_SERVER_ADDRESS, type Host, namespaceOf } from "../cluster/hosts.ts";
+import {
+  type ProcessRecord,
+  type ProcessTable,
+  endProcess,
+  nsenterArgv,
+  signalProcess,
+} from "../cluster/processes.ts";
+import { NODE, programPath } from "../programs.ts";
 import {
   HERALD_NAMESPACE,
   type Pod,
@@ -8,14 +16,6 @@ import {
   componentOf,
   overrideOf,
 } from "./pods.ts";
-import {
-  type ProcessRecord,
-  type ProcessTable,
-  endProcess,
-  nsenterArgv,
-  signalProcess,
-} from "./processes.ts";
-import { NODE, programPath } from "./programs.ts";
 
 const run = promisify(execFile);
 

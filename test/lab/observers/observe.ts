@@ -1,8 +1,8 @@
 /** Checks for tests in a lab: Services, events, statuses, and the nodes that answer. */
 import assert from "node:assert/strict";
+import { eventually } from "../eventually.ts";
+import { CLIENT, type Lab } from "../lab.ts";
 import type { Capture } from "./capture.ts";
-import { eventually } from "./eventually.ts";
-import { CLIENT, type Lab } from "./lab.ts";
 
 /**
  * Timeout for short tasks, on a machine that is three times slower and sometimes pauses. If

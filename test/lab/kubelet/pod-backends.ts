@@ -3,11 +3,11 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
+import { type Host, POD_PREFIX_LENGTH, namespaceOf } from "../cluster/hosts.ts";
+import { nsenterArgv, type ProcessTable } from "../cluster/processes.ts";
+import { podsHost } from "../cluster/topology.ts";
+import { NODE } from "../programs.ts";
 import type { BackendEndpoint, BackendOrder } from "./backend-server.ts";
-import { type Host, POD_PREFIX_LENGTH, namespaceOf } from "./hosts.ts";
-import { nsenterArgv, type ProcessTable } from "./processes.ts";
-import { NODE } from "./programs.ts";
-import { podsHost } from "./topology.ts";
 
 const run = promisify(execFile);
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { eventually } from "./eventually.ts";
-import type { Lab } from "./lab.ts";
+import { eventually } from "../eventually.ts";
+import type { Lab } from "../lab.ts";
 import { ProcessTable, signalProcess } from "./processes.ts";
 import { labFolder } from "./state.ts";
 

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { CLIENT, type Lab } from "./lab.ts";
-import { nsenterArgv } from "./processes.ts";
-import { NODE } from "./programs.ts";
+import { nsenterArgv } from "../cluster/processes.ts";
+import { CLIENT, type Lab } from "../lab.ts";
+import { NODE } from "../programs.ts";
 
 /**
  * One of our programs on the lab's client, or in another network namespace. It has its own process,

@@ -1,7 +1,7 @@
 /** Finds the nodes that answer NDP for an IPv6 address, as `arping` does for IPv4. */
 import assert from "node:assert/strict";
-import { eventually } from "./eventually.ts";
-import { CLIENT, type Lab } from "./lab.ts";
+import { eventually } from "../eventually.ts";
+import { CLIENT, type Lab } from "../lab.ts";
 import { WITHIN } from "./observe.ts";
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { readToken } from "./control-plane.ts";
-import type { Lab } from "./lab.ts";
-import { labFolder } from "./state.ts";
+import { readToken } from "../cluster/control-plane.ts";
+import { labFolder } from "../cluster/state.ts";
+import type { Lab } from "../lab.ts";
 
 /** Ports of /metrics in a lab, where a controller and a speaker share a node. */
 export const METRICS_PORT = { speaker: 9120, controller: 9121 } as const;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
+import type { Lab } from "../lab.ts";
 import { ClientProgram } from "./client-program.ts";
-import type { Lab } from "./lab.ts";
 
 /** The output of `connections-program.ts`. */
 export type ConnectionEvent = readonly ["open", number] | readonly ["closed", number, string];

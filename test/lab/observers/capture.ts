@@ -2,9 +2,9 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { poll } from "./poll.ts";
-import { nsenterArgv } from "./processes.ts";
-import { programPath } from "./programs.ts";
+import { nsenterArgv } from "../cluster/processes.ts";
+import { poll } from "../poll.ts";
+import { programPath } from "../programs.ts";
 
 const run = promisify(execFile);
 

@@ -1,9 +1,13 @@
 import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
+import { BACKEND_HOST, type Host, hostsOf } from "../cluster/hosts.ts";
+import { ProcessTable } from "../cluster/processes.ts";
+import { type LabFolder, type LabState, labFolder, readState } from "../cluster/state.ts";
+import { pause } from "../poll.ts";
+import { CHECKOUT, kubernetesVersion } from "../programs.ts";
 import { Api, ApiError, type WatchEvent } from "./api.ts";
-import { BACKEND_HOST, type Host, hostsOf } from "./hosts.ts";
-import { NodeKeeper } from "./node-keeper.ts";
+import { NodeKeeper } from "./node-status.ts";
 import { PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
 import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
@@ -19,17 +23,13 @@ import {
   runningStatus,
   statusSays,
 } from "./pods.ts";
-import { pause } from "./poll.ts";
-import { ProcessTable } from "./processes.ts";
-import { CHECKOUT, kubernetesVersion } from "./programs.ts";
-import { type LabFolder, type LabState, labFolder, readState } from "./state.ts";
 
 /**
  * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
  * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
  * commands about failures on a unix socket.
  *
- * Usage: node player.ts LAB
+ * Usage: node main.ts LAB
  */
 
 /** A command for the player. The answer is `{}` or `{"error": "..."}`. */

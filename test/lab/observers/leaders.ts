@@ -3,8 +3,10 @@
  * stay the same.
  */
 import assert from "node:assert/strict";
-import { eventually } from "./eventually.ts";
-import { CLIENT, type Lab } from "./lab.ts";
+import { eventually } from "../eventually.ts";
+import { CLIENT, type Lab } from "../lab.ts";
+import { pause } from "../poll.ts";
+import { Heartbeats } from "../stalls.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -14,8 +16,6 @@ import {
   leaderOf,
   untilAnswerFrom,
 } from "./observe.ts";
-import { pause } from "./poll.ts";
-import { Heartbeats } from "./stalls.ts";
 
 /** The leader of a Service. */
 export interface Leadership {

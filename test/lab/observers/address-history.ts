@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Lab } from "./lab.ts";
-import { nsenterArgv } from "./processes.ts";
-import { programPath } from "./programs.ts";
-import { labFolder } from "./state.ts";
+import { nsenterArgv } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import type { Lab } from "../lab.ts";
+import { programPath } from "../programs.ts";
 
 /**
  * Watches the addresses of the Services in the default namespace, so that a test can check that an

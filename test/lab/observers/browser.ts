@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { nsenterArgv } from "./processes.ts";
+import { nsenterArgv } from "../cluster/processes.ts";
 
 /** Why the tests with a browser must be skipped; undefined when they can run. */
 export function whyNoBrowser(): string | undefined {

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { LabUnavailable } from "../programs.ts";
 import { isLabName, MAX_LAB_NAME_LENGTH } from "./hosts.ts";
 import type { ProcessIdentity } from "./processes.ts";
-import { LabUnavailable } from "./programs.ts";
 
 /** The data of a lab that is saved between two commands. */
 export interface LabState {

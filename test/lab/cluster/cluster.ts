@@ -1,6 +1,9 @@
 import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
+import type { PlayerOrder } from "../kubelet/main.ts";
+import { pause, poll } from "../poll.ts";
+import { LabUnavailable, NODE, checkLabPossible } from "../programs.ts";
 import {
   startApiServer,
   startControlPlane,
@@ -10,8 +13,6 @@ import {
 } from "./control-plane.ts";
 import { CONTROL_HOST, MAX_NODES, hostsOf, namespaceOf, nodeNames } from "./hosts.ts";
 import { dropApi, dropMatching, mendLink, setLoss, silenceSwitch } from "./link-faults.ts";
-import type { PlayerOrder } from "./player.ts";
-import { pause, poll } from "./poll.ts";
 import {
   ProcessTable,
   endProcess,
@@ -20,7 +21,6 @@ import {
   ownIdentity,
   signalProcess,
 } from "./processes.ts";
-import { LabUnavailable, NODE, checkLabPossible } from "./programs.ts";
 import {
   type LabFolder,
   type LabState,
@@ -320,7 +320,7 @@ export class Cluster {
     this.processes.start({
       name: "player",
       namespace,
-      argv: [NODE, join(import.meta.dirname, "player.ts"), this.state.name],
+      argv: [NODE, join(import.meta.dirname, "../kubelet/main.ts"), this.state.name],
     });
   }
 

@@ -5,8 +5,8 @@ import {
   HERALD_NAMESPACE,
   OVERRIDES_ANNOTATION,
   type ProgramOverride,
-} from "./pods.ts";
-import { CHECKOUT, LabUnavailable } from "./programs.ts";
+} from "../kubelet/pods.ts";
+import { CHECKOUT, LabUnavailable } from "../programs.ts";
 
 /** Changes to how Herald is started in a lab. */
 export interface HeraldOptions {

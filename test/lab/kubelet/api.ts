@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { createInterface } from "node:readline";
-import { API_SERVER_URL, readToken } from "./control-plane.ts";
-import { pause } from "./poll.ts";
-import type { LabFolder } from "./state.ts";
+import { API_SERVER_URL, readToken } from "../cluster/control-plane.ts";
+import type { LabFolder } from "../cluster/state.ts";
+import { pause } from "../poll.ts";
 
 /** The parts of Kubernetes objects that the lab reads; everything else passes through. */
 export interface ApiObject {

@@ -1,7 +1,7 @@
+import { BACKEND_HOST, type Host } from "../cluster/hosts.ts";
+import { pause } from "../poll.ts";
 import { type Api, ApiError } from "./api.ts";
-import { BACKEND_HOST, type Host } from "./hosts.ts";
 import { HOSTNAME_LABEL, type Node, isConditionTrue } from "./pods.ts";
-import { pause } from "./poll.ts";
 
 /** A quarter of the Kubernetes default, so that a lost node shows sooner. */
 const LEASE_RENEWAL_MS = 4000;

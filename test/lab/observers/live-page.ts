@@ -3,12 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { CONTROL_HOST } from "../cluster/hosts.ts";
+import { nsenterArgv } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import type { Lab } from "../lab.ts";
+import { CHECKOUT, NODE } from "../programs.ts";
 import { Browser } from "./browser.ts";
-import { CONTROL_HOST } from "./hosts.ts";
-import type { Lab } from "./lab.ts";
-import { nsenterArgv } from "./processes.ts";
-import { CHECKOUT, NODE } from "./programs.ts";
-import { labFolder } from "./state.ts";
 
 export { whyNoBrowser } from "./browser.ts";
 

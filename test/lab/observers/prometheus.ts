@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CHART } from "../../scripts/chart-render.ts";
-import { readToken } from "./control-plane.ts";
-import { hostsOf } from "./hosts.ts";
-import { CLIENT, type Lab } from "./lab.ts";
+import { CHART } from "../../../scripts/chart-render.ts";
+import { readToken } from "../cluster/control-plane.ts";
+import { hostsOf } from "../cluster/hosts.ts";
+import { ProcessTable } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import { CLIENT, type Lab } from "../lab.ts";
+import { poll } from "../poll.ts";
 import { METRICS_PORT } from "./metrics.ts";
-import { poll } from "./poll.ts";
-import { ProcessTable } from "./processes.ts";
-import { labFolder } from "./state.ts";
 
 const ADDRESS = "127.0.0.1:9090";
 
