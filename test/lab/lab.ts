@@ -27,7 +27,7 @@ export { poll } from "./poll.ts";
  */
 const COMMAND_BUDGET_MS = 300_000;
 /** Maximum pause of arping on a busy machine. */
-const ARPING_PATIENCE_SECONDS = 10;
+const ARPING_GRACE_SECONDS = 10;
 
 /** The plugin of the user's machine, as `scripts/build.ts` makes it. */
 const PLUGIN = join(import.meta.dirname, "../../dist/kubectl-herald");
@@ -188,7 +188,7 @@ export class Lab {
       "-W",
       "0.3",
       "-w",
-      String(count + ARPING_PATIENCE_SECONDS),
+      String(count + ARPING_GRACE_SECONDS),
       "-r",
       address,
     ]);
@@ -260,7 +260,7 @@ export class Lab {
       await this.#waitForHerald(options.controllers ?? 2, say);
     } catch (error) {
       throw new Error(
-        `${error instanceof Error ? error.message : String(error)}\n${this.#lastWords()}`,
+        `${error instanceof Error ? error.message : String(error)}\n${this.#lastLogLines()}`,
         { cause: error },
       );
     }
@@ -282,11 +282,12 @@ export class Lab {
         const pods = text.split("\n").filter((line) => line !== "");
         const ready = (component: string): number =>
           pods.filter((line) => line === `${component} True`).length;
-        const controllers = ready("controller");
-        const line = `controllers ready: ${controllers}, speakers ready: ${ready("speaker")}`;
+        const readyControllers = ready("controller");
+        const readySpeakers = ready("speaker");
+        const line = `controllers ready: ${readyControllers}, speakers ready: ${readySpeakers}`;
         if (line !== said) say(line);
         said = line;
-        return ready("controller") === controllers && ready("speaker") >= this.nodes.length;
+        return readyControllers === controllers && readySpeakers >= this.nodes.length;
       },
       {
         timeoutMs: 120_000,
@@ -297,7 +298,7 @@ export class Lab {
   }
 
   /** The last line in the log of each of Herald's programs, for error messages. */
-  #lastWords(): string {
+  #lastLogLines(): string {
     const files = readdirSync(this.logFolder)
       .filter((file) => /^(controller|speaker)-node/.test(file))
       .sort();

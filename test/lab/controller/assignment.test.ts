@@ -211,7 +211,7 @@ describeOnLab(
       }
       const impossible = [
         ["192.0.2.1", /192\.0\.2\.1 isn't in any IPAddressPool/],
-        ["172.20.250.11", /is used by default\/neighbour\./],
+        ["172.20.250.11", /is used by default\/neighbor\./],
         ["nonsense", /can't use the requested address/],
       ] as const;
       for (const [address, says] of impossible) {
