@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, turnsOf } from "../lab/answer-watch.ts";
 import { eventually } from "../lab/eventually.ts";
-import { type Leadership, expectAnswersAsTold } from "../lab/observers/leaders.ts";
+import { type Leadership, expectAnswersMatchStatus } from "../lab/observers/leaders.ts";
 import { metricOf } from "../lab/observers/metrics.ts";
 import { untilAnswerFrom } from "../lab/observers/observe.ts";
 import { type Attempts, type Protocol, Prober } from "../lab/prober.ts";
@@ -40,7 +40,7 @@ export async function setScene(lab: KindLab): Promise<Leaders> {
   await lab.kubectl(["rollout", "status", "deployment/shared", "--timeout=180s"], {
     timeoutMs: 185_000,
   });
-  return expectAnswersAsTold(lab, NAMES);
+  return expectAnswersMatchStatus(lab, NAMES);
 }
 
 /**

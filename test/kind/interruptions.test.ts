@@ -5,7 +5,7 @@ import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { CLIENT } from "../lab/lab.ts";
 import { AddressHistory } from "../lab/observers/address-history.ts";
 import { Connections } from "../lab/observers/connections.ts";
-import { answererOtherThan, expectAnswersAsTold } from "../lab/observers/leaders.ts";
+import { answererOtherThan, expectAnswersMatchStatus } from "../lab/observers/leaders.ts";
 import { expectLeader } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { metalLbImages } from "../peers/metallb/images.ts";
@@ -57,7 +57,7 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     );
     await guide.run("Switch to Herald");
     await expectMembers(lab);
-    const after = await expectAnswersAsTold(lab, NAMES);
+    const after = await expectAnswersMatchStatus(lab, NAMES);
     const closed = await Promise.all(connections.map((each) => each.stop()));
     expectUndisturbed(await clients.stop("the migration from MetalLB"));
     assert.deepEqual(closed.flat(), [], "closed connections");
@@ -66,7 +66,7 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
   });
 
   test("notice nothing of `helm upgrade` to another image, which replaces every pod", async () => {
-    before = await expectAnswersAsTold(lab, NAMES);
+    before = await expectAnswersMatchStatus(lab, NAMES);
     const pods = await podsOf(lab);
     // A second try needs another image than the first.
     const tag = `next-${++upgrades}`;
@@ -86,7 +86,7 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
       { ...BUDGET, what: "the former pods to be gone" },
     );
     await expectMembers(lab);
-    const after = await expectAnswersAsTold(lab, NAMES);
+    const after = await expectAnswersMatchStatus(lab, NAMES);
     await clients.heartbeats.stop();
     expectUndisturbed(await clients.stop("helm upgrade"));
     assert.deepEqual(nodesOf(after), nodesOf(before));
@@ -94,7 +94,7 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
 
   test("reach another node when theirs loses its power, and stay there when it returns", async () => {
     await expectMembers(lab);
-    const leaders = await expectAnswersAsTold(lab, NAMES);
+    const leaders = await expectAnswersMatchStatus(lab, NAMES);
     const { name, address, node } = leadershipOf(leaders, NAMES[0]);
     const clients = await Clients.start(lab, leaders);
     await lab.powerOff(node);

@@ -42,12 +42,12 @@ test("an address that goes back, or to a third node, has moved", () => {
   assert.deepEqual(turnsOf(begun("b0 c200 d400")), ["b", "c", "d"]);
 });
 
-test("the longest gap begins with a question without an answer", () => {
-  const frames = (text: string): { atMs: number; isQuestion: boolean }[] =>
+test("the longest gap begins with a request without an answer", () => {
+  const frames = (text: string): { atMs: number; isRequest: boolean }[] =>
     text
       .split(" ")
-      .map((word) => ({ isQuestion: word.startsWith("q"), atMs: Number(word.slice(1)) }));
+      .map((word) => ({ isRequest: word.startsWith("q"), atMs: Number(word.slice(1)) }));
   assert.equal(longestGapMs(frames("q0 a1 q100 q200 q300 a301 q400 a402")), 201);
-  assert.equal(longestGapMs(frames("q0 a1 q2000 a2001 q2100")), 1, "no questions");
+  assert.equal(longestGapMs(frames("q0 a1 q2000 a2001 q2100")), 1, "no requests");
   assert.equal(longestGapMs(frames("a5 q10 a10 a11")), 0);
 });

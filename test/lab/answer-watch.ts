@@ -3,8 +3,8 @@ import { nsenterArgv } from "./cluster/processes.ts";
 import { type Capture, CLIENT, type Lab } from "./lab.ts";
 import { programPath } from "./programs.ts";
 
-/** Pause between two questions, in seconds, as arping takes it. */
-const QUESTION_INTERVAL = "0.1";
+/** Pause between two requests, in seconds, as arping takes it. */
+const REQUEST_INTERVAL = "0.1";
 
 /**
  * During a planned move, or if two nodes claim an address at the same time, both answer until one
@@ -27,7 +27,7 @@ export interface AnswersSeen {
   /** The first answer of each MAC after another MAC's. */
   readonly begun: readonly AnswerSeen[];
   /**
-   * Longest time from a question without an answer to the next answer, in milliseconds. Times in
+   * Longest time from a request without an answer to the next answer, in milliseconds. Times in
    * which the client itself was paused don't count.
    */
   readonly longestGapMs: number;
@@ -50,7 +50,7 @@ export class AnswerWatch {
       `(arp[6:2] = 2 and arp src host ${address}) or (arp[6:2] = 1 ` +
         `and arp dst host ${address} and not arp src host ${address})`,
     );
-    const argv = [programPath("arping"), "-i", "eth0", "-W", QUESTION_INTERVAL, "-r", address];
+    const argv = [programPath("arping"), "-i", "eth0", "-W", REQUEST_INTERVAL, "-r", address];
     const asker = spawn("nsenter", nsenterArgv(lab.namespace(CLIENT), argv), { stdio: "ignore" });
     return new AnswerWatch(asker, capture);
   }
@@ -65,10 +65,10 @@ export class AnswerWatch {
       return {
         atMs: Number.parseFloat(line) * 1000,
         mac: mac ?? "",
-        isQuestion: mac === undefined,
+        isRequest: mac === undefined,
       };
     });
-    const answers = frames.filter(({ isQuestion }) => !isQuestion);
+    const answers = frames.filter(({ isRequest }) => !isRequest);
     const begun = answers.filter(({ mac }, index) => mac !== answers[index - 1]?.mac);
     return {
       answers: answers.length,
@@ -81,12 +81,12 @@ export class AnswerWatch {
 
 /** Longest time from a request to the next answer. Requests after the last answer don't count. */
 export function longestGapMs(
-  frames: readonly { readonly atMs: number; readonly isQuestion: boolean }[],
+  frames: readonly { readonly atMs: number; readonly isRequest: boolean }[],
 ): number {
   let longest = 0;
   let asked: number | undefined;
-  for (const { atMs, isQuestion } of frames) {
-    if (isQuestion) {
+  for (const { atMs, isRequest } of frames) {
+    if (isRequest) {
       asked ??= atMs;
     } else if (asked !== undefined) {
       longest = Math.max(longest, atMs - asked);

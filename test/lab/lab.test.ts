@@ -69,12 +69,12 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
     const cluster = await Cluster.create(name, 1, { stays: false });
     const bystander = spawn("sleep", ["60"]);
     const pid = bystander.pid ?? 0;
-    const record = cluster.processes.remember("stranger", pid, ["sleep"]);
+    const record = cluster.processes.remember("unrelated", pid, ["sleep"]);
     expect(record).toBeDefined();
     // A record of an ended process whose number the kernel has used again.
     const { writeFileSync } = await import("node:fs");
     writeFileSync(
-      `${cluster.folder.path}/processes/stranger.json`,
+      `${cluster.folder.path}/processes/unrelated.json`,
       JSON.stringify({ ...record, startTime: "1" }),
     );
     await Cluster.remove(name);

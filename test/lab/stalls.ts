@@ -117,11 +117,11 @@ export function silencesIn(
   lines: readonly string[],
   nodes: ReadonlyMap<string, string>,
 ): Silence[] {
-  const heard = new Map<string, number>();
+  const lastSeen = new Map<string, number>();
   const found: Silence[] = [];
   let endMs = 0;
   const note = (node: string, atMs: number): void => {
-    const lastMs = heard.get(node);
+    const lastMs = lastSeen.get(node);
     if (lastMs !== undefined && atMs - lastMs > FORGIVEN_SILENCE_MS) {
       found.push({ node, fromMs: lastMs, ms: atMs - lastMs });
     }
@@ -132,9 +132,9 @@ export function silencesIn(
     const node = nodes.get(mac);
     if (node === undefined) continue;
     note(node, endMs);
-    heard.set(node, endMs);
+    lastSeen.set(node, endMs);
   }
-  for (const node of heard.keys()) note(node, endMs);
+  for (const node of lastSeen.keys()) note(node, endMs);
   assert.ok(
     found.every(({ ms }) => Number.isFinite(ms)),
     lines.slice(0, 3).join("\n"),

@@ -4,7 +4,7 @@ import { AnswerWatch, type AnswersSeen } from "../answer-watch.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { expectAnswersAsTold } from "../observers/leaders.ts";
+import { expectAnswersMatchStatus } from "../observers/leaders.ts";
 import {
   WITHIN,
   addressesOfAll,
@@ -38,7 +38,7 @@ describeOnLab(
       await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
       await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
       const heartbeats = await Heartbeats.start(lab());
-      const leaders = await expectAnswersAsTold(lab(), names);
+      const leaders = await expectAnswersMatchStatus(lab(), names);
       const before = await statusesByService(lab());
       const addresses = await addressesOfAll(lab());
       const watches = await Promise.all(
@@ -86,7 +86,7 @@ describeOnLab(
     test("a Service deleted just before the outage is withdrawn after it", async () => {
       await lab().apply(CONFIGURATION + app({ name: "stays" }) + "---\n" + app({ name: "goes" }));
       const heartbeats = await Heartbeats.start(lab());
-      const leaders = await expectAnswersAsTold(lab(), ["stays", "goes"]);
+      const leaders = await expectAnswersMatchStatus(lab(), ["stays", "goes"]);
       const stays = await expectAddress(lab(), "stays");
       const goes = await expectAddress(lab(), "goes");
       await lab().kubectl(["delete", "service", "goes", "-n", "default", "--wait=false"]);
@@ -129,7 +129,7 @@ describeOnLab(
         },
         { timeoutMs: 120_000, what: "every Service has its address" },
       );
-      await expectAnswersAsTold(lab(), names);
+      await expectAnswersMatchStatus(lab(), names);
       await eventually(
         async () => {
           const statuses = (await l2StatusesOf(lab())).map(({ status }) => status?.serviceName);

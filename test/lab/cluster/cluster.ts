@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
-import type { PlayerOrder } from "../kubelet/main.ts";
+import type { KubeletCommand } from "../kubelet/main.ts";
 import { pause, poll } from "../poll.ts";
 import { LabUnavailable, NODE, checkLabPossible } from "../programs.ts";
 import {
@@ -42,7 +42,7 @@ import {
 } from "./topology.ts";
 
 const STOP_GRACE_MS = 3000;
-const PLAYER_BUDGET_MS = 60_000;
+const KUBELET_BUDGET_MS = 60_000;
 
 /** A lab on this machine: its directory, its programs, and fault injection. */
 export class Cluster {
@@ -57,8 +57,8 @@ export class Cluster {
   }
 
   /**
-   * Creates a lab, and starts its control plane, kube-proxies, and player. First removes the rest
-   * of a dead lab with the same name. The nodes become Ready a moment later.
+   * Creates a lab, and starts its control plane, kube-proxies, and kubelet simulator. First removes
+   * the rest of a dead lab with the same name. The nodes become Ready a moment later.
    *
    * @param options a lab that doesn't stay counts as dead when this process has ended.
    * @throws LabUnavailable when this machine can't run it, or a lab with this name is running.
@@ -75,7 +75,7 @@ export class Cluster {
     try {
       await buildNetwork(name, hostsOf(nodeCount));
       await startControlPlane(folder, cluster.state, cluster.processes);
-      cluster.#startPlayer();
+      cluster.#startKubeletSimulator();
       for (const node of nodeNames(nodeCount)) {
         startKubeProxy(folder, cluster.state, cluster.processes, node);
       }
@@ -85,7 +85,7 @@ export class Cluster {
             () => true,
             () => false,
           ),
-        { timeoutMs: PLAYER_BUDGET_MS, intervalMs: 50, what: "the player" },
+        { timeoutMs: KUBELET_BUDGET_MS, intervalMs: 50, what: "the kubelet simulator" },
       );
     } catch (error) {
       await cluster.stop();
@@ -315,7 +315,7 @@ export class Cluster {
     ].join("\n");
   }
 
-  #startPlayer(): void {
+  #startKubeletSimulator(): void {
     const namespace = namespaceOf(this.state.name, CONTROL_HOST);
     this.processes.start({
       name: "player",
@@ -336,12 +336,13 @@ export class Cluster {
     this.namespace(host);
   }
 
-  /** Sends a command to the player, and waits until it's done. */
-  async #order(order: PlayerOrder): Promise<void> {
-    if (!existsSync(this.folder.playerSocket)) throw new Error("the lab's player does not run");
+  /** Sends a command to the kubelet simulator, and waits until it's done. */
+  async #order(order: KubeletCommand): Promise<void> {
+    if (!existsSync(this.folder.kubeletSocket))
+      throw new Error("the lab's kubelet simulator does not run");
     const answer = await new Promise<string>((resolve, reject) => {
       const call = request(
-        { socketPath: this.folder.playerSocket, method: "POST", path: "/" },
+        { socketPath: this.folder.kubeletSocket, method: "POST", path: "/" },
         (response) => {
           let text = "";
           response

@@ -5,7 +5,8 @@ import { ProcessTable, signalProcess } from "./processes.ts";
 import { labFolder } from "./state.ts";
 
 /**
- * Sends a signal to the controller or speaker of a node. The player restarts it, as a kubelet does.
+ * Sends a signal to the controller or speaker of a node. The kubelet simulator restarts it, as a
+ * kubelet does.
  *
  * @throws AssertionError when none is running there.
  */

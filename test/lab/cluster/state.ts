@@ -27,8 +27,8 @@ export interface LabFolder {
   readonly etcd: string;
   readonly logs: string;
   readonly captures: string;
-  /** Unix socket of the player. It can be reached from all network namespaces. */
-  readonly playerSocket: string;
+  /** Unix socket of the kubelet simulator. It can be reached from all network namespaces. */
+  readonly kubeletSocket: string;
 }
 
 /**
@@ -53,7 +53,7 @@ export function labFolder(name: string): LabFolder {
     etcd: join(path, "etcd"),
     logs: join(path, "logs"),
     captures: join(path, "captures"),
-    playerSocket: join(path, "player.sock"),
+    kubeletSocket: join(path, "player.sock"),
   };
 }
 

@@ -39,8 +39,8 @@ export interface WatchEvent<T> {
 }
 
 /**
- * Sends requests to the lab's API server from the player, which runs in the control host's
- * namespace. It's small, because the lab must not use the code that it tests.
+ * Sends requests to the lab's API server from the kubelet simulator, which runs in the control
+ * host's namespace. It's small, because the lab must not use the code that it tests.
  */
 export class Api {
   readonly #agent: Agent;

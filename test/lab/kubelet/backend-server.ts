@@ -111,10 +111,10 @@ function serveUdp(endpoint: BackendEndpoint): Served {
   return { settled, close: () => void socket.close() };
 }
 
-function settledOf(door: EventEmitter, endpoint: BackendEndpoint): Promise<void> {
+function settledOf(server: EventEmitter, endpoint: BackendEndpoint): Promise<void> {
   return new Promise((resolve) => {
-    door.once("listening", () => resolve());
-    door.on("error", (error: Error) => {
+    server.once("listening", () => resolve());
+    server.on("error", (error: Error) => {
       console.error(`${keyOf(endpoint)}: ${error.message}`);
       // The next order tries again.
       open.delete(keyOf(endpoint));

@@ -7,7 +7,7 @@ import { type LabFolder, type LabState, labFolder, readState } from "../cluster/
 import { pause } from "../poll.ts";
 import { CHECKOUT, kubernetesVersion } from "../programs.ts";
 import { Api, ApiError, type WatchEvent } from "./api.ts";
-import { NodeKeeper } from "./node-status.ts";
+import { NodeStatusReporter } from "./node-status.ts";
 import { PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
 import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
@@ -27,13 +27,13 @@ import {
 /**
  * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
  * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
- * commands about failures on a unix socket.
+ * fault injection commands on a unix socket. Its process, log, and socket are named "player".
  *
  * Usage: node main.ts LAB
  */
 
-/** A command for the player. The answer is `{}` or `{"error": "..."}`. */
-export type PlayerOrder =
+/** A command for the kubelet simulator. The answer is `{}` or `{"error": "..."}`. */
+export type KubeletCommand =
   | { readonly kind: "power"; readonly node: string; readonly on: boolean }
   | { readonly kind: "reach"; readonly node: string; readonly on: boolean }
   | { readonly kind: "speaker"; readonly node: string; readonly action: "crash" | "stop" | "start" }
@@ -44,13 +44,13 @@ const DRAIN_MS = 1500;
 const DEFAULT_GRACE_SECONDS = 30;
 const RETRY_MS = 250;
 
-class Player {
+class KubeletSimulator {
   readonly #state: LabState;
   readonly #folder: LabFolder;
   readonly #api: Api;
   readonly #processes: ProcessTable;
   readonly #heraldFolder = process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist");
-  readonly #keepers = new Map<string, NodeKeeper>();
+  readonly #reporters = new Map<string, NodeStatusReporter>();
   readonly #backends = new Map<string, PodBackends>();
   readonly #programs = new Map<string, PodProgram>();
   readonly #nodes = new Map<string, Node>();
@@ -78,26 +78,26 @@ class Player {
     void this.#api.follow<Pod>("/api/v1/pods", (event) => this.#notePod(event));
   }
 
-  async obey(order: PlayerOrder): Promise<void> {
+  async obey(order: KubeletCommand): Promise<void> {
     if (order.kind === "ping") return;
-    const keeper = this.#keepers.get(order.node);
-    if (!keeper) throw new Error(`there is no node ${order.node}`);
+    const reporter = this.#reporters.get(order.node);
+    if (!reporter) throw new Error(`there is no node ${order.node}`);
     if (order.kind === "reach") {
-      keeper.reachable = order.on;
-      if (order.on) await this.#resume(order.node, keeper);
+      reporter.reachable = order.on;
+      if (order.on) await this.#resume(order.node, reporter);
     } else if (order.kind === "power") {
-      await this.#setPower(order.node, keeper, order.on);
+      await this.#setPower(order.node, reporter, order.on);
     } else {
       await this.#commandSpeaker(order.node, order.action);
     }
   }
 
-  async #setPower(node: string, keeper: NodeKeeper, on: boolean): Promise<void> {
-    if (keeper.powered === on) return;
-    keeper.powered = on;
+  async #setPower(node: string, reporter: NodeStatusReporter, on: boolean): Promise<void> {
+    if (reporter.powered === on) return;
+    reporter.powered = on;
     if (on) {
       await this.#backends.get(node)?.powerOn();
-      await this.#resume(node, keeper);
+      await this.#resume(node, reporter);
       return;
     }
     this.#backends.get(node)?.powerOff();
@@ -108,8 +108,8 @@ class Player {
     }
   }
 
-  async #resume(node: string, keeper: NodeKeeper): Promise<void> {
-    await keeper.resume();
+  async #resume(node: string, reporter: NodeStatusReporter): Promise<void> {
+    await reporter.resume();
     this.#playNode(node);
   }
 
@@ -133,17 +133,17 @@ class Player {
   }
 
   #addNode(host: Host): void {
-    const keeper = new NodeKeeper(this.#api, host);
-    this.#keepers.set(host.name, keeper);
+    const reporter = new NodeStatusReporter(this.#api, host);
+    this.#reporters.set(host.name, reporter);
     this.#backends.set(host.name, new PodBackends(this.#state.name, host, this.#processes));
-    void keeper.run(kubernetesVersion());
+    void reporter.run(kubernetesVersion());
   }
 
   #noteNode(event: WatchEvent<Node>): void {
     const name = event.object.metadata.name;
     if (event.type === "DELETED") this.#nodes.delete(name);
     else this.#nodes.set(name, event.object);
-    void this.#keepers.get(name)?.observe(event.object);
+    void this.#reporters.get(name)?.observe(event.object);
     for (const [uid, pod] of this.#pods) if (pod.spec.nodeName === undefined) this.#play(uid);
   }
 
@@ -187,20 +187,20 @@ class Player {
     const pod = this.#pods.get(uid);
     if (!pod) return this.#clear(uid, 0);
     if (pod.spec.nodeName === undefined) return this.#bind(uid, pod);
-    const keeper = this.#keepers.get(pod.spec.nodeName);
-    if (!keeper?.speaks || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") {
+    const reporter = this.#reporters.get(pod.spec.nodeName);
+    if (!reporter?.speaks || pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") {
       return;
     }
     if (pod.metadata.deletionTimestamp !== undefined) return this.#end(uid, pod, pod.spec.nodeName);
     const program = programOf(pod, this.#heraldFolder);
     if (program === undefined) await this.#serve(uid, pod, pod.spec.nodeName);
-    else if (!(await this.#runProgram(uid, pod, keeper.host, program))) return;
-    await this.#report(uid, pod, keeper.host);
+    else if (!(await this.#runProgram(uid, pod, reporter.host, program))) return;
+    await this.#report(uid, pod, reporter.host);
   }
 
   async #bind(uid: string, pod: Pod): Promise<void> {
     if (pod.metadata.deletionTimestamp !== undefined || this.#bound.has(uid)) return;
-    if (requestedNode(pod) === BACKEND_HOST && !this.#keepers.has(BACKEND_HOST)) {
+    if (requestedNode(pod) === BACKEND_HOST && !this.#reporters.has(BACKEND_HOST)) {
       const host = hostsOf(0).find((candidate) => candidate.name === BACKEND_HOST);
       if (host) this.#addNode(host);
     }
@@ -279,7 +279,7 @@ class Player {
     const sleepMs = (pod.spec.containers[0]?.lifecycle?.preStop?.sleep?.seconds ?? 0) * 1000;
     if (!this.#programs.has(uid)) await pause(Math.min(graceMs, Math.max(DRAIN_MS, sleepMs)));
     // The node lost power during the drain. When it's restored, this step is repeated.
-    if (this.#keepers.get(node)?.speaks !== true) return;
+    if (this.#reporters.get(node)?.speaks !== true) return;
     await this.#clear(uid, graceMs);
     await this.#api.call("DELETE", pathOf(pod), { gracePeriodSeconds: 0, preconditions: { uid } });
   }
@@ -297,7 +297,7 @@ function pathOf(pod: Pod): string {
   return `/api/v1/namespaces/${pod.metadata.namespace ?? "default"}/pods/${pod.metadata.name}`;
 }
 
-function listen(player: Player, path: string): void {
+function listen(simulator: KubeletSimulator, path: string): void {
   rmSync(path, { force: true });
   createServer((request, response) => {
     let text = "";
@@ -306,7 +306,7 @@ function listen(player: Player, path: string): void {
       .on("data", (chunk: string) => (text += chunk))
       .on("end", () => {
         void Promise.resolve()
-          .then(() => player.obey(JSON.parse(text) as PlayerOrder))
+          .then(() => simulator.obey(JSON.parse(text) as KubeletCommand))
           .then(
             () => response.end("{}"),
             (error: unknown) =>
@@ -321,6 +321,6 @@ function listen(player: Player, path: string): void {
 const folder = labFolder(process.argv[2] ?? "");
 const state = readState(folder);
 if (!state) throw new Error(`there is no lab '${process.argv[2] ?? ""}'`);
-const player = new Player(state, folder);
-listen(player, folder.playerSocket);
-player.run();
+const simulator = new KubeletSimulator(state, folder);
+listen(simulator, folder.kubeletSocket);
+simulator.run();

@@ -12,7 +12,7 @@ const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
  * Simulates the part of the kubelet that maintains a Node. It registers the Node, reports that it's
  * Ready, and renews its Lease, unless the node has no power or can't reach the API server.
  */
-export class NodeKeeper {
+export class NodeStatusReporter {
   readonly host: Host;
   readonly #api: Api;
   /** The node's machine runs. */

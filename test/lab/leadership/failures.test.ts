@@ -5,7 +5,7 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
 import { Connections } from "../observers/connections.ts";
-import { expectAnswersAsTold, expectStays } from "../observers/leaders.ts";
+import { expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
 import { metricOf } from "../observers/metrics.ts";
 import { WITHIN, eventsOf, serviceOf } from "../observers/observe.ts";
 import {
@@ -90,7 +90,7 @@ describeOnLab(
       await lab().waitForNode(first.node, "True");
       await expectMembers(lab());
       await expectStays(lab(), firstOf(after));
-      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
+      assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(after));
     });
 
     test("kubectl herald predicts a failover, and explains it afterwards", async () => {
@@ -156,7 +156,7 @@ describeOnLab(
       await expectStays(lab(), first);
       await expectNoMove(lab(), await watch.stop(), { what: "kill -9", node: first.node });
       assert.deepEqual(await connections.stop(), [], "closed connections");
-      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(before));
+      assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(before));
     });
 
     test("its speaker stops: it hands over first, and there is no failback", async () => {
@@ -174,7 +174,7 @@ describeOnLab(
       await lab().restore(first.node);
       await expectMembers(lab());
       await expectStays(lab(), firstOf(after));
-      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), nodesOf(after));
+      assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), nodesOf(after));
     });
 
     test("it is partitioned from the others: the split brain ends afterwards", async () => {
@@ -199,7 +199,7 @@ describeOnLab(
       );
       await lab().restore(first.node);
       await expectMembers(lab());
-      const after = await expectAnswersAsTold(lab(), NAMES);
+      const after = await expectAnswersMatchStatus(lab(), NAMES);
       await expectStays(lab(), firstOf(after));
       assert.notEqual(firstOf(after).node, first.node, "the side with the majority continues");
     });
@@ -216,7 +216,7 @@ describeOnLab(
         { ...BUDGET, what: "other pods" },
       );
       await expectMembers(lab());
-      await expectAnswersAsTold(lab(), NAMES);
+      await expectAnswersMatchStatus(lab(), NAMES);
     });
 
     test("it loses power during an API outage: VIPs fail over, the status follows", async () => {

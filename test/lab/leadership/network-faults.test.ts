@@ -79,7 +79,7 @@ describeOnLab(
 
     test("two nodes are partitioned: one leader per VIP, even if a third fails", async () => {
       await lab().partition(["node1"], ["node2"]);
-      await expectAgreement();
+      await expectConvergence();
       await lab().powerOff("node6");
       await expectOneLeader(lab(), ["node6"]);
     });
@@ -87,17 +87,17 @@ describeOnLab(
     test("UDP port 7947 is closed: one leader per VIP, and speakers report it", async () => {
       await lab().dropMatching([`udp dport ${PORT}`]);
       await expectPortReported(/open port 7947 for UDP/);
-      await expectAgreement();
+      await expectConvergence();
     });
 
     test("port 7947 is closed for TCP: every address has one leader", async () => {
       await lab().dropMatching([`tcp dport ${PORT}`]);
       await lab().crashSpeaker("node1");
-      await expectAgreement();
+      await expectConvergence();
     });
 
     /** New addresses get one leader each, like all others. */
-    async function expectAgreement(): Promise<void> {
+    async function expectConvergence(): Promise<void> {
       await lab().apply(services((await addressesOfAll(lab())).size, NEW_ADDRESSES));
       await expectOneLeader(lab());
     }

@@ -7,7 +7,7 @@ import { AnswerWatch, type AnswersSeen, longestContestMs, turnsOf } from "../ans
 import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
-import { type Leadership, expectAnswersAsTold } from "../observers/leaders.ts";
+import { type Leadership, expectAnswersMatchStatus } from "../observers/leaders.ts";
 import { metricOf } from "../observers/metrics.ts";
 import { expectAnswerFrom } from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
@@ -34,7 +34,7 @@ export async function setScene(lab: Lab): Promise<Leaders> {
   await lab.apply(NAMES.map((name) => service({ name, backend: "shared" })).join("---\n"));
   for (const node of speakersOf(lab)) await lab.waitForNode(node, "True");
   await expectMembers(lab);
-  return expectAnswersAsTold(lab, NAMES);
+  return expectAnswersMatchStatus(lab, NAMES);
 }
 
 /** All nodes with a speaker. The host of the backends has one too, but announces nothing. */
@@ -86,7 +86,7 @@ export function nodesOf(leaders: Leaders): Map<string, string> {
 export async function expectMovedFrom(lab: Lab, before: Leaders, victim: string): Promise<Leaders> {
   const after = await eventually(
     async () => {
-      const now = await expectAnswersAsTold(lab, NAMES);
+      const now = await expectAnswersMatchStatus(lab, NAMES);
       assert.ok(
         ![...now.values()].some(({ node }) => node === victim),
         `${victim} still leads some`,

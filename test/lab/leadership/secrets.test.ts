@@ -7,7 +7,7 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { ProgramOverride } from "../kubelet/pods.ts";
 import type { Lab } from "../lab.ts";
-import { expectAnswersAsTold } from "../observers/leaders.ts";
+import { expectAnswersMatchStatus } from "../observers/leaders.ts";
 import { metricOf } from "../observers/metrics.ts";
 import { WITHIN, expectAnswerFrom } from "../observers/observe.ts";
 import {
@@ -43,7 +43,7 @@ describeOnLab(
     });
 
     test("key rotation in three rolling updates keeps all members, and moves no VIP", async () => {
-      const before = nodesOf(await expectAnswersAsTold(lab(), NAMES));
+      const before = nodesOf(await expectAnswersMatchStatus(lab(), NAMES));
       const {
         data: { secretkey: old },
       } = (await lab().get("secret", "metallb-system", "memberlist")) as {
@@ -72,7 +72,7 @@ describeOnLab(
         );
         await expectMembers(lab());
       }
-      assert.deepEqual(nodesOf(await expectAnswersAsTold(lab(), NAMES)), before);
+      assert.deepEqual(nodesOf(await expectAnswersMatchStatus(lab(), NAMES)), before);
       const taken = await Promise.all(
         lab().nodes.map((node) =>
           metricOf(lab(), { node, program: "speaker" }, "herald_addresses_taken_total", {
@@ -119,7 +119,7 @@ describeOnLab(
         }
         await restartWith(lab(), {});
         await expectMembers(lab());
-        const after = await expectAnswersAsTold(lab(), NAMES);
+        const after = await expectAnswersMatchStatus(lab(), NAMES);
         await expectAllAnswer(lab(), after);
       });
     }
@@ -140,7 +140,7 @@ describeOnLab(
         { ...WITHIN, what: "node3 says why it does not start" },
       );
       await expectMembers(lab(), ["node1", "node2", BACKEND_HOST]);
-      const leaders = await expectAnswersAsTold(lab(), NAMES);
+      const leaders = await expectAnswersMatchStatus(lab(), NAMES);
       assert.ok(![...leaders.values()].some(({ node }) => node === "node3"));
     });
   },

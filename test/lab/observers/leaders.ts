@@ -65,7 +65,7 @@ export async function settledLeaders(
  *
  * @returns the leaders then
  */
-export async function expectAnswersAsTold(
+export async function expectAnswersMatchStatus(
   lab: Lab,
   names: readonly string[],
 ): Promise<Map<string, Leadership>> {

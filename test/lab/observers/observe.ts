@@ -265,7 +265,7 @@ export async function expectLeader(
   await untilAnswerFrom(lab, address, node);
 }
 
-/** Waits until several questions in a row have no answer. */
+/** Waits until several requests in a row have no answer. */
 export async function expectSilence(lab: Lab, address: string): Promise<void> {
   await eventually(
     async () => assert.deepEqual(await lab.arping(CLIENT, address, { count: 3 }), []),

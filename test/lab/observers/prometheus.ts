@@ -1,4 +1,4 @@
-/** Runs Debian's Prometheus in a lab, and asks it the questions of the dashboard. */
+/** Runs Debian's Prometheus in a lab, and sends it the queries of the dashboard. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -4,7 +4,7 @@ import { expectSpeakersReady, signalProgram } from "../cluster/herald-processes.
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { type Lab } from "../lab.ts";
-import { answererOtherThan, expectAnswersAsTold, expectStays } from "../observers/leaders.ts";
+import { answererOtherThan, expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -44,7 +44,7 @@ describeOnLab(
       await lab().apply(`${POOL}${advertisement("all")}---\n${deployment({ name: "shared" })}`);
       const heartbeats = await Heartbeats.start(lab());
       await lab().apply(names.map((name) => service({ name, backend: "shared" })).join("---\n"));
-      const before = await expectAnswersAsTold(lab(), names);
+      const before = await expectAnswersMatchStatus(lab(), names);
       const nodes = new Set([...before.values()].map(({ node }) => node));
       // If a node receives the Services too late, others take its addresses. So a node can have
       // none.
@@ -54,12 +54,12 @@ describeOnLab(
       for (const node of lab().nodes) signalProgram(lab(), "speaker", node, "SIGKILL");
       await expectSpeakersReady(lab());
       // The order in which speakers start and receive the Services can change the result.
-      await expectAnswersAsTold(lab(), names);
+      await expectAnswersMatchStatus(lab(), names);
 
       const { code, stdout, stderr } = await lab().herald(["rebalance", "--yes"]);
       assert.equal(code, 0, stdout + stderr);
       const counts = Map.groupBy(
-        (await expectAnswersAsTold(lab(), names)).values(),
+        (await expectAnswersMatchStatus(lab(), names)).values(),
         ({ node }) => node,
       );
       assert.deepEqual([...counts.values()].map(({ length }) => length).sort(), [6, 7, 7]);

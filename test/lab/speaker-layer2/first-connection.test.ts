@@ -18,7 +18,7 @@ import type { ConnectionTried } from "./waiting-client-program.ts";
  * The client looks for an address for this many seconds. Then "no route to host" can only come from
  * a node.
  */
-const PATIENCE_S = 100;
+const MAX_SOLICITATIONS = 100;
 const KINDS: readonly Partial<AppOptions>[] = [
   {},
   { externalTrafficPolicy: "Local" },
@@ -57,7 +57,7 @@ describeOnLab(
           "sysctl",
           "-q",
           "-w",
-          `net.${family}.neigh.eth0.mcast_solicit=${PATIENCE_S}`,
+          `net.${family}.neigh.eth0.mcast_solicit=${MAX_SOLICITATIONS}`,
         ]);
       }
 

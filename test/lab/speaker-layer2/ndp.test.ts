@@ -30,7 +30,7 @@ const IPV6_ONLY = ["ipFamilyPolicy: SingleStack", "ipFamilies: [IPv6]"];
 
 /** Short timeouts after which the kernel checks its neighbors. */
 const NEIGHBOR_SETTINGS = {
-  impatient: [
+  shortReachableTime: [
     "net.ipv6.neigh.eth0.base_reachable_time_ms=500",
     "net.ipv6.neigh.eth0.delay_first_probe_time=0",
   ],
@@ -162,7 +162,7 @@ describeOnLab(
         ...WITHIN,
         what: "the address answers",
       });
-      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.impatient]);
+      await succeed(lab(), ["sysctl", "-q", "-w", ...NEIGHBOR_SETTINGS.shortReachableTime]);
       const capture = await lab().capture(CLIENT, "icmp6 and (ip6[40] = 135 or ip6[40] = 136)");
       const checked = async (): Promise<{
         readonly lines: readonly string[];

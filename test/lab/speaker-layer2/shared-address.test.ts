@@ -30,7 +30,7 @@ const CONFIGURATION =
 const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
 describeOnLab(
-  "a shared address on the segment",
+  "a shared address in the local network",
   { name: "sharedwire", nodes: 3, herald: { controllers: 1 } },
   (lab) => {
     afterEach(async () => {
