@@ -4,14 +4,17 @@ import { targets } from "./targets.ts";
 
 const options = { seed: 42, budgetMs: 100, atLeastRuns: 2000 };
 
+/** These targets drop invalid input themselves, so the fuzzer sees no DecodeError. */
+const NEVER_REJECT = new Set(["arp-responder", "ndp-responder", "route-tables", "bgp-session"]);
+
 describe("fuzz", () => {
   test.each(targets.filter(({ isCanary }) => isCanary !== true))(
-    "$name holds for a moment, and is not only ever refused",
+    "$name survives, and gets both valid and invalid input",
     (target) => {
-      const result = fuzz(target, options);
-      expect(result.finding).toBeUndefined();
-      expect(result.accepted).toBeGreaterThan(200);
-      expect(result.runs).toBeGreaterThan(result.accepted === result.runs ? 0 : result.accepted);
+      const { finding, runs, accepted } = fuzz(target, options);
+      expect(finding).toBeUndefined();
+      expect(accepted).toBeGreaterThan(200);
+      if (!NEVER_REJECT.has(target.name)) expect(accepted).toBeLessThan(runs);
     },
   );
 
