@@ -15,7 +15,7 @@ import { MATRIX } from "./matrix.ts";
 import { containerOf, find, renderedObjects, type Rendered } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;
-const because = hasHelm ? "" : " (no helm: run 'scripts/setup full')";
+const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
 
 /**
  * The output for the snapshots. It has no custom resource definitions, which another test compares

@@ -26,7 +26,7 @@ describe("the dashboard", () => {
   });
 
   it.skipIf(!hasHelm)(
-    `is where Grafana's sidecar finds it${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`,
+    `is where Grafana's sidecar finds it${hasHelm ? "" : " (no helm: run 'scripts/setup test')"}`,
     () => {
       const map = find(
         renderedObjects({

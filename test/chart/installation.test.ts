@@ -26,7 +26,7 @@ const missing =
   found.kind === "missing"
     ? found.reason
     : findProgram("helm") === undefined
-      ? "no helm: run 'scripts/setup full'"
+      ? "no helm: run 'scripts/setup test'"
       : undefined;
 
 const NAMESPACE = "metallb-system";

@@ -83,7 +83,7 @@ const TAKEN: readonly string[] = [
 ];
 
 describe.skipIf(!hasHelm)(
-  `the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup full')"}`,
+  `the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup test')"}`,
   () => {
     it.each(REFUSED)("refuse %s", (values, answer) => {
       const rendering = renderChart({ values });

@@ -17,7 +17,7 @@ const missing = (["helm", "kubectl"] as const).find(
 );
 
 describe.skipIf(missing !== undefined)(
-  `real configurations${missing === undefined ? "" : ` (no ${missing}: run 'scripts/setup full')`}`,
+  `real configurations${missing === undefined ? "" : ` (no ${missing}: run 'scripts/setup test')`}`,
   () => {
     const read = (name: string): string => readFileSync(join(import.meta.dirname, name), "utf8");
 
