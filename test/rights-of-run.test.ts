@@ -14,14 +14,14 @@ import { HERALD_NAMESPACE } from "./lab/kubelet/pods.ts";
 /** Permissions that no test needs, with the reason to have them. */
 const EXCUSES: readonly Excuse[] = [];
 
-test("the chart has the permissions that Herald needs, and no others", ({ skip }) => {
+test("the chart has the permissions that Herald needs, and no others", () => {
   const ran = existsSync(TRAIL_FOLDER)
     ? readdirSync(TRAIL_FOLDER).map((file) => file.replace(/\.jsonl$/, ""))
     : [];
   const absent = namesOfGroups(join(import.meta.dirname, "kind")).filter(
     (name) => !ran.includes(name),
   );
-  if (absent.length > 0) skip(`these groups of tests didn't run: ${absent.join(", ")}`);
+  expect(absent, "groups of tests on kind that didn't run: run 'make test-e2e'").toEqual([]);
   const lines = ran.flatMap(linesOf);
   const requests = lines.filter((line): line is AuditedRequest => !("values" in line));
   const used = lines.flatMap((line) => ("values" in line ? [line.values] : []));

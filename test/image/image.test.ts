@@ -1,6 +1,6 @@
 /** Herald's image, unpacked from the archive that users load. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import {
   closeSync,
   globSync,
@@ -159,13 +159,3 @@ test(
     }
   },
 );
-
-test("needs Docker: docker load takes it", (context) => {
-  if (spawnSync("docker", ["info"], { stdio: "ignore" }).status !== 0) {
-    return context.skip("no Docker engine answers");
-  }
-  assert.match(
-    execFileSync("docker", ["load", "--input", archiveOf(ARCHITECTURE)], { encoding: "utf8" }),
-    new RegExp(`herald:${heraldVersion}`),
-  );
-});

@@ -7,7 +7,7 @@ import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { CLIENT, type Lab } from "../lab.ts";
-import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
+import { LivePage } from "../observers/live-page.ts";
 import { WITHIN, eventsOf, expectAddress, serviceOf } from "../observers/observe.ts";
 import { CHECKOUT, NODE, programPath, searchPath } from "../programs.ts";
 import { advertisement } from "../resources.ts";
@@ -222,21 +222,19 @@ describeOnLab(
         );
       }
       console.log(`the Services name all reasons after ${Date.now() - since} ms`);
-      if (whyNoBrowser() === undefined) {
-        const page = await LivePage.open(lab());
-        await eventually(
-          async () => {
-            const text = await page.text();
-            assert.deepEqual(
-              messages.filter((message) => !text.includes(message)),
-              [],
-              text,
-            );
-          },
-          { ...WITHIN, what: "the same messages on the page" },
-        );
-        assert.deepEqual(await page.close(), []);
-      }
+      const page = await LivePage.open(lab());
+      await eventually(
+        async () => {
+          const text = await page.text();
+          assert.deepEqual(
+            messages.filter((message) => !text.includes(message)),
+            [],
+            text,
+          );
+        },
+        { ...WITHIN, what: "the same messages on the page" },
+      );
+      assert.deepEqual(await page.close(), []);
       // Nothing changes in the cluster when another machine takes an address later. So the user
       // asks for a test.
       const testEndsWith = (code: number, says: RegExp): Promise<void> =>
