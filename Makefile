@@ -3,13 +3,12 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BIN := node_modules/.bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
+MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
-VITEST := $(BIN)/vitest run --retry 1 --reporter verbose --reporter blob --outputFile.blob test-results/reports
-
-.PHONY: help setup build image package manifests plugin release publish site demo lab test bench clean
+.PHONY: help setup build image package manifests plugin release publish site demo lab test test-e2e bench clean
 
 help: ## list these commands
-	@grep -E '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /  make \1\t/' | expand -t 20
+	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
 
 setup: ## install npm packages, Debian packages (as root), Kubernetes, and Helm, if they are missing
 	@scripts/setup all
@@ -42,10 +41,10 @@ publish: ## push the image and the chart to REGISTRY=HOST/PATH
 	@scripts/setup publish
 	@$(BIN)/node scripts/publish.ts "$(REGISTRY)"
 
-site: ## build the documentation as a web site in dist/site
-	@python3 -m venv dist/site-tools
-	@dist/site-tools/bin/pip install --quiet mkdocs-material==9.8.1 mike==2.2.0 mkdocs-awesome-nav==3.3.0 mdx-truly-sane-lists==1.3
-	@dist/site-tools/bin/mkdocs build --site-dir dist/site
+site: ## build the documentation as a web site in dist/site, and check its links
+	@scripts/setup site
+	@$(MKDOCS) --site-dir dist/site
+	@scratch=$$(mktemp -d) && trap 'rm -r "$$scratch"' EXIT && $(MKDOCS) --config-file scripts/mkdocs-links.yml --site-dir "$$scratch"
 
 demo: image ## show a failover on a kind cluster, which is removed at the end
 	@scripts/setup kind
@@ -56,18 +55,11 @@ lab: ## start a small cluster on this machine to experiment with
 	@$(BIN)/node scripts/build.ts
 	@scripts/lab up
 
-# The tests on kind run where Docker is. The last lines are the sum of all.
-test: setup build image package ## run all tests
-	@rm -rf test-results
-	@npm run --silent check
-	@$(BIN)/node test/fuzz/main.ts --seconds 4
-	@$(BIN)/node test/sim/main.ts --seeds 40
-	@$(BIN)/node test/sim/main.ts --scenarios --seeds 4
-	@$(VITEST)/unit --project unit || true
-	@scripts/with-docker $(VITEST)/kind --project kind & $(VITEST)/lab --project lab; wait
-	@$(VITEST)/rights --project rights || true
-	@ls test-results/reports/{unit,kind,lab,rights} >/dev/null
-	@$(BIN)/vitest run --merge-reports test-results/reports --reporter default --reporter ./test/failures-reporter.ts
+test: ## run the checks, unit tests, fuzzing, simulation, and main lab tests; needs root
+	@scripts/test main
+
+test-e2e: ## run the tests on kind, of the image, and all other lab tests; needs root
+	@scripts/test e2e
 
 bench: setup build ## run all benchmarks, and update docs/contributing/benchmarks.md
 	@$(BIN)/node bench/main.ts --bfd-minutes=30

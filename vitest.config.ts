@@ -1,55 +1,67 @@
 import { defineConfig } from "vitest/config";
 
 /**
- * `unit` needs no root, `lab` runs Kubernetes in network namespaces, and `kind` a real cluster.
- * `rights` compares what the tests on kind have recorded. `npm test` runs the tests of `unit` that
- * are next to the code. Those in `test/` take longer.
+ * The files of each project. A file belongs to the first project that matches it, and the last one
+ * matches all files. So every test file runs in exactly one command:
+ *
+ * - `make test` runs `lab-main` and `unit`.
+ * - `make test-e2e` runs `lab`, `kind`, `rights`, and `slow`.
  */
+const FILES = {
+  /** Assignment, ARP, NDP, failover, and BGP with real packets. */
+  "lab-main": [
+    "test/lab/walkthrough/walkthrough.test.ts",
+    "test/lab/controller/assignment.test.ts",
+    "test/lab/speaker-layer2/ndp.test.ts",
+    "test/lab/bgp/bfd.test.ts",
+  ],
+  /** Kubernetes in network namespaces. Other files directly in test/lab/ are unit tests. */
+  lab: ["test/lab/*/**/*.test.ts", "test/lab/lab.test.ts"],
+  kind: ["test/kind/**/*.test.ts"],
+  /** Reads the requests that the tests on kind have recorded. */
+  rights: ["test/rights-of-run.test.ts"],
+  /** Tests that need no cluster, but take too long for `make test`. */
+  slow: [
+    "test/apiserver/hostile.test.ts",
+    "test/chart/installation.test.ts",
+    "test/crds/crds.test.ts",
+    "test/image/image.test.ts",
+  ],
+  unit: ["**/*.test.{ts,tsx}"],
+};
+
+type Project = keyof typeof FILES;
+
+function filesOf(name: Project): { name: Project; include: string[]; exclude: string[] } {
+  const earlier = Object.values(FILES).slice(0, Object.keys(FILES).indexOf(name));
+  const exclude = ["**/node_modules/**", ".*/**", "dist/**", ...earlier.flat()];
+  return { name, include: FILES[name], exclude };
+}
+
+// All timeouts are long enough for a machine that is three times slower.
+const WITHOUT_CLUSTER = {
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
+  expect: { poll: { timeout: 30_000 } },
+  // Vitest leaves one CPU unused otherwise.
+  maxWorkers: "100%",
+};
+// These tests have their own, shorter timeouts.
+const ON_CLUSTER = { testTimeout: 900_000, hookTimeout: 600_000 };
+// Lab tests mostly wait. Two labs and the kind cluster use two cores well.
+const ON_LAB = { ...ON_CLUSTER, maxWorkers: 2 };
+// All files share one cluster.
+const ON_KIND = { ...ON_CLUSTER, maxWorkers: 1, globalSetup: "test/kind/global-setup.ts" };
+
 const config = defineConfig({
   test: {
     projects: [
-      {
-        test: {
-          name: "unit",
-          include: [
-            "{controller,speaker,cli,lib,scripts}/**/*.test.ts",
-            "test/{crds,apiserver,configurations,fuzz,dist,sim,image,chart,netns}/**/*.test.ts",
-          ],
-          // Long enough for a machine that is three times slower.
-          testTimeout: 300_000,
-          hookTimeout: 300_000,
-          expect: { poll: { timeout: 30_000 } },
-          pool: "forks",
-          // Vitest leaves one CPU unused otherwise.
-          maxWorkers: "100%",
-        },
-      },
-      {
-        test: {
-          name: "lab",
-          include: ["test/lab/**/*.test.ts"],
-          // Long enough for a machine that is three times slower. Tests have their own, shorter
-          // timeouts.
-          testTimeout: 900_000,
-          hookTimeout: 600_000,
-          pool: "forks",
-          // Lab tests mostly wait. Two labs and the kind cluster use two cores well.
-          maxWorkers: 2,
-        },
-      },
-      {
-        test: {
-          name: "kind",
-          include: ["test/kind/**/*.test.ts"],
-          globalSetup: "test/kind/global-setup.ts",
-          testTimeout: 900_000,
-          hookTimeout: 600_000,
-          pool: "forks",
-          // All files share one cluster.
-          maxWorkers: 1,
-        },
-      },
-      { test: { name: "rights", include: ["test/rights-of-run.test.ts"] } },
+      { test: { ...filesOf("unit"), ...WITHOUT_CLUSTER } },
+      { test: { ...filesOf("slow"), ...WITHOUT_CLUSTER } },
+      { test: { ...filesOf("lab-main"), ...ON_LAB } },
+      { test: { ...filesOf("lab"), ...ON_LAB } },
+      { test: { ...filesOf("kind"), ...ON_KIND } },
+      { test: { ...filesOf("rights"), ...WITHOUT_CLUSTER } },
     ],
   },
 });

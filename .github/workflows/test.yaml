@@ -10,26 +10,24 @@ permissions:
   contents: read
 
 jobs:
-  quick:
+  test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
+    timeout-minutes: 20
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: scripts/setup npm
-      - run: npm run check
-      - run: npm test
+      - run: sudo env "PATH=$PATH" CI=true make test
 
-  # Everything, on the Kubernetes version of the installed kind.
-  all:
+  # On the Kubernetes version of the installed kind.
+  test-e2e:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: sudo env "PATH=$PATH" CI=true make test
+      - run: sudo env "PATH=$PATH" CI=true make test-e2e
 
   # The newest version of Kubernetes on kind, and the oldest one that docs/guides/install.md promises. Each image of a node
   # needs the release of kind that it was built for.

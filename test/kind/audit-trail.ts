@@ -10,7 +10,7 @@ import { CHECKOUT } from "../lab/programs.ts";
 
 /**
  * Directory of the trails, one file per group of tests: `NAME.jsonl`, one TrailLine per line.
- * scripts/test.ts empties it when it starts.
+ * `make test-e2e` empties it when it starts.
  */
 export const TRAIL_FOLDER = join(CHECKOUT, "test-results/audit");
 

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
 import { CHECKOUT } from "../lab/programs.ts";
+import { addToSummary } from "../summary.ts";
 import { KindLab } from "./kind-lab.ts";
 
 /** Where the cluster's logs go if a test fails. */
@@ -30,6 +31,7 @@ export function describeOnKind(
     beforeAll(() =>
       start().catch((error: unknown) => {
         console.error(error);
+        addToSummary(`needed a retry: the start of "${title}": ${String(error)}`);
         return start();
       }),
     );

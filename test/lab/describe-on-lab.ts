@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
+import { addToSummary } from "../summary.ts";
 import type { HeraldOptions } from "./cluster/herald-workloads.ts";
 import { Lab, whyNoLab } from "./lab.ts";
 
@@ -39,6 +40,7 @@ export function describeOnLab(
       beforeAll(() =>
         start().catch(async (error: unknown) => {
           console.error(error);
+          addToSummary(`needed a retry: the start of "${title}": ${String(error)}`);
           await running?.down({ failed });
           await start();
         }),

@@ -1,0 +1,141 @@
+/**
+ * `make test` and `make test-e2e` fail if any part fails or doesn't start. These tests run the real
+ * Makefile, scripts/test, and vitest configuration in a checkout with tiny tests and no setup.
+ */
+import { spawnSync } from "node:child_process";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { CHECKOUT } from "./lab/programs.ts";
+
+const REAL_FILES = [
+  ".ci/run",
+  "Makefile",
+  "scripts/test",
+  "vitest.config.ts",
+  "test/summary.ts",
+  "test/summary-reporter.ts",
+];
+
+const SUCCEEDS = "#!/bin/sh\n";
+
+/** A test file. It appends its path to the file `ran`. */
+function testFile(tests: string): string {
+  return `
+    import { appendFileSync } from "node:fs";
+    import { relative } from "node:path";
+    import { test } from "vitest";
+    appendFileSync("ran", relative(".", import.meta.filename) + "\\n");
+    ${tests}`;
+}
+
+const PASSES = testFile('test("passes", () => {});');
+const FAILS_ONCE = testFile(`
+  let tries = 0;
+  test("fails once", () => {
+    tries += 1;
+    if (tries === 1) throw new Error("the first try");
+  });`);
+
+/** One file for each project. */
+const TESTS = {
+  "new-directory/new.test.ts": PASSES,
+  "test/image/image.test.ts": PASSES,
+  "test/kind/new.test.ts": PASSES,
+  "test/lab/new/new.test.ts": PASSES,
+  "test/lab/walkthrough/walkthrough.test.ts": PASSES,
+  "test/rights-of-run.test.ts": PASSES,
+};
+
+const STAND_INS = {
+  "package.json": JSON.stringify({ type: "module", scripts: { check: "true" } }),
+  "scripts/setup": SUCCEEDS,
+  "scripts/image": SUCCEEDS,
+  "scripts/package": SUCCEEDS,
+  "scripts/with-docker": '#!/bin/sh\nexec "$@"\n',
+  "scripts/build.ts": "",
+  "dist/site-tools/bin/mkdocs": SUCCEEDS,
+  "test/fuzz/main.ts": "",
+  "test/sim/main.ts": "",
+  "test/kind/global-setup.ts": "export function setup() {}",
+};
+
+interface Result {
+  readonly status: number | null;
+  /** The end of the output. */
+  readonly summary: string;
+  readonly checkout: string;
+}
+
+/** Runs a command in a new checkout, in which `changes` replace or add files. */
+function run(command: string, changes: Readonly<Record<string, string>>): Result {
+  const checkout = mkdtempSync(join(tmpdir(), "herald-commands-"));
+  onTestFinished(() => rmSync(checkout, { recursive: true, force: true }));
+  symlinkSync(join(CHECKOUT, "node_modules"), join(checkout, "node_modules"));
+  for (const file of REAL_FILES) cpSync(join(CHECKOUT, file), join(checkout, file));
+  for (const [file, text] of Object.entries({ ...STAND_INS, ...TESTS, ...changes })) {
+    mkdirSync(dirname(join(checkout, file)), { recursive: true });
+    writeFileSync(join(checkout, file), text, { mode: 0o755 });
+  }
+  // Without the variables of the make and the vitest that run this test.
+  const env = { PATH: process.env["PATH"], HOME: checkout };
+  const { status, stdout } = spawnSync(command, {
+    shell: true,
+    cwd: checkout,
+    env,
+    encoding: "utf8",
+  });
+  return { status, summary: stdout.split(/^Summary.*\n/m).at(-1) ?? "", checkout };
+}
+
+test("both commands together run each file once, and name retries and allowed skips", () => {
+  const { status, summary, checkout } = run(".ci/run", {
+    "test/kind/new.test.ts": FAILS_ONCE,
+    "test/lab/walkthrough/walkthrough.test.ts": FAILS_ONCE,
+    "test/lab/new/new.test.ts": testFile('test.skip("needs kernel support for VRF", () => {});'),
+  });
+  expect(status, summary).toBe(0);
+  const ran = readFileSync(join(checkout, "ran"), "utf8").trim().split("\n");
+  expect(ran.toSorted()).toEqual(Object.keys(TESTS));
+  expect(summary).toContain("needed a retry: test/kind/new.test.ts > fails once: the first try");
+  expect(summary).toContain(
+    "needed a retry: test/lab/walkthrough/walkthrough.test.ts > fails once",
+  );
+  expect(summary).toContain("skipped: test/lab/new/new.test.ts > needs kernel support for VRF");
+});
+
+test("a global setup that throws fails make test-e2e, and the other parts still run", () => {
+  const { status, summary } = run("make test-e2e", {
+    "test/kind/global-setup.ts": 'export function setup() { throw new Error("no cluster"); }',
+  });
+  expect(status).not.toBe(0);
+  expect(summary).toMatch(/^kind: FAILED/m);
+  expect(summary).toMatch(/^lab: passed/m);
+});
+
+test("a unit test isn't retried, and its failure fails CI although make test-e2e passes", () => {
+  const { status, summary } = run(".ci/run", { "new-directory/new.test.ts": FAILS_ONCE });
+  expect(status).not.toBe(0);
+  expect(summary).toContain("FAILED: new-directory/new.test.ts > fails once: the first try");
+  expect(summary).toMatch(/^main tests: FAILED/m);
+  expect(summary).toMatch(/^e2e tests: passed/m);
+});
+
+test("a test that skips itself fails make test", () => {
+  const { status, summary } = run("make test", {
+    "test/lab/walkthrough/walkthrough.test.ts": testFile(
+      'test("needs BIRD", ({ skip }) => skip());',
+    ),
+  });
+  expect(status).not.toBe(0);
+  expect(summary).toContain("DID NOT RUN: test/lab/walkthrough/walkthrough.test.ts > needs BIRD");
+});

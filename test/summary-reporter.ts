@@ -1,0 +1,53 @@
+import type { Reporter, TestCase, TestModule } from "vitest/node";
+import { addToSummary } from "./summary.ts";
+
+/**
+ * A test can be skipped only if its name, or that of its suite, contains these words. Setup can
+ * install a missing program, but it can't change the kernel.
+ */
+const MAY_SKIP = "needs kernel support";
+
+/**
+ * Adds every test that failed, needed a retry, or was skipped to the summary of scripts/test, and
+ * fails the run if a test was skipped.
+ */
+class SummaryReporter implements Reporter {
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const count = (state: string): number =>
+      tests.filter((test) => test.result().state === state).length;
+    addToSummary(
+      `${count("passed")} passed, ${count("failed")} failed, ${count("skipped")} skipped`,
+    );
+    for (const module of modules) reportErrorsOutsideTests(module);
+    for (const test of tests) reportTest(test);
+  }
+}
+
+/** Reports files that don't load, and hooks that throw. */
+function reportErrorsOutsideTests(module: TestModule): void {
+  for (const suite of [module, ...module.children.allSuites()]) {
+    for (const { message } of suite.errors()) {
+      addToSummary(`FAILED: ${module.relativeModuleId}: ${message}`);
+    }
+  }
+}
+
+function reportTest(test: TestCase): void {
+  const name = `${test.module.relativeModuleId} > ${test.fullName}`;
+  const { state, errors = [] } = test.result();
+  const messages = errors.map(({ message }) => message).join("; ");
+  if (state === "failed") {
+    addToSummary(`FAILED: ${name}: ${messages}`);
+  } else if (state === "passed") {
+    if (test.diagnostic()?.flaky === true) addToSummary(`needed a retry: ${name}: ${messages}`);
+  } else if (test.fullName.includes(MAY_SKIP)) {
+    addToSummary(`skipped: ${name}`);
+  } else {
+    addToSummary(`DID NOT RUN: ${name}`);
+    process.exitCode = 1;
+  }
+}
+
+// vitest reads a default export.
+export default SummaryReporter;
