@@ -5,7 +5,7 @@ BIN := node_modules/.bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
-.PHONY: help setup build image package manifests plugin release publish site demo lab test test-e2e bench clean
+.PHONY: help setup build image package manifests plugin release publish site demo lab test test-e2e coverage bench clean
 
 help: ## list these commands
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -60,6 +60,10 @@ test: ## run the checks, unit tests, fuzzing, simulation, and main lab tests; ne
 
 test-e2e: ## run the tests on kind, of the image, and all other lab tests; needs root
 	@scripts/test e2e
+
+coverage: ## report which product code the unit tests run, also as coverage/index.html; needs root
+	@scripts/setup rights test
+	@$(BIN)/vitest run --project unit --coverage
 
 bench: setup build ## run all benchmarks, and update docs/contributing/benchmarks.md
 	@$(BIN)/node bench/main.ts --bfd-minutes=30

@@ -63,6 +63,13 @@ const config = defineConfig({
       { test: { ...filesOf("kind"), ...ON_KIND } },
       { test: { ...filesOf("rights"), ...WITHOUT_CLUSTER } },
     ],
+    coverage: {
+      // Also the files that no test loads.
+      include: ["**/*.{ts,tsx}"],
+      exclude: ["{test,bench,scripts,dist}/**", "**/*.d.ts", "**/*-{fake,compliance}.ts"],
+      reporter: ["text", "html"],
+      reportOnFailure: true,
+    },
   },
 });
 // vitest reads a default export.
