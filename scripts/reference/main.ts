@@ -1,6 +1,6 @@
 /**
  * Writes the generated parts of docs/reference/ from the sources: `node scripts/reference/main.ts`.
- * A page marks each part with `<!-- generated: NAME -->` and `<!-- end -->`. `npm run check` fails
+ * A page marks each part with `<!-- generated: NAME -->` and `<!-- end -->`. A unit test fails
  * when a page is out of date.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -10,6 +10,10 @@ import { valueRows, VALUES_FILE } from "./values.ts";
 const pages = referencePages();
 
 describe("docs/reference", () => {
+  it.each([...pages])("%s is up to date", (_, text) => {
+    expect(text, "run 'node scripts/reference/main.ts'").toBe(upToDate(text));
+  });
+
   it("marks exactly the fields that MetalLB doesn't have", () => {
     const additions = [
       ...(pages.get("resources.md") ?? "").matchAll(/^\| `([^`]+)`(?: \\\*)? \*\*\+\*\*/gm),
