@@ -2,8 +2,19 @@
  * The tables of docs/reference/helm-values.md, from the comments and defaults of
  * charts/herald/values.yaml.
  */
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import {
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  type Node,
+  parseDocument,
+  stringify,
+  type YAMLMap,
+} from "yaml";
 import { CHART } from "../chart-render.ts";
 
 export const VALUES_FILE = join(CHART, "values.yaml");
@@ -12,7 +23,7 @@ export const VALUES_FILE = join(CHART, "values.yaml");
 export interface ValueRow {
   /** e.g. "speaker.layer2.election" */
   readonly path: string;
-  /** As the file writes it; "..." for a list that follows. */
+  /** As the file writes it; "..." for a list with entries. */
   readonly default: string;
   /** The comment above it; empty when there is none. */
   readonly text: string;
@@ -21,49 +32,40 @@ export interface ValueRow {
 /**
  * The values that have a default, in the file's order. A comment above a section belongs to the
  * section's first value.
- *
- * @param yaml block mappings with two spaces per level, and comments on lines of their own.
  */
 export function valueRows(yaml: string): ValueRow[] {
-  const rows: ValueRow[] = [];
-  const path: string[] = [];
-  let comment: string[] = [];
-  const lines = yaml.split("\n");
-  for (const [index, line] of lines.entries()) {
-    const note = /^ *# ?(.*)$/.exec(line)?.[1];
-    if (note !== undefined) comment.push(note);
-    // A blank line ends a comment about the whole file.
-    else if (line.trim() === "") comment = [];
-    const entry = /^( *)([\w-]+):(?: (.*))?$/.exec(line);
-    if (entry === null || isInList(lines, index)) continue;
-    const [, indent = "", key = "", value] = entry;
-    path.length = indent.length / 2;
-    path.push(key);
-    const listFollows = /^ *- /.test(lines[index + 1] ?? "");
-    if (value === undefined && !listFollows) continue;
-    rows.push({ path: path.join("."), default: value ?? "...", text: comment.join(" ") });
-    comment = [];
-  }
-  return rows;
+  const { contents, errors } = parseDocument(yaml);
+  assert.deepEqual(errors, []);
+  assert.ok(isMap(contents), "the values must be a mapping");
+  return rowsOf(contents, [], []);
 }
 
-/** Whether the line is part of a list's entry. */
-function isInList(lines: readonly string[], index: number): boolean {
-  const indentOf = (line: string): number => /^ */.exec(line)?.[0].length ?? 0;
-  let indent = indentOf(lines[index] ?? "");
-  for (let above = index; above >= 0 && indent > 0; above -= 1) {
-    const line = lines[above] ?? "";
-    if (
-      line.trim() === "" ||
-      line.trim().startsWith("#") ||
-      (above < index && indentOf(line) >= indent)
-    ) {
-      continue;
-    }
-    if (line.trim().startsWith("- ")) return true;
-    indent = indentOf(line);
-  }
-  return false;
+/** @param sectionComments the comments above the section, which its first value inherits. */
+function rowsOf(
+  section: YAMLMap,
+  sectionPath: readonly string[],
+  sectionComments: readonly string[],
+): ValueRow[] {
+  return section.items.flatMap(({ key, value }, index) => {
+    assert.ok(isScalar(key) && isNode(value));
+    const path = [...sectionPath, String(key.value)];
+    // The parser attaches the comment above the first key to the mapping.
+    const inherited = index === 0 ? [...sectionComments, ...commentLines(section)] : [];
+    const comments = [...inherited, ...commentLines(key)];
+    if (isMap(value) && value.items.length > 0) return rowsOf(value, path, comments);
+    return { path: path.join("."), default: defaultOf(value), text: comments.join(" ") };
+  });
+}
+
+/** The comment directly above a node. What precedes a blank line is about something else. */
+function commentLines(node: Node): string[] {
+  const lastParagraph = node.commentBefore?.split("\n\n").at(-1);
+  return lastParagraph?.split("\n").map((line) => line.trim()) ?? [];
+}
+
+function defaultOf(value: Node): string {
+  const hasEntries = isSeq(value) && value.items.length > 0;
+  return hasEntries ? "..." : stringify(value, { lineWidth: 0 }).trim();
 }
 
 /** One table for the values at the top of the file, and one per section. */
