@@ -1,6 +1,7 @@
 /**
- * The event with which a speaker reports that another machine has the address of a Service. The
- * controller and `kubectl herald` read it.
+ * The event that a speaker records when conflict detection (an ARP probe, RFC 5227) finds another
+ * machine with the VIP of a Service. The controller and `kubectl herald` parse its message, so its
+ * first two sentences must not change.
  */
 
 /** Reason of the event. */
@@ -13,7 +14,10 @@ export interface AddressConflict {
 }
 
 export function describeConflict({ address, mac }: AddressConflict): string {
-  return `Another machine uses ${address}. Its MAC address is ${mac}. Remove the address from that machine, or from the pool.`;
+  return (
+    `Another machine uses ${address}. Its MAC address is ${mac}. ` +
+    "Remove the address from that machine, or from the pool."
+  );
 }
 
 /** Undefined if the text isn't from `describeConflict`. */

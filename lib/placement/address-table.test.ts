@@ -61,7 +61,7 @@ describe("AddressTable", () => {
     expect(table.apply([["ns/b", undefined]])).toEqual({ upsert: [], remove: ["10.0.0.1"] });
   });
 
-  it("gives a shared address the nodes on which all its Services may be announced, and their highest score", () => {
+  it("gives a shared address the common nodes of its Services, with their highest score", () => {
     const table = new AddressTable();
     table.apply([
       [
@@ -97,7 +97,7 @@ describe("AddressTable", () => {
     ]);
   });
 
-  it("falls back to the first Service's nodes when Services on one address have none in common", () => {
+  it("falls back to the first Service's nodes when there are no common nodes", () => {
     const table = new AddressTable();
     table.apply([
       ["ns/b", announcement(["10.0.0.1"], ["node2"])],

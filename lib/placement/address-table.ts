@@ -1,5 +1,5 @@
 /**
- * The table of addresses, as the packet thread gets it. Stores one Announcement per Service and the
+ * The table of VIPs that the leader election works on. Stores one Announcement per Service and the
  * rows that follow from them. A change of a Service changes only the rows of its group.
  *
  * A group has all addresses that must move together: those of a Service, those of all Services that
@@ -17,7 +17,7 @@ import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
 import type { Announcement, Candidate, ClientSample } from "./eligibility.ts";
 
-/** An address that this network segment can have. */
+/** A VIP, and the nodes that may announce it. */
 export interface AddressRow {
   /** The address as canonical text (RFC 5952). */
   readonly address: string;
@@ -83,10 +83,7 @@ export class AddressTable {
     return this.#services.keys();
   }
 
-  /**
-   * Takes changes of Services and returns the changes of the rows. Leaves out rows that stay the
-   * same.
-   */
+  /** Applies changes of Services, and returns the rows that changed. */
   apply(changes: Iterable<TableChange>): TableDelta {
     const touched = new Set<string>();
     for (const [key, announcement] of changes) {
@@ -140,8 +137,7 @@ export class AddressTable {
     const addresses: string[] = [start];
     const members = new Set<string>();
     done.add(start);
-    // The list grows during the loop. This is a breadth-first search over Services and their
-    // addresses.
+    // Breadth-first search over Services and their addresses: the list grows during the loop.
     for (const address of addresses) {
       for (const key of this.#holders.get(address) ?? []) {
         if (members.has(key)) continue;
@@ -237,10 +233,9 @@ function sameInterfaces(a: readonly string[] | "all", b: readonly string[] | "al
 
 function sameSample(a: ClientSample | undefined, b: ClientSample | undefined): boolean {
   return (
-    a === b ||
-    (a?.protocol === b?.protocol &&
-      a?.port === b?.port &&
-      sameTexts(a?.clients ?? [], b?.clients ?? []))
+    a?.protocol === b?.protocol &&
+    a?.port === b?.port &&
+    sameTexts(a?.clients ?? [], b?.clients ?? [])
   );
 }
 
@@ -249,12 +244,7 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 }
 
 function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
-  return (
-    a === b ||
-    (a.length === b.length &&
-      a.every(
-        (candidate, index) =>
-          candidate.node === b[index]?.node && candidate.score === b[index]?.score,
-      ))
-  );
+  if (a === b) return true;
+  if (a.length !== b.length) return false;
+  return a.every(({ node, score }, index) => node === b[index]?.node && score === b[index]?.score);
 }

@@ -148,7 +148,7 @@ it.each([
   },
 );
 
-it("a pool that is smaller than the aggregate gets routes of its own, and the others keep theirs", () => {
+it("only a pool that is smaller than the aggregate falls back to host routes", () => {
   const all = [...pools, object("small", { addresses: ["10.0.1.0/28"] })];
   const { config: bgp } = parseBgp(
     { pools: all, advertisements: [object("ad", { aggregationLength: 24 })] },

@@ -1,6 +1,6 @@
 /**
- * The networks that Kubernetes uses inside of the cluster. Traffic for a Service with such an
- * address never arrives there.
+ * Finds pools that overlap the pod CIDRs or the Service CIDRs. External traffic never reaches a
+ * Service with such an address.
  */
 import { FieldErrors } from "../config/field-errors.ts";
 import { readIpAddressPool } from "../config/ip-address-pool.ts";
@@ -13,10 +13,7 @@ export interface ClusterNetworks {
   readonly serviceCidrs: readonly CustomResource[];
 }
 
-/**
- * Which of these networks the pool overlaps, and what to do, in two sentences. Undefined if there
- * is none.
- */
+/** Two sentences: which network the pool overlaps, and what to do. Undefined without overlap. */
 export function clusterNetworkOf(
   { metadata: { name }, spec }: CustomResource,
   { nodes, serviceCidrs }: ClusterNetworks,
@@ -39,7 +36,10 @@ export function clusterNetworkOf(
     .flatMap((object) => (object.spec as { readonly cidrs?: readonly string[] }).cidrs ?? [])
     .find(isInside);
   const network = ofServices ?? ofPods;
-  return network === undefined
-    ? undefined
-    : `The pool contains addresses of ${network}, which the cluster uses for ${network === ofServices ? "cluster IPs" : "pods"}. Use free addresses from the network of your nodes.`;
+  if (network === undefined) return undefined;
+  const purpose = network === ofServices ? "cluster IPs" : "pods";
+  return (
+    `The pool contains addresses of ${network}, which the cluster uses for ${purpose}. ` +
+    "Use free addresses from the network of your nodes."
+  );
 }

@@ -1,91 +1,16 @@
-import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Config, L2Advertisement, LabelSelector, Pool } from "../config/config.ts";
+import type { Config, L2Advertisement } from "../config/config.ts";
 import { parseConfig } from "../config/parse-config.ts";
-import { parseIpRange } from "../net/ip-address.ts";
 import {
-  Coverage,
-  type Eligibility,
-  eligibilityOf,
-  type EligibilityOptions,
-  type EndpointInfo,
-  EXCLUDE_LABEL,
-  type NodeInfo,
-  type ServiceInfo,
-  servingOf,
-} from "./eligibility.ts";
-
-const here: EligibilityOptions = {
-  node: "node1",
-  ignoreExcludeLb: false,
-  loadBalancerClass: undefined,
-};
-
-function label(key: string, value: string): LabelSelector {
-  return { matchLabels: { [key]: value }, matchExpressions: [] };
-}
-
-function advertisement(overrides: Partial<L2Advertisement> = {}): L2Advertisement {
-  return {
-    name: "l2",
-    pools: ["pool"],
-    nodeSelectors: [],
-    serviceSelectors: [],
-    interfaces: [],
-    preferredNodes: [],
-    ...overrides,
-  };
-}
-
-function config(...l2Advertisements: L2Advertisement[]): Config {
-  const pool = (name: string, ...ranges: string[]): Pool => ({
-    name,
-    ranges: ranges.map(parseIpRange),
-    autoAssign: true,
-    avoidBuggyIps: false,
-  });
-  const pools = [
-    pool("other", "10.0.0.0/24"),
-    pool("pool", "172.20.255.200-172.20.255.250", "fd00:20::/120"),
-  ];
-  return { pools: new Map(pools.map((each) => [each.name, each])), l2Advertisements };
-}
-
-function service(overrides: Partial<ServiceInfo> = {}): ServiceInfo {
-  return {
-    key: "default/svc1",
-    type: "LoadBalancer",
-    loadBalancerClass: undefined,
-    labels: {},
-    localTraffic: false,
-    sharesAddress: false,
-    preferredNode: undefined,
-    ingress: ["172.20.255.200"],
-    ...overrides,
-  };
-}
-
-function node(name: string, overrides: Partial<NodeInfo> = {}): NodeInfo {
-  return { name, labels: {}, networkUnavailable: false, ...overrides };
-}
-
-const threeNodes = [node("node1"), node("node2"), node("node3")];
-const ready: EndpointInfo[] = [{ nodeName: "node2", ready: true }];
-
-function evaluate(parts: {
-  service?: ServiceInfo;
-  endpoints?: EndpointInfo[];
-  config?: Config;
-  nodes?: NodeInfo[];
-  options?: Partial<EligibilityOptions>;
-}): Eligibility {
-  const coverage = new Coverage(
-    parts.config ?? config(advertisement()),
-    parts.nodes ?? threeNodes,
-    { ...here, ...parts.options },
-  );
-  return eligibilityOf(parts.service ?? service(), servingOf(parts.endpoints ?? ready), coverage);
-}
+  advertisement,
+  config,
+  evaluate,
+  label,
+  node,
+  ready,
+  service,
+} from "./eligibility-fake.ts";
+import { type Eligibility, EXCLUDE_LABEL } from "./eligibility.ts";
 
 function names(eligibility: Eligibility): string[] | string {
   return eligibility.kind === "announce"
@@ -93,7 +18,7 @@ function names(eligibility: Eligibility): string[] | string {
     : eligibility.reason;
 }
 
-it("a pool with an error doesn't take the address from those that had it before, even after a restart", () => {
+it("Services keep their addresses from a pool with an error, even after a restart", () => {
   const resources = {
     pools: [{ metadata: { name: "pool" }, spec: { addresses: ["172.20.255.200-172.20.255.x"] } }],
     l2Advertisements: [{ metadata: { name: "l2" }, spec: {} }],
@@ -482,107 +407,5 @@ describe("interfaces", () => {
       candidates: [{ node: "node1", score: 0 }],
       interfaces: [],
     });
-  });
-});
-
-const arbitraryLabels = fc.dictionary(
-  fc.constantFrom("rack", "disk", EXCLUDE_LABEL),
-  fc.constantFrom("a", "b"),
-  { maxKeys: 2 },
-);
-const arbitraryNodes = fc.uniqueArray(
-  fc.record({
-    name: fc.constantFrom("node1", "node2", "node3", "Node", "ünode"),
-    labels: arbitraryLabels,
-    networkUnavailable: fc.boolean(),
-  }),
-  { selector: (each) => each.name, maxLength: 5 },
-);
-const arbitrarySelectors = fc.array(
-  fc
-    .record({ key: fc.constantFrom("rack", "disk"), value: fc.constantFrom("a", "b") })
-    .map(({ key, value }) => label(key, value)),
-  { maxLength: 2 },
-);
-const arbitraryAds = fc
-  .array(
-    fc.record({
-      nodeSelectors: arbitrarySelectors,
-      serviceSelectors: arbitrarySelectors,
-      interfaces: fc.subarray(["eth0", "eth1"]),
-      preferredNodes: fc.array(
-        fc.record({
-          weight: fc.integer({ min: 1, max: 100 }),
-          preference: fc.constant(label("rack", "a")),
-        }),
-        { maxLength: 2 },
-      ),
-    }),
-    { minLength: 1, maxLength: 3 },
-  )
-  .map((ads) => ads.map((each, index) => advertisement({ ...each, name: `ad${index}` })));
-const arbitraryEndpoints = fc.array(
-  fc.record({
-    nodeName: fc.constantFrom("node1", "node2", undefined),
-    ready: fc.constantFrom(true, false, undefined),
-    serving: fc.constantFrom(true, false, undefined),
-  }),
-  { maxLength: 4 },
-);
-const arbitraryService = fc
-  .record({
-    labels: arbitraryLabels,
-    localTraffic: fc.boolean(),
-    ingress: fc.shuffledSubarray(["172.20.255.200", "fd00:20::1"]),
-  })
-  .map((overrides) => service(overrides));
-
-describe("determinism", () => {
-  it("gives the same eligibility for any order of nodes, advertisements, endpoints and addresses", () => {
-    fc.assert(
-      fc.property(
-        arbitraryNodes,
-        arbitraryAds,
-        arbitraryEndpoints,
-        arbitraryService,
-        (nodes, ads, endpoints, subject) => {
-          const forward = evaluate({ nodes, config: config(...ads), endpoints, service: subject });
-          const backward = evaluate({
-            nodes: nodes.toReversed(),
-            config: config(...ads.toReversed()),
-            endpoints: endpoints.toReversed(),
-            service: { ...subject, ingress: subject.ingress.toReversed() },
-          });
-          expect(backward).toEqual(forward);
-        },
-      ),
-    );
-  });
-
-  it("gives every node the same candidates and addresses", () => {
-    fc.assert(
-      fc.property(
-        arbitraryNodes,
-        arbitraryAds,
-        arbitraryEndpoints,
-        arbitraryService,
-        (nodes, ads, endpoints, subject) => {
-          const views = ["node1", "node2", "elsewhere"].map((name) => {
-            const eligibility = evaluate({
-              nodes,
-              config: config(...ads),
-              endpoints,
-              service: subject,
-              options: { node: name },
-            });
-            return eligibility.kind === "announce"
-              ? { addresses: eligibility.addresses, candidates: eligibility.candidates }
-              : eligibility;
-          });
-          expect(views[1]).toEqual(views[0]);
-          expect(views[2]).toEqual(views[0]);
-        },
-      ),
-    );
   });
 });

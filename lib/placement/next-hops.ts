@@ -1,12 +1,12 @@
 /**
- * Next hops: addresses on the nodes' network that a router sends the traffic of a pool to. Each has
- * one leader, as the address of a Service has, so everything that holds for Services holds for
- * them. They have names of Services that can't exist.
+ * Next hops: VIPs on the nodes' network, over which a router spreads the traffic of a pool (ECMP).
+ * They take part in the leader election like the VIP of a Service, under keys that no Service can
+ * have.
  */
 import type { Config } from "../config/config.ts";
 import { type IpAddress, parseIpAddress } from "../net/ip-address.ts";
 import type { TableChange } from "./address-table.ts";
-import { type Candidate, type Coverage, prefer } from "./eligibility.ts";
+import { type Announcement, type Candidate, type Coverage, prefer } from "./eligibility.ts";
 
 /** No namespace has an upper-case letter. */
 const NAMESPACE = "NextHop";
@@ -31,27 +31,24 @@ export function nextHopsOf(
   { l2Advertisements }: Config,
   coverage: Coverage,
 ): Map<string, TableChange[1]> {
-  return new Map(
-    l2Advertisements.toReversed().flatMap((advertisement) => {
-      const able = coverage.candidates([advertisement]);
-      const interfaces = coverage.interfaces([advertisement]);
-      const [moved, to] = advertisement.movedNextHop?.split("=") ?? [];
-      const hops = able.length === 0 ? [] : (advertisement.nextHops ?? []);
-      return hops.map((address, index) => {
-        const candidates = address === moved ? prefer(able, to) : able;
-        return [
-          nextHopKey(address),
-          {
-            kind: "announce",
-            addresses: [address],
-            candidates,
-            interfaces,
-            order: inTurn(candidates, index),
-          },
-        ];
+  const entries = new Map<string, Announcement>();
+  for (const advertisement of l2Advertisements.toReversed()) {
+    const eligible = coverage.candidates([advertisement]);
+    if (eligible.length === 0) continue;
+    const interfaces = coverage.interfaces([advertisement]);
+    const [movedAddress, movedTo] = advertisement.movedNextHop?.split("=") ?? [];
+    for (const [index, address] of (advertisement.nextHops ?? []).entries()) {
+      const candidates = address === movedAddress ? prefer(eligible, movedTo) : eligible;
+      entries.set(nextHopKey(address), {
+        kind: "announce",
+        addresses: [address],
+        candidates,
+        interfaces,
+        order: roundRobinOrder(candidates, index),
       });
-    }),
-  );
+    }
+  }
+  return entries;
 }
 
 /**
@@ -73,19 +70,16 @@ export function routedTo(
   const range = advertisement?.pools
     .flatMap((name) => pools.get(name)?.ranges ?? [])
     .find((each) => each.family === family);
-  return (
-    range && {
-      family,
-      value: range.first + BigInt(Math.floor(draw * Number(range.last - range.first + 1n))),
-    }
-  );
+  if (range === undefined) return undefined;
+  const size = Number(range.last - range.first + 1n);
+  return { family, value: range.first + BigInt(Math.floor(draw * size)) };
 }
 
 /**
- * The order of nodes for the next hop with this index. Each node is the first for as many as the
- * others, and those of a node that dies go to all the others.
+ * The order of nodes for the next hop with this index. Every node ranks first equally often, and
+ * the next hops of a failed node spread over all the others.
  */
-function inTurn(candidates: readonly Candidate[], index: number): string[] {
+function roundRobinOrder(candidates: readonly Candidate[], index: number): string[] {
   const first = index % candidates.length;
   const others = candidates.toSpliced(first, 1);
   const second = Math.floor(index / candidates.length) % Math.max(1, others.length);

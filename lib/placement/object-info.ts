@@ -9,7 +9,7 @@ import {
 } from "../kube/objects.ts";
 import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligibility.ts";
 
-/** The used data of a Service. */
+/** The fields of a Service that placement depends on. */
 export function serviceInfo(service: Service): ServiceInfo {
   return {
     key: `${service.metadata.namespace ?? ""}/${service.metadata.name}`,
@@ -31,7 +31,7 @@ function sampleOf({
   ports = [],
   loadBalancerSourceRanges = [],
 }: Service["spec"]): ClientSample | undefined {
-  // The range of all addresses begins with one that no packet can have.
+  // 0.0.0.0/0 and ::/0 begin with an address that no client can have.
   const clients = loadBalancerSourceRanges
     .map((range) => range.split("/", 1).join())
     .filter((first) => first !== "0.0.0.0" && first !== "::");
@@ -42,7 +42,7 @@ function sampleOf({
   return samples.find(({ protocol }) => protocol === "TCP") ?? samples[0];
 }
 
-/** The used data of a Node. */
+/** The fields of a Node that placement depends on. */
 export function nodeInfo(node: Node): NodeInfo {
   return {
     name: node.metadata.name,
@@ -53,7 +53,7 @@ export function nodeInfo(node: Node): NodeInfo {
   };
 }
 
-/** Whether the node says that it isn't ready, or has said nothing for long. */
+/** Whether the condition Ready is False or Unknown. */
 export function isNotReady({ status }: Node | Pod): boolean {
   return (status?.conditions ?? []).some(
     (condition) => condition.type === "Ready" && condition.status !== "True",
@@ -69,10 +69,7 @@ export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
   }));
 }
 
-/**
- * "namespace/name" of the Service that a slice belongs to. Undefined if the slice has no such
- * label.
- */
+/** "namespace/name" of the slice's Service. Undefined if the slice has no such label. */
 export function serviceKeyOfSlice(slice: EndpointSlice): string | undefined {
   const name = slice.metadata.labels?.[SERVICE_NAME_LABEL];
   return name === undefined || name === ""

@@ -1,8 +1,9 @@
 /**
- * Decides which node takes a group without a leader, and which one gets a group in a handover.
- * Depends on the rank and on the state of each candidate. The load of a node matters only here and
- * never in the rank. Otherwise nodes with slightly different information would wait for each
- * other.
+ * The placement rules of the leader election: which node takes a group of VIPs without a leader,
+ * and which one gets it in a handover. The delay by rank works like the skew time of VRRP.
+ *
+ * The load of a node matters only here and never in the rank. Otherwise, nodes with slightly
+ * different information would wait for each other.
  */
 
 /** Delay between two candidates in the order. */

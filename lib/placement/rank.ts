@@ -1,6 +1,6 @@
 /**
- * Sorts the candidates for a group of addresses. Every node computes the same order, and it is the
- * order of MetalLB.
+ * Ranks the candidates for the leader election by rendezvous hashing. Every node computes the same
+ * order, which is also MetalLB's.
  */
 import { hash } from "node:crypto";
 import { compareText } from "../compare-text.ts";
