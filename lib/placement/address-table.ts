@@ -7,9 +7,8 @@
  * the same candidates:
  *
  * - the nodes that may announce all Services of the group, each with its highest score;
- * - if there is no such node, the candidates of the Service whose key comes first. This happens when
- *   Services share an address but have their endpoints on different nodes. Then some of the traffic
- *   arrives, and every node decides the same.
+ * - otherwise, the candidates of the Service whose key comes first. That happens if Services share an
+ *   address but have their endpoints on different nodes. Some of the traffic still arrives.
  *
  * An address is announced on the interfaces of all the Services that have it.
  */

@@ -3,11 +3,9 @@ import { causeOfMove } from "./service-events.ts";
 
 it("explains why an address moved, and how long the interruption was", () => {
   expect(causeOfMove("LeaderDead", 1312)).toBe(
-    "The node that answered before failed. Interruption: at most 1.3 seconds.",
+    "Failed over from another node. Interruption: at most 1.3 seconds.",
   );
-  expect(causeOfMove("HandedOver", 1312)).toBe(
-    "The node that answered before handed the address over.",
-  );
+  expect(causeOfMove("HandedOver", 1312)).toBe("Handed over from another node.");
 });
 
 it("says nothing about an address that was on no other node, because scripts expect MetalLB's event", () => {

@@ -5,7 +5,7 @@ import { type EventBody, type Service, services } from "../../lib/kube/objects.t
  * The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from
  * them.
  */
-import { LEADER_REASONS } from "../../lib/placement/leader-reasons.ts";
+import { describeLeaderReason } from "../../lib/placement/leader-reasons.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 
 /**
@@ -16,11 +16,11 @@ import type { LeadReason } from "../election/claims/claims-protocol.ts";
 export function causeOfMove(reason: LeadReason | undefined, silentMs: number): string {
   switch (reason) {
     case "LeaderDead":
-      return `${LEADER_REASONS[reason]} Interruption: at most ${(silentMs / 1000).toFixed(1)} seconds.`;
+      return `${describeLeaderReason(reason)} Interruption: at most ${(silentMs / 1000).toFixed(1)} seconds.`;
     case "HandedOver":
     case "LeaderNotFresh":
     case "GroupMerged":
-      return LEADER_REASONS[reason] ?? "";
+      return describeLeaderReason(reason);
     default:
       return "";
   }

@@ -57,7 +57,7 @@ describe("a healthy cluster", () => {
         layer2: {
           node: "node1",
           since: "2026-01-01T11:00:00Z",
-          why: "It was the first choice when no node had the address.",
+          why: "Initial election.",
           mac: "02:00:00:00:00:01",
           interfaces: [],
         },

@@ -1,7 +1,7 @@
 /** The whole story of one Service. */
 import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
 import type { Condition, Service } from "../../kube/objects.ts";
-import { LEADER_REASONS } from "../../placement/leader-reasons.ts";
+import { describeLeaderReason } from "../../placement/leader-reasons.ts";
 import { addressConflict } from "../checks/network-problems.ts";
 import {
   type ClusterView,
@@ -15,6 +15,7 @@ import { explainInterfaces } from "../reachability/blocked-interfaces.ts";
 import type { Proof } from "../reachability/connection-result.ts";
 import { pendingFix } from "../reachability/pending-fix.ts";
 import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+import { previousLeader } from "./timeline.ts";
 
 export interface ServiceReport {
   /** "namespace/name". */
@@ -68,18 +69,19 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
     poolOfService(info, view.cluster)?.name;
   const events = view.events.get(subjectKey({ ...object.metadata, kind: "Service" })) ?? [];
+  const history = events.map((event) => ({
+    at: timeOf(event),
+    reason: event.reason ?? "",
+    message: event.message ?? "",
+  }));
   return {
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
     ...stateOf(entry, view),
-    ...(leader === undefined ? {} : { layer2: layer2Report(leader) }),
+    ...(leader === undefined ? {} : { layer2: layer2Report(leader, history) }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
-    history: events.map((event) => ({
-      at: timeOf(event),
-      reason: event.reason ?? "",
-      message: event.message ?? "",
-    })),
+    history,
   };
 }
 
@@ -148,6 +150,10 @@ export function assignmentOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
 }
 
-function layer2Report({ node, since, reason, mac, interfaces }: LeaderStatus): Layer2Report {
-  return { node, since, why: LEADER_REASONS[reason] ?? "", mac, interfaces };
+function layer2Report(
+  { node, since, reason, mac, interfaces }: LeaderStatus,
+  history: ServiceReport["history"],
+): Layer2Report {
+  const why = describeLeaderReason(reason, previousLeader(history, node));
+  return { node, since, why, mac, interfaces };
 }

@@ -1,5 +1,5 @@
-/** When nodes started to answer for Services on the local network, and why. */
-import type { ServiceReport } from "./service-report.ts";
+/** The failover history: when nodes became the leader of a Service, and why. */
+import { ANOTHER_NODE } from "../../placement/leader-reasons.ts";
 
 export interface TimelineEntry {
   /** RFC 3339. */
@@ -10,24 +10,57 @@ export interface TimelineEntry {
   readonly message: string;
 }
 
-/** The event of a speaker. The cause follows if another node answered before. */
+/** The events of a Service, the oldest first. */
+type History = readonly { readonly at: string; readonly message: string }[];
+
+interface LeaderChange {
+  readonly at: string;
+  readonly node: string;
+  /** "" if no other node was the leader before. */
+  readonly cause: string;
+}
+
+/** The event of a new leader. The cause follows if another node was the leader before. */
 const ANNOUNCING = /^announcing from node "([^"]*)" with protocol "layer2"(?:\. (.*))?$/s;
 
 /** From the speakers' events, the newest first. Kubernetes deletes events after an hour. */
-export function timelineOf(services: readonly ServiceReport[]): TimelineEntry[] {
+export function timelineOf(
+  services: readonly { readonly service: string; readonly history: History }[],
+): TimelineEntry[] {
   const entries = services.flatMap(({ service, history }) => {
-    const told = history.flatMap(({ at, message }) => {
-      const [, node, cause = ""] = ANNOUNCING.exec(message) ?? [];
-      return node === undefined ? [] : [{ at, node, cause }];
-    });
-    return told.map(({ at, node, cause }, index) => {
-      const before = told[index - 1]?.node;
-      const move =
-        before === undefined || before === node
-          ? `${node} answers.`
-          : `Moved from ${before} to ${node}.`;
-      return { at, service, message: `${move} ${cause}`.trim() };
-    });
+    const changes = leaderChangesIn(history);
+    return changes.map((change, index) => ({
+      at: change.at,
+      service,
+      message: describeChange(change, changes[index - 1]?.node),
+    }));
   });
   return entries.sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+}
+
+/**
+ * The node that announced the Service before `leader`. A ServiceL2Status doesn't name it, so it
+ * comes from the events. Undefined if they have expired.
+ */
+export function previousLeader(history: History, leader: string): string | undefined {
+  return leaderChangesIn(history).findLast(({ node }) => node !== leader)?.node;
+}
+
+function leaderChangesIn(history: History): LeaderChange[] {
+  return history.flatMap(({ at, message }) => {
+    const [, node, cause = ""] = ANNOUNCING.exec(message) ?? [];
+    return node === undefined ? [] : [{ at, node, cause }];
+  });
+}
+
+function describeChange({ node, cause }: LeaderChange, previous: string | undefined): string {
+  if (previous === undefined || previous === node) {
+    return `${node} became the leader. ${cause}`.trim();
+  }
+  // The new leader doesn't know the name of the previous one when it writes the event.
+  const unnamed = `from ${ANOTHER_NODE}`;
+  const named = `from ${previous} to ${node}`;
+  return cause.includes(unnamed)
+    ? cause.replace(unnamed, named)
+    : `Moved ${named}. ${cause}`.trim();
 }

@@ -444,8 +444,8 @@ describe.skipIf(reason !== undefined)(
           onTestFailed(() => lab().restore(leader));
           await expectText(
             new RegExp(
-              `default/web: Moved from ${leader} to node\\d\\. The node that ` +
-                "answered before failed\\. Interruption: at most \\d+\\.\\d seconds\\.",
+              `default/web: Failed over from ${leader} to node\\d\\. ` +
+                "Interruption: at most \\d+\\.\\d seconds\\.",
             ),
             "the move on the page",
           );

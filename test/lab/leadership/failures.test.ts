@@ -128,10 +128,8 @@ describeOnLab(
       await eventually(
         async () => {
           const { layer2 } = await ask("explain", name);
-          assert.deepEqual(
-            [layer2?.node, layer2?.why],
-            [firstOf(after).node, "The node that answered before handed the address over."],
-          );
+          assert.equal(layer2?.node, firstOf(after).node);
+          assert.match(layer2?.why ?? "", /^Handed over from /);
         },
         { ...WITHIN, what: "the explanation names the new leader" },
       );
