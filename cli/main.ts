@@ -1,6 +1,6 @@
 /** `kubectl herald COMMAND`, for an administrator's own machine. */
 import type { StricliProcess } from "@stricli/core";
-import { createKubeClient, loadKubeConfig } from "../lib/kube/http-client.ts";
+import { createKubeClient } from "../lib/kube/http-client.ts";
 import { runProgram } from "../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../lib/runtime/clock.ts";
 import { readTextFileIfPresent } from "../lib/runtime/files.ts";
@@ -10,6 +10,7 @@ import { complete, runCommand } from "./application.ts";
 import { writeTarFile } from "./bundle/tar-file.ts";
 import { COMPLETE } from "./commands/completion.ts";
 import { type CliContext, CliError, type Connection, type ConnectionFlags } from "./context.ts";
+import { loadUserKubeConfig } from "./kubeconfig.ts";
 import type { PageFiles } from "./page/page-server.ts";
 import { prompt } from "./prompt.ts";
 
@@ -34,9 +35,9 @@ const [command, ...rest] = commandLineArguments();
 // A process that ends by itself writes all of its output first.
 void (command === COMPLETE ? complete(rest, context) : runCommand(commandLineArguments(), context));
 
-function connect({ kubeconfig, context: name }: ConnectionFlags): Connection {
+function connect(flags: ConnectionFlags): Connection {
   try {
-    const kubeConfig = loadKubeConfig({ file: kubeconfig, context: name });
+    const kubeConfig = loadUserKubeConfig(flags, { clock, kubectl });
     const client = createKubeClient({
       kubeConfig,
       userAgent: `kubectl-herald/${heraldVersion}`,

@@ -2,7 +2,6 @@
 import { chmodSync } from "node:fs";
 import { resolve } from "node:path";
 import { build } from "esbuild";
-import { clientNodeSlim } from "./client-node-slim.ts";
 
 const common = {
   absWorkingDir: resolve(import.meta.dirname, ".."),
@@ -41,7 +40,6 @@ export async function buildPlugin(outfile: string): Promise<void> {
     banner: {
       js: `#!/usr/bin/env node\n${NEEDS_NODE_22}\nvar require = process.getBuiltinModule("node:module").createRequire(process.execPath);`,
     },
-    plugins: [clientNodeSlim],
   });
   chmodSync(outfile, 0o755);
 }

@@ -1,6 +1,7 @@
 /**
- * Removes unused parts of `@kubernetes/client-node` from the bundles. Herald uses only KubeConfig,
- * but its file also imports the models of all Kubernetes resources, undici, and interactive logins.
+ * Removes unused parts of `@kubernetes/client-node` from the programs that run in the cluster. They
+ * use only KubeConfig, but its file also imports the models of all Kubernetes resources, undici,
+ * and interactive logins. The kubectl plugin keeps the whole package, for proxies and logins.
  * Measurements: docs/contributing/decisions/0005-own-thin-api-client.md.
  */
 import type { Plugin } from "esbuild";

@@ -1,0 +1,219 @@
+/** The built plugin reaches the API server as kubectl does: through proxies, and with logins. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
+import net, { type AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
+import { buildPlugin } from "../../scripts/build-plugin.ts";
+import { findProgram } from "../lab/programs.ts";
+
+/** Only the proxies resolve this name (RFC 6761 §6.4). */
+const PRIVATE_HOST = "api.cluster.invalid";
+/** The plugin's conclusion from an empty list, so it proves that the response arrived. */
+const EMPTY_CLUSTER = "Herald isn't installed in this cluster";
+const VALID_TOKEN = idToken({ expiresInSeconds: 3_600 });
+const EXPIRED_TOKEN = idToken({ expiresInSeconds: -3_600 });
+
+const directory = mkdtempSync(join(tmpdir(), "herald-plugin-access-"));
+const plugin = join(directory, "kubectl-herald");
+const kubeconfig = join(directory, "kubeconfig");
+const kubectl = findProgram("kubectl");
+const servers: net.Server[] = [];
+let certificate: IssuedCertificate;
+let apiPort = 0;
+let issuerUrl = "";
+/** The hosts that a proxy was asked to connect to. */
+let proxiedHosts: string[] = [];
+/** The refresh tokens that the OIDC issuer received. */
+let usedRefreshTokens: (string | null)[] = [];
+
+beforeAll(async () => {
+  await buildPlugin(plugin);
+  certificate = await issueCertificate({
+    names: [PRIVATE_HOST, "127.0.0.1"],
+    wallMs: Date.now(),
+    days: 1,
+  });
+  const tls = { cert: certificate.certificatePem, key: certificate.privateKeyPem };
+  apiPort = await listen(https.createServer(tls, serveEmptyCluster));
+  const issuerPort = await listen(https.createServer(tls, serveOidcIssuer));
+  issuerUrl = `https://127.0.0.1:${issuerPort}`;
+});
+
+beforeEach(() => {
+  proxiedHosts = [];
+  usedRefreshTokens = [];
+});
+
+afterAll(() => {
+  for (const server of servers) server.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+describe("a proxy in the kubeconfig", () => {
+  test.each([
+    { scheme: "http", createProxy: createHttpProxy },
+    { scheme: "socks5", createProxy: createSocksProxy },
+  ])("$scheme: carries the requests, and resolves the name", async ({ scheme, createProxy }) => {
+    const proxyPort = await listen(createProxy());
+    const cluster = {
+      server: `https://${PRIVATE_HOST}:${apiPort}`,
+      "proxy-url": `${scheme}://127.0.0.1:${proxyPort}`,
+    };
+    expect(await runStatus({ token: VALID_TOKEN }, cluster)).toContain(EMPTY_CLUSTER);
+    expect(proxiedHosts).toContain(PRIVATE_HOST);
+  });
+});
+
+describe("logins", () => {
+  test("a wrong token is rejected", async () => {
+    expect(await runStatus({ token: EXPIRED_TOKEN })).toContain("credentials");
+  });
+
+  test("an exec plugin provides the token", async () => {
+    const apiVersion = "client.authentication.k8s.io/v1";
+    const credential = { apiVersion, kind: "ExecCredential", status: { token: VALID_TOKEN } };
+    const exec = { apiVersion, command: "echo", args: [JSON.stringify(credential)] };
+    expect(await runStatus({ exec })).toContain(EMPTY_CLUSTER);
+  });
+
+  test("the oidc provider uses a valid ID token without renewing it", async () => {
+    expect(await runStatus(oidcUser(VALID_TOKEN))).toContain(EMPTY_CLUSTER);
+    expect(usedRefreshTokens).toEqual([]);
+  });
+
+  test.skipIf(kubectl === undefined)(
+    "the oidc provider renews an expired ID token, and saves the rotated refresh token",
+    async () => {
+      expect(await runStatus(oidcUser(EXPIRED_TOKEN))).toContain(EMPTY_CLUSTER);
+      expect(usedRefreshTokens).toEqual(["first-refresh-token"]);
+      expect(readFileSync(kubeconfig, "utf8")).toContain("second-refresh-token");
+    },
+  );
+
+  test.skipIf(kubectl === undefined)("a failed renewal says to log in again", async () => {
+    const output = await runStatus(oidcUser(EXPIRED_TOKEN, "revoked-refresh-token"));
+    expect(output).toContain("invalid_grant");
+    expect(output).toContain("Log in again");
+  });
+});
+
+/** Runs `kubectl herald status`, and returns its standard error. */
+function runStatus(user: object, cluster: object = {}): Promise<string> {
+  const defaults = {
+    server: `https://127.0.0.1:${apiPort}`,
+    "certificate-authority-data": btoa(certificate.certificatePem),
+  };
+  const config = {
+    apiVersion: "v1",
+    kind: "Config",
+    clusters: [{ name: "test", cluster: { ...defaults, ...cluster } }],
+    users: [{ name: "test", user }],
+    contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
+    "current-context": "test",
+  };
+  writeFileSync(kubeconfig, JSON.stringify(config));
+  const PATH = [dirname(kubectl ?? plugin), process.env["PATH"]].join(delimiter);
+  const args = [plugin, "status", "--kubeconfig", kubeconfig];
+  return new Promise((resolve) => {
+    execFile(process.execPath, args, { env: { PATH, HOME: directory } }, (_error, _out, stderr) =>
+      resolve(stderr),
+    );
+  });
+}
+
+function oidcUser(token: string, refreshToken = "first-refresh-token"): object {
+  const config = {
+    "idp-issuer-url": issuerUrl,
+    "idp-certificate-authority-data": btoa(certificate.certificatePem),
+    "client-id": "kubernetes",
+    "client-secret": "secret",
+    "id-token": token,
+    "refresh-token": refreshToken,
+  };
+  return { "auth-provider": { name: "oidc", config } };
+}
+
+/** A JWT without a real signature. Clients only read its expiry. */
+function idToken({ expiresInSeconds }: { expiresInSeconds: number }): string {
+  const claims = { exp: Math.floor(Date.now() / 1000) + expiresInSeconds };
+  const parts = [JSON.stringify({ alg: "RS256" }), JSON.stringify(claims), "signature"];
+  return parts.map((part) => Buffer.from(part).toString("base64url")).join(".");
+}
+
+async function listen(server: net.Server): Promise<number> {
+  servers.push(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+function respond(response: http.ServerResponse, code: number, body: object): void {
+  response.writeHead(code, { "content-type": "application/json" });
+  response.end(JSON.stringify(body));
+}
+
+function serveEmptyCluster(request: http.IncomingMessage, response: http.ServerResponse): void {
+  const isAuthenticated = request.headers.authorization === `Bearer ${VALID_TOKEN}`;
+  if (isAuthenticated) respond(response, 200, { items: [] });
+  else respond(response, 401, { reason: "Unauthorized" });
+}
+
+/** Discovery, and a token endpoint that rotates refresh tokens (RFC 6749 §6). */
+async function serveOidcIssuer(
+  request: http.IncomingMessage,
+  response: http.ServerResponse,
+): Promise<void> {
+  if (request.url === "/.well-known/openid-configuration") {
+    respond(response, 200, { issuer: issuerUrl, token_endpoint: `${issuerUrl}/token` });
+    return;
+  }
+  const refreshToken = new URLSearchParams(await text(request)).get("refresh_token");
+  usedRefreshTokens.push(refreshToken);
+  if (refreshToken !== "first-refresh-token") {
+    respond(response, 400, { error: "invalid_grant" });
+    return;
+  }
+  respond(response, 200, {
+    token_type: "Bearer",
+    access_token: "unused",
+    id_token: VALID_TOKEN,
+    refresh_token: "second-refresh-token",
+  });
+}
+
+/** Supports only CONNECT (RFC 9110 §9.3.6). */
+function createHttpProxy(): net.Server {
+  return http.createServer().on("connect", (request, client: net.Socket) => {
+    proxiedHosts.push(new URL(`https://${request.url}`).hostname);
+    client.write("HTTP/1.1 200 OK\r\n\r\n");
+    tunnelToApiServer(client);
+  });
+}
+
+/** Supports only CONNECT to a domain name, without authentication (RFC 1928). */
+function createSocksProxy(): net.Server {
+  const noAuthentication = Uint8Array.of(5, 0);
+  const succeeded = Uint8Array.of(5, 0, 0, 1, 0, 0, 0, 0, 0, 0);
+  return net.createServer(async (client) => {
+    await once(client, "data");
+    client.write(noAuthentication);
+    const [request] = (await once(client, "data")) as [Buffer];
+    // The name follows five bytes of header, and precedes two bytes of port.
+    proxiedHosts.push(request.subarray(5, -2).toString());
+    client.write(succeeded);
+    tunnelToApiServer(client);
+  });
+}
+
+function tunnelToApiServer(client: net.Socket): void {
+  const upstream = net.connect(apiPort, "127.0.0.1");
+  client.on("error", () => upstream.destroy());
+  upstream.on("error", () => client.destroy());
+  client.pipe(upstream).pipe(client);
+}
