@@ -126,6 +126,13 @@ describe("readSelector", () => {
     },
   );
 
+  it.each(["prototype", "constructor"])("keeps the label key %s", (key) => {
+    const errors = new FieldErrors({ kind: "K", name: "n" });
+    const value = [{ matchLabels: { [key]: "yes" } }];
+    const [selector] = readSelectors({ value, path: "spec", errors }, "selectors");
+    expect(Object.entries(selector?.matchLabels ?? {})).toEqual([[key, "yes"]]);
+  });
+
   it("takes a selector for a duplicate when only its order differs", () => {
     const errors = new FieldErrors({ kind: "K", name: "n" });
     const value = [{ matchLabels: { a: "1", b: "2" } }, { matchLabels: { b: "2", a: "1" } }];
