@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type CustomResource, configurationStates } from "../lib/kube/objects.ts";
-import { ANNOTATION, CONDITION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
+import { ANNOTATION, CONDITION, NAMESPACE, oneAddress, World } from "./scenarios/world-fake.ts";
 
 describe("assignment", () => {
   it("gives the lowest addresses in order of age, with mode, annotation, condition and event, in one patch each", async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { register, WEBHOOK_CONFIGURATION } from "./registration.ts";
-import { validatingWebhookConfigurations } from "./registrations.ts";
+import { validatingWebhookConfigurations } from "./webhook-configuration.ts";
 
 const service = { namespace: "metallb-system", name: "metallb-webhook-service" };
 const caBundle = Buffer.from("PEM").toString("base64");

@@ -3,7 +3,10 @@
  * stays as it is.
  */
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
-import { validatingWebhookConfigurations, type WebhookClientConfig } from "./registrations.ts";
+import {
+  validatingWebhookConfigurations,
+  type WebhookClientConfig,
+} from "./webhook-configuration.ts";
 
 /** Name of the configuration, MetalLB's. */
 export const WEBHOOK_CONFIGURATION = "metallb-webhook-configuration";

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
-import { validatingWebhookConfigurations } from "../../controller/webhook/registrations.ts";
+import { validatingWebhookConfigurations } from "../../controller/webhook/webhook-configuration.ts";
 import { validations } from "../../controller/webhook/validation.ts";
 import { Webhooks } from "../../controller/webhook/webhooks.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";

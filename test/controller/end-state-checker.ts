@@ -1,4 +1,4 @@
-import { CONDITION, NAMESPACE, type World } from "../../controller/world-fake.ts";
+import { CONDITION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
 /**
  * Checks that every Service has the addresses that it can have, and none that it may not have.
  * Reads only the objects of the cluster, and uses no code of the controller. The pools of tests are

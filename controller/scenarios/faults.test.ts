@@ -5,7 +5,7 @@ import {
   ipAddressPools,
   type CoreEvent,
   type CustomResource,
-} from "../lib/kube/objects.ts";
+} from "../../lib/kube/objects.ts";
 import { LateClient } from "./late-client-fake.ts";
 import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
-import { ipAddressPools, type Service, services } from "../lib/kube/objects.ts";
-import { judge } from "../test/controller/end-state-checker.ts";
-import { Scene } from "../test/controller/sequence-scene.ts";
-import { step } from "../test/controller/sequence-steps.ts";
+import { ipAddressPools, type Service, services } from "../../lib/kube/objects.ts";
+import { judge } from "../../test/controller/end-state-checker.ts";
+import { Scene } from "../../test/controller/sequence-scene.ts";
+import { step } from "../../test/controller/sequence-steps.ts";
 
 /** A sequence that takes longer is an error, which fast-check reports with its steps (milliseconds). */
 const TIMEOUT_MS = 60_000;

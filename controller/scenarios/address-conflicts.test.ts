@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { KubeError } from "../lib/kube/client.ts";
-import { events, services } from "../lib/kube/objects.ts";
-import { ADDRESS_CONFLICT, describeConflict } from "../lib/placement/address-conflict.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import { events, services } from "../../lib/kube/objects.ts";
+import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
 import { World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";

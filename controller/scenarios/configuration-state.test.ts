@@ -1,6 +1,10 @@
 /** The ConfigurationState `controller`, also after a user has edited or deleted it. */
 import { describe, expect, it } from "vitest";
-import { configurationStates, type CustomResource, ipAddressPools } from "../lib/kube/objects.ts";
+import {
+  configurationStates,
+  type CustomResource,
+  ipAddressPools,
+} from "../../lib/kube/objects.ts";
 import { NAMESPACE, World } from "./world-fake.ts";
 
 const NAME = { namespace: NAMESPACE, name: "controller" };

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { ObjectName } from "../lib/kube/client.ts";
+import type { ObjectName } from "../../lib/kube/client.ts";
 import { LateClient } from "./late-client-fake.ts";
 import { oneAddress, World } from "./world-fake.ts";
 

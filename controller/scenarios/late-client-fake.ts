@@ -1,4 +1,4 @@
-import type { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import type { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 /** An API server whose watches, answers and changes are late, for the controller's tests. */
 import {
   type KubeClient,
@@ -8,8 +8,8 @@ import {
   type PatchOptions,
   type WatchEvent,
   type WatchOptions,
-} from "../lib/kube/client.ts";
-import { type KubeObject, type ResourceType, services } from "../lib/kube/objects.ts";
+} from "../../lib/kube/client.ts";
+import { type KubeObject, type ResourceType, services } from "../../lib/kube/objects.ts";
 import type { World } from "./world-fake.ts";
 
 /** Holds back what `hold` names until `release`; everything else passes at once. */

@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
-import { type CoreEvent, events, type Service, services } from "../lib/kube/objects.ts";
-import { entitled, judge, overtaken } from "../test/controller/end-state-checker.ts";
-import { Scene } from "../test/controller/sequence-scene.ts";
-import { calmStep, type Step } from "../test/controller/sequence-steps.ts";
+import { type CoreEvent, events, type Service, services } from "../../lib/kube/objects.ts";
+import { entitled, judge, overtaken } from "../../test/controller/end-state-checker.ts";
+import { Scene } from "../../test/controller/sequence-scene.ts";
+import { calmStep, type Step } from "../../test/controller/sequence-steps.ts";
 import { CONDITION } from "./world-fake.ts";
 
 const PROBLEMS: readonly string[] = [

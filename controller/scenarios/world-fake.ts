@@ -1,7 +1,7 @@
-import { FakeKubeClient } from "../lib/kube/client-fake.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 /** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
-import type { KubeClient } from "../lib/kube/client.ts";
-import { EventRecorder } from "../lib/kube/event-recorder.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { EventRecorder } from "../../lib/kube/event-recorder.ts";
 import {
   type CoreEvent,
   events,
@@ -9,12 +9,12 @@ import {
   namespaces,
   type Service,
   services,
-} from "../lib/kube/objects.ts";
-import { FakeClock } from "../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../lib/runtime/log.ts";
-import { seededRandom } from "../lib/runtime/random.ts";
-import { createSharedMetrics } from "../lib/server/metrics.ts";
-import { Controller } from "./controller.ts";
+} from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { seededRandom } from "../../lib/runtime/random.ts";
+import { createSharedMetrics } from "../../lib/server/metrics.ts";
+import { Controller } from "../controller.ts";
 
 /** Herald's own namespace. */
 export const NAMESPACE = "metallb-system";

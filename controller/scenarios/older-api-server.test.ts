@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
-import type { KubeClient } from "../lib/kube/client.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
 import { World } from "./world-fake.ts";
 
 /**

@@ -6,9 +6,9 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ipAddressPools, type Service } from "../lib/kube/objects.ts";
+import { ipAddressPools, type Service } from "../../lib/kube/objects.ts";
+import { webhookRoutes } from "../webhook/webhooks.ts";
 import { LateClient } from "./late-client-fake.ts";
-import { webhookRoutes } from "./webhook/webhooks.ts";
 import { NAMESPACE, World } from "./world-fake.ts";
 
 const POOLS = ["a", "b", "c", "d"];

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { KubeError } from "../lib/kube/client.ts";
+import { KubeError } from "../../lib/kube/client.ts";
 import {
   type CustomResource,
   configurationStates,
   namespaces,
   pods,
   type Service,
-} from "../lib/kube/objects.ts";
+} from "../../lib/kube/objects.ts";
 import { WatchfulClient } from "./late-client-fake.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
