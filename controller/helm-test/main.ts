@@ -1,14 +1,14 @@
+/**
+ * The program of `helm test`: prints whether clients can use each Service, as its conditions say.
+ * Speakers test the connections. Ends with 1 if clients fail, or if Herald doesn't run and the
+ * conditions can be out of date.
+ */
 import { isReady, podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { pods, type Service, services } from "../../lib/kube/objects.ts";
 import { ownNamespace } from "../../lib/kube/own-namespace.ts";
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
 import { exit, printOut } from "../../lib/runtime/process.ts";
-/**
- * The program of `helm test`: prints whether clients can use each Service, as its conditions say.
- * Speakers test the connections. Ends with 1 if clients fail, or if Herald doesn't run and the
- * conditions can be out of date.
- */
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, conditionOf } from "../reconcile/conditions.ts";
 

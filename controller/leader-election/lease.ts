@@ -1,10 +1,10 @@
-import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
-import { leases, type Lease } from "../../lib/kube/objects.ts";
 /**
  * Takes part in an election by a Lease (coordination.k8s.io), as `lease-machine.ts` decides. The
  * Lease has no owner: if the garbage collector deleted it while its holder still runs, there would
  * be two leaders.
  */
+import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { leases, type Lease } from "../../lib/kube/objects.ts";
 import { type Clock, rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";

@@ -1,5 +1,5 @@
-import type { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 /** An API server whose watches, answers and changes are late, for the controller's tests. */
+import type { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import {
   type KubeClient,
   KubeError,

@@ -1,5 +1,5 @@
-import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 /** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { EventRecorder } from "../../lib/kube/event-recorder.ts";
 import {

@@ -1,3 +1,8 @@
+/**
+ * Writes on every Service whether it is reachable, and if not, why. The answer comes from
+ * `lib/diagnosis/`, and so from the rules of the speakers. This is less urgent than addresses, so
+ * it waits for them.
+ */
 import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
@@ -40,11 +45,6 @@ import {
 } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { isNextHop } from "../../lib/placement/next-hops.ts";
-/**
- * Writes on every Service whether it is reachable, and if not, why. The answer comes from
- * `lib/diagnosis/`, and so from the rules of the speakers. This is less urgent than addresses, so
- * it waits for them.
- */
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";

@@ -1,3 +1,8 @@
+/**
+ * Validates a resource before the API server stores it, together with the existing ones. The
+ * parsers are those that read the configuration. An error in the object leads to a refusal. A
+ * conflict with other objects leads to a warning, because the next change may solve it.
+ */
 import { describeFieldError, type FieldError } from "../../lib/config/config.ts";
 import { type BgpResources, type ConfiguredNodes, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { type ConfigResources, parseConfig } from "../../lib/config/parse-config.ts";
@@ -12,11 +17,6 @@ import {
   type Node,
   type ResourceType,
 } from "../../lib/kube/objects.ts";
-/**
- * Validates a resource before the API server stores it, together with the existing ones. The
- * parsers are those that read the configuration. An error in the object leads to a refusal. A
- * conflict with other objects leads to a warning, because the next change may solve it.
- */
 import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import type { AdmissionRequest, AdmissionAnswer } from "./review.ts";

@@ -1,9 +1,9 @@
-import { compareText } from "../compare-text.ts";
 /**
  * Checks each object by itself, so that an error costs only the object that has it. The version
  * before the error stays in use. A program that has just started knows no such version, and leaves
  * the object out, or uses its `spare`. Pure.
  */
+import { compareText } from "../compare-text.ts";
 import type { Condition, CustomResource } from "../kube/objects.ts";
 import { type FieldError, isSameConfig } from "./config.ts";
 import { FieldErrors } from "./field-errors.ts";
