@@ -55,12 +55,12 @@ const WRITES_MS = 10_000;
 /**
  * Users change one object after the other, and the next one may solve a conflict. So a Service with
  * an address isn't looked at for QUIET_MS after a change, and keeps an address that it can't have
- * any more for PATIENCE_MS (milliseconds). In a busy cluster, the changes never end, so
- * MAX_PATIENCE_MS is the longest time.
+ * any more for GRACE_PERIOD_MS (milliseconds). In a busy cluster, the changes never end, so
+ * MAX_GRACE_PERIOD_MS is the longest time.
  */
 const QUIET_MS = 1_000;
-export const PATIENCE_MS = 30_000;
-const MAX_PATIENCE_MS = 600_000;
+export const GRACE_PERIOD_MS = 30_000;
+const MAX_GRACE_PERIOD_MS = 600_000;
 
 export interface ServiceReconcilerOptions {
   readonly client: KubeClient;
@@ -104,7 +104,7 @@ export class ServiceReconciler {
   #busyMs = 0;
   readonly #writes = new Map<string, Writes>();
   /** Since when Services have had an address that they can't keep (the clock's `now`). */
-  readonly #disputes = new Map<string, number>();
+  readonly #gracePeriods = new Map<string, number>();
   /** When the user changed a pool or a Service. */
   #lastChange = 0;
   #quietUntil = 0;
@@ -160,8 +160,8 @@ export class ServiceReconciler {
       .sort((a, b) => Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b))) {
       const key = keyOf(service);
       const shown = statusAddresses(service);
-      const wish = readServiceRequest(service, lbClass, {});
-      if (wish.kind === "foreign") {
+      const parsed = readServiceRequest(service, lbClass, {});
+      if (parsed.kind === "foreign") {
         // Herald can have assigned these before its own class changed, and may get the Service
         // back.
         allocator.guard(
@@ -172,15 +172,15 @@ export class ServiceReconciler {
       }
       // An outdated Service may show an address that another one has now.
       const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
-      if ("request" in wish && allocator.holding(key) === undefined) {
-        allocator.adopt(key, shown, { sharing: wish.request.sharing, pool });
+      if ("request" in parsed && allocator.holding(key) === undefined) {
+        allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool });
       }
       allocator.guard(key, shown);
     }
   }
 
   /** The user changes the configuration, and may not be done. Disputes get more time. */
-  extendDisputes(): void {
+  extendGracePeriods(): void {
     this.#lastChange = this.#options.clock.now();
     // Changes that never end don't extend it.
     if (this.#lastChange >= this.#quietUntil) this.#quietUntil = this.#lastChange + QUIET_MS;
@@ -214,14 +214,15 @@ export class ServiceReconciler {
     if (kind === "deleted" || (previous !== undefined && versionOf(object) < versionOf(previous))) {
       this.#writes.delete(key);
     }
-    if (kind === "updated" && wishOf(object) !== wishOf(previous)) this.extendDisputes();
+    if (kind === "updated" && userFieldsOf(object) !== userFieldsOf(previous))
+      this.extendGracePeriods();
     if (kind !== "deleted") {
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
       this.#queue.add(key);
       return;
     }
     this.#changedAt.delete(key);
-    this.#disputes.delete(key);
+    this.#gracePeriods.delete(key);
     this.#waiting.delete(key);
     this.#afterFreeing(this.#options.allocator.release(key));
   }
@@ -249,11 +250,11 @@ export class ServiceReconciler {
     if (plan.patch === undefined) {
       this.#changedAt.delete(key);
       this.#settle(key, service);
-      return this.#nextLook(key, now);
+      return this.#nextCheck(key, now);
     }
     const { count, until } = this.#writes.get(key) ?? { count: 0, until: 0 };
     if (count >= MAX_WRITES && now < until) {
-      this.#reportContest(service);
+      this.#reportContestedStatus(service);
       return { kind: "retryAfter", ms: until - now };
     }
     try {
@@ -293,7 +294,7 @@ export class ServiceReconciler {
       reasons: plan.events.map(({ reason }) => reason),
     });
     for (const event of plan.events) this.#record(service, event);
-    return this.#nextLook(key, now);
+    return this.#nextCheck(key, now);
   }
 
   /**
@@ -301,20 +302,23 @@ export class ServiceReconciler {
    *
    * @param now when the Service was planned. The end of the dispute may have passed since then.
    */
-  #nextLook(key: string, now: number): WorkResult {
-    const since = this.#disputes.get(key);
-    const leftMs = since === undefined ? 0 : this.#endOfDispute(since) - now;
+  #nextCheck(key: string, now: number): WorkResult {
+    const since = this.#gracePeriods.get(key);
+    const leftMs = since === undefined ? 0 : this.#endOfGracePeriod(since) - now;
     if (leftMs <= 0) return "done";
     return {
       kind: "retryAfter",
-      ms: leftMs > PATIENCE_MS ? PATIENCE_MS : Math.min(leftMs, QUIET_MS + PATIENCE_MS - leftMs),
+      ms:
+        leftMs > GRACE_PERIOD_MS
+          ? GRACE_PERIOD_MS
+          : Math.min(leftMs, QUIET_MS + GRACE_PERIOD_MS - leftMs),
     };
   }
 
-  #endOfDispute(since: number): number {
+  #endOfGracePeriod(since: number): number {
     return Math.min(
-      this.#hadPools ? Math.max(since, this.#lastChange) + PATIENCE_MS : Infinity,
-      since + MAX_PATIENCE_MS,
+      this.#hadPools ? Math.max(since, this.#lastChange) + GRACE_PERIOD_MS : Infinity,
+      since + MAX_GRACE_PERIOD_MS,
     );
   }
 
@@ -322,20 +326,20 @@ export class ServiceReconciler {
     const { allocator, clock, lbClass, onPoolUse } = this.#options;
     const key = keyOf(service);
     const before = allocator.holding(key);
-    const since = this.#disputes.get(key) ?? now;
+    const since = this.#gracePeriods.get(key) ?? now;
     const context = {
       allocator,
       lbClass,
       now: rfc3339Seconds(clock.wallMs()),
       namespaceLabels,
-      isPatient: now < this.#endOfDispute(since),
+      isInGracePeriod: now < this.#endOfGracePeriod(since),
     };
     let plan = planService(service, context);
-    if (plan.waiting !== undefined && this.#exchange(plan.waiting)) {
+    if (plan.waiting !== undefined && this.#trySwap(plan.waiting)) {
       plan = planService(service, context);
     }
-    if (plan.isDisputed === true) this.#disputes.set(key, since);
-    else this.#disputes.delete(key);
+    if (plan.needsGracePeriod === true) this.#gracePeriods.set(key, since);
+    else this.#gracePeriods.delete(key);
     if (plan.waiting === undefined) this.#waiting.delete(key);
     else this.#waiting.set(key, { ...plan.waiting, service });
     const after = allocator.holding(key);
@@ -351,7 +355,7 @@ export class ServiceReconciler {
   }
 
   /** Looks for the Service that holds the requested address, and requests what this one holds. */
-  #exchange({ request }: WaitingRequest): boolean {
+  #trySwap({ request }: WaitingRequest): boolean {
     const { allocator } = this.#options;
     const [address] = request.addresses;
     const [key = ""] = address === undefined ? [] : allocator.occupantsOf(address, 1);
@@ -365,7 +369,7 @@ export class ServiceReconciler {
     this.#options.recorder.event(referenceTo(services, { ...service, kind: "Service" }), event);
   }
 
-  #reportContest(service: Service): void {
+  #reportContestedStatus(service: Service): void {
     this.#options.log.warn("statusContested", {
       msg: "Another program keeps overwriting the status of this Service. Check whether a second load balancer is active",
       key: keyOf(service),
@@ -446,7 +450,7 @@ function compareByAge(a: Service, b: Service): number {
 }
 
 /** What the user can change about a Service. */
-function wishOf({ metadata, spec }: Service): string {
+function userFieldsOf({ metadata, spec }: Service): string {
   return JSON.stringify([spec, metadata.labels, readServiceAnnotations(metadata)]);
 }
 

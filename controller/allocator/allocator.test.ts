@@ -46,9 +46,9 @@ function request(
   };
 }
 
-function outcome(allocator: Allocator, asked: AllocationRequest): string {
-  const result = allocator.allocate(asked);
-  allocator.settle(asked.service);
+function outcome(allocator: Allocator, requested: AllocationRequest): string {
+  const result = allocator.allocate(requested);
+  allocator.settle(requested.service);
   return result.kind === "assigned"
     ? result.addresses.map(formatIpAddress).join(",")
     : result.reason;
@@ -138,14 +138,14 @@ describe("requests", () => {
   it("refuses with the reason", () => {
     const allocator = withPools(...pools);
     allocator.allocate(request("holder", { addresses: ["10.0.0.5"] }));
-    const ask = (rest: Parameters<typeof request>[1]): string =>
+    const allocate = (rest: Parameters<typeof request>[1]): string =>
       outcome(allocator, request("asker", rest));
-    expect(ask({ addresses: ["10.0.0.5"] })).toBe("AddressInUse");
-    expect(ask({ addresses: ["192.0.2.1"] })).toBe("AddressNotInPool");
-    expect(ask({ addresses: ["fd00::1"] })).toBe("FamilyMismatch");
-    expect(ask({ addresses: ["10.0.0.6"], pool: "q" })).toBe("AddressNotInRequestedPool");
-    expect(ask({ pool: "nowhere" })).toBe("UnknownPool");
-    expect(ask({ pool: "p", families: ["IPv6"] })).toBe("PoolHasNoSuchFamily");
+    expect(allocate({ addresses: ["10.0.0.5"] })).toBe("AddressInUse");
+    expect(allocate({ addresses: ["192.0.2.1"] })).toBe("AddressNotInPool");
+    expect(allocate({ addresses: ["fd00::1"] })).toBe("FamilyMismatch");
+    expect(allocate({ addresses: ["10.0.0.6"], pool: "q" })).toBe("AddressNotInRequestedPool");
+    expect(allocate({ pool: "nowhere" })).toBe("UnknownPool");
+    expect(allocate({ pool: "p", families: ["IPv6"] })).toBe("PoolHasNoSuchFamily");
     expect(outcome(new Allocator(), request("asker"))).toBe("NoPools");
     expect(allocator.holding("asker")).toBeUndefined();
   });
@@ -181,7 +181,7 @@ describe("new pools", () => {
     for (const name of ["a", "b", "c"]) allocator.allocate(request(name));
     allocator.setPools(poolMap([pool("new", ["10.0.0.1-10.0.0.2"])]));
     expect([...allocator.holdings().keys()]).toEqual(["a", "b", "c"]);
-    expect(["b", "c"].map((name) => allocator.objection(request(name))?.reason)).toEqual([
+    expect(["b", "c"].map((name) => allocator.validate(request(name))?.reason)).toEqual([
       undefined,
       "AddressNotInPool",
     ]);
@@ -222,14 +222,14 @@ describe("wide ranges", () => {
 
     it(`each address of ${name} has its own holder, and is free again after its release`, () => {
       const allocator = withPools({ ...pool("p", []), ranges: [range] });
-      const asked = (value: bigint, service: string): AllocationRequest => ({
+      const requestFor = (value: bigint, service: string): AllocationRequest => ({
         ...request(service, { families: ["IPv6"] }),
         addresses: [{ family: "IPv6", value }],
       });
       for (const value of values) {
         const text = formatIpAddress({ family: "IPv6", value });
-        expect(outcome(allocator, asked(value, text))).toBe(text);
-        expect(outcome(allocator, asked(value, "late"))).toBe("AddressInUse");
+        expect(outcome(allocator, requestFor(value, text))).toBe(text);
+        expect(outcome(allocator, requestFor(value, "late"))).toBe("AddressInUse");
       }
       expect(allocator.count("p", "IPv6")?.inUse).toBe(BigInt(values.length));
       for (const value of values) {
@@ -278,20 +278,21 @@ class Model {
     this.pools = pools;
   }
 
-  allocate(service: string, asked: { address?: string; pool?: string }): string {
+  allocate(service: string, requested: { address?: string; pool?: string }): string {
     const taken = new Map([...this.held].map(([holder, address]) => [address, holder]));
     let found: string | undefined;
-    if (asked.address !== undefined) {
-      const owner = this.pools.find((each) => each.addresses.includes(asked.address ?? ""));
+    if (requested.address !== undefined) {
+      const owner = this.pools.find((each) => each.addresses.includes(requested.address ?? ""));
       if (owner === undefined) return "AddressNotInPool";
-      if (asked.pool !== undefined && asked.pool !== owner.name) return "AddressNotInRequestedPool";
-      if ((taken.get(asked.address) ?? service) !== service) return "AddressInUse";
-      found = asked.address;
+      if (requested.pool !== undefined && requested.pool !== owner.name)
+        return "AddressNotInRequestedPool";
+      if ((taken.get(requested.address) ?? service) !== service) return "AddressInUse";
+      found = requested.address;
     } else {
       const candidates = this.pools.filter(
-        (each) => asked.pool === undefined || each.name === asked.pool,
+        (each) => requested.pool === undefined || each.name === requested.pool,
       );
-      if (candidates.length === 0) return asked.pool === undefined ? "NoPools" : "UnknownPool";
+      if (candidates.length === 0) return requested.pool === undefined ? "NoPools" : "UnknownPool";
       const mine = this.held.get(service);
       found = candidates.flatMap((each) => each.addresses).find((address) => address === mine);
       for (const each of candidates) {

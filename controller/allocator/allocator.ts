@@ -35,7 +35,7 @@ import {
   refuseAddress,
   refuseExhausted,
   refusePool,
-  refuseStray,
+  refuseOutsidePools,
   refuseUnknownPool,
   refuseWithoutPools,
 } from "./refusals.ts";
@@ -53,7 +53,7 @@ export class Allocator {
   /** By sharing key, then by text: the addresses that are shared with it. */
   readonly #shared = new Map<string, Map<string, IpAddress>>();
   /** The Services whose addresses are in no pool any more. They will need others. */
-  readonly #strays = new Set<string>();
+  readonly #orphans = new Set<string>();
   readonly avoided = new Avoided();
 
   /**
@@ -63,7 +63,7 @@ export class Allocator {
   setPools(pools: ReadonlyMap<string, Pool>): void {
     this.#pools = new PoolSet(pools);
     for (const address of this.#occupants.keys()) this.#countIn(parseIpAddress(address));
-    for (const service of this.#holdings.keys()) this.#noteStray(service);
+    for (const service of this.#holdings.keys()) this.#updateOrphan(service);
   }
 
   /** By name, sorted. */
@@ -154,14 +154,14 @@ export class Allocator {
    * Why the Service can't have these addresses, by default those that it holds. Undefined when it
    * can.
    */
-  objection(
+  validate(
     request: KeepRequest & Pick<AllocationRequest, "pool">,
     addresses = this.#heldOf(request),
   ): Refusal | undefined {
     if (addresses.length === 0) return undefined;
     const { service, sharing, pool: named, admits } = request;
-    const stray = addresses.find((address) => this.#poolOfAll(service, [address]) === undefined);
-    if (stray !== undefined) return refuseStray(stray, [...this.pools.values()]);
+    const outside = addresses.find((address) => this.#poolOfAll(service, [address]) === undefined);
+    if (outside !== undefined) return refuseOutsidePools(outside, [...this.pools.values()]);
     const pool = this.#poolOfAll(service, addresses);
     if (pool === undefined) {
       return refuse(
@@ -181,8 +181,8 @@ export class Allocator {
       .find((refusal) => refusal !== undefined);
   }
 
-  /** The Service keeps what it holds, although there is an objection. */
-  insist(request: KeepRequest): void {
+  /** The Service keeps what it holds, although there is a violation. */
+  forceKeep(request: KeepRequest): void {
     this.#hold(
       request.service,
       this.#heldOf(request),
@@ -275,7 +275,7 @@ export class Allocator {
    * If other machines use what the Service holds, it gets something else. It keeps what it holds if
    * there is nothing better.
    */
-  evade(request: AllocationRequest): void {
+  avoidConflicts(request: AllocationRequest): void {
     const held = this.#holdings.get(request.service);
     if (held?.addresses.some((address) => this.avoided.has(address)) !== true) return;
     this.leave(request.service);
@@ -355,22 +355,23 @@ export class Allocator {
     ]);
     if (pool === undefined || addresses.length === 0) this.#holdings.delete(service);
     else this.#holdings.set(service, { addresses, pool, sharing });
-    this.#noteStray(service);
+    this.#updateOrphan(service);
   }
 
-  #noteStray(service: string): void {
+  #updateOrphan(service: string): void {
     const held = this.#holdings.get(service)?.addresses ?? [];
     if (held.some((address) => this.#poolOfAll(service, [address]) === undefined)) {
-      this.#strays.add(service);
+      this.#orphans.add(service);
     } else {
-      this.#strays.delete(service);
+      this.#orphans.delete(service);
     }
   }
 
   /** How many Services may need an address of this pool, because theirs is in no pool any more. */
-  #straysFor({ name, autoAssign, serviceAllocation }: Pool): number {
-    if (autoAssign && serviceAllocation === undefined) return this.#strays.size;
-    return [...this.#strays].filter((service) => this.#holdings.get(service)?.pool === name).length;
+  #orphansFor({ name, autoAssign, serviceAllocation }: Pool): number {
+    if (autoAssign && serviceAllocation === undefined) return this.#orphans.size;
+    return [...this.#orphans].filter((service) => this.#holdings.get(service)?.pool === name)
+      .length;
   }
 
   #setLeaving(service: string, addresses: readonly IpAddress[]): void {
@@ -481,9 +482,9 @@ export class Allocator {
         `This Service needs one ${families.join(" and one ")} address, but it requests ${addressList(addresses)}. Correct the request.`,
       );
     }
-    const objection = this.objection(request, addresses);
+    const violation = this.validate(request, addresses);
     const pool = this.#poolOfAll(request.service, addresses);
-    if (objection !== undefined || pool === undefined) return objection ?? addresses;
+    if (violation !== undefined || pool === undefined) return violation ?? addresses;
     const open = families.filter((family) =>
       addresses.every((address) => address.family !== family),
     );
@@ -570,8 +571,8 @@ export class Allocator {
       .sort(compareIpAddresses);
     if (shared !== undefined) return shared;
     // Services that had an address come before those that never had one.
-    const strays = this.#strays.has(service) ? 0 : this.#straysFor(pool);
-    if (strays > 0 && this.#pools.count(pool, family).available <= strays) return undefined;
+    const orphans = this.#orphans.has(service) ? 0 : this.#orphansFor(pool);
+    if (orphans > 0 && this.#pools.count(pool, family).available <= orphans) return undefined;
     for (const range of this.#pools.rangesIn(pool, family)) {
       const free = range.lowestFree(
         (address) => this.#occupants.has(formatIpAddress(address)) || this.avoided.has(address),

@@ -21,7 +21,7 @@ function allocatorWith(...addresses: string[]): Allocator {
   return allocator;
 }
 
-function ask(
+function allocate(
   allocator: Allocator,
   service: string,
   rest: Pick<AllocationRequest, "families" | "oneIsEnough" | "pool"> & { readonly key?: string },
@@ -38,9 +38,9 @@ function ask(
 
 it("a Service on a free family isn't named as a conflict when the other family has run out", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
-  ask(allocator, "holder-of-ipv6", IPV6);
-  ask(allocator, "namesake", { ...IPV4, key: "k" });
-  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toEqual({
+  allocate(allocator, "holder-of-ipv6", IPV6);
+  allocate(allocator, "namesake", { ...IPV4, key: "k" });
+  expect(allocate(allocator, "s", { ...DUAL, key: "k" })).toEqual({
     kind: "refused",
     reason: "NoFreeAddress",
     message:
@@ -50,8 +50,8 @@ it("a Service on a free family isn't named as a conflict when the other family h
 
 it("a Service on the family that has run out is named", () => {
   const allocator = allocatorWith("10.0.0.1-10.0.0.9", "fd00::1/128");
-  ask(allocator, "namesake", { ...DUAL, key: "k" });
-  expect(ask(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({
+  allocate(allocator, "namesake", { ...DUAL, key: "k" });
+  expect(allocate(allocator, "s", { ...DUAL, key: "k" })).toMatchObject({
     kind: "refused",
     reason: "SharingConflict",
     message:
@@ -61,32 +61,32 @@ it("a Service on the family that has run out is named", () => {
 
 it("pools without the family are not exhausted: no address that becomes free would help", () => {
   const ofIpv4 = allocatorWith("10.0.0.1/32");
-  expect(ask(ofIpv4, "six", IPV6)).toEqual({
+  expect(allocate(ofIpv4, "six", IPV6)).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
       "No pool that can serve this Service has IPv6 addresses. Add a range to a pool, or request another pool.",
   });
-  expect(ask(ofIpv4, "both", DUAL)).toEqual({
+  expect(allocate(ofIpv4, "both", DUAL)).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
       "No pool that can serve this Service has IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.",
   });
-  expect(ask(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
+  expect(allocate(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
       'Pool "p" doesn\'t have IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.',
   });
-  expect(ask(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
+  expect(allocate(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
       'Pool "p" doesn\'t have IPv6 addresses. Add a range to a pool, or request another pool.',
   });
-  ask(ofIpv4, "holder", IPV4);
-  expect(ask(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
+  allocate(ofIpv4, "holder", IPV4);
+  expect(allocate(ofIpv4, "late", { ...DUAL, oneIsEnough: true })).toMatchObject({
     kind: "refused",
     reason: "NoFreeAddress",
   });

@@ -20,7 +20,7 @@ export function addressList(addresses: readonly IpAddress[]): string {
  * @param pools all of them. One may avoid the address, and one with an error may be meant to
  *   contain it
  */
-export function refuseStray(address: IpAddress, pools: readonly Pool[]): Refusal {
+export function refuseOutsidePools(address: IpAddress, pools: readonly Pool[]): Refusal {
   const text = formatIpAddress(address);
   const avoiding = pools.find(({ ranges }) =>
     ranges.some((range) => rangeContains(range, address)),

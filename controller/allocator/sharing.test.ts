@@ -48,21 +48,21 @@ class Model {
   allocate(
     service: string,
     terms: SharingTerms | undefined,
-    asked: { address?: string; pool?: string },
+    requested: { address?: string; pool?: string },
   ): string | undefined {
     const mine = this.held(service);
     let found: string | undefined;
-    if (asked.address !== undefined) {
-      const pool = this.poolOf(asked.address);
+    if (requested.address !== undefined) {
+      const pool = this.poolOf(requested.address);
       const isMet =
         pool !== undefined &&
-        (asked.pool ?? pool) === pool &&
-        this.fits(asked.address, service, terms, mine?.address === asked.address);
-      found = isMet ? asked.address : undefined;
+        (requested.pool ?? pool) === pool &&
+        this.fits(requested.address, service, terms, mine?.address === requested.address);
+      found = isMet ? requested.address : undefined;
     } else {
       const current = mine === undefined ? undefined : this.poolOf(mine.address);
       const pools = this.pools
-        .filter(({ name }) => (asked.pool ?? name) === name)
+        .filter(({ name }) => (requested.pool ?? name) === name)
         .toSorted((a, b) => Number(b.name === current) - Number(a.name === current));
       for (const { name, addresses } of pools) {
         if (
@@ -245,7 +245,7 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
   switch (step.kind) {
     case "allocate": {
       const { service, terms: sharing } = step;
-      const asked = {
+      const requested = {
         ...("address" in step ? { address: step.address } : {}),
         ...("pool" in step ? { pool: step.pool } : {}),
       };
@@ -254,12 +254,12 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
         families: ["IPv4"],
         oneIsEnough: false,
         admits: () => true,
-        addresses: asked.address === undefined ? [] : [parseIpAddress(asked.address)],
-        ...(asked.pool === undefined ? {} : { pool: asked.pool }),
+        addresses: requested.address === undefined ? [] : [parseIpAddress(requested.address)],
+        ...(requested.pool === undefined ? {} : { pool: requested.pool }),
         ...(sharing === undefined ? {} : { sharing }),
       });
       expect(result.kind === "assigned" ? texts(result.addresses) : []).toEqual(
-        [model.allocate(service, sharing, asked)].filter((found) => found !== undefined),
+        [model.allocate(service, sharing, requested)].filter((found) => found !== undefined),
       );
       return;
     }
@@ -389,7 +389,7 @@ describe("sharing, against a model of one list", () => {
 it("a refusal names the first five Services, and says how many more there are", () => {
   const allocator = new Allocator();
   allocator.setPools(poolsOf({ p: ["10.0.0.1/32"] }).real);
-  const ask = (service: string, sharing?: SharingTerms): string => {
+  const allocate = (service: string, sharing?: SharingTerms): string => {
     const result = allocator.allocate({
       service,
       families: ["IPv4"],
@@ -401,10 +401,10 @@ it("a refusal names the first five Services, and says how many more there are", 
     return result.kind === "assigned" ? "assigned" : result.message;
   };
   for (let port = 1; port <= 3000; port++) {
-    expect(ask(`sharer-${port}`, sharingTerms("k", "", [`TCP/${port}`]))).toBe("assigned");
+    expect(allocate(`sharer-${port}`, sharingTerms("k", "", [`TCP/${port}`]))).toBe("assigned");
   }
-  expect(ask("asking")).toMatch(
+  expect(allocate("asking")).toMatch(
     /^10\.0\.0\.1 is used by sharer-1, sharer-2, sharer-3, sharer-4, sharer-5 and 2995 more\. /,
   );
-  expect(ask("sharer-1")).toMatch(/ is used by sharer-2, .*, sharer-6 and 2994 more\. /);
+  expect(allocate("sharer-1")).toMatch(/ is used by sharer-2, .*, sharer-6 and 2994 more\. /);
 });

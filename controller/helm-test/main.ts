@@ -13,8 +13,8 @@ import { heraldVersion } from "../../lib/runtime/version.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, conditionOf } from "../reconcile/conditions.ts";
 
 /** New Services get this time for their first test (milliseconds). */
-const PATIENCE_MS = 60_000;
-const LOOK_MS = 1_000;
+const TIMEOUT_MS = 60_000;
+const POLL_MS = 1_000;
 /** The reason while an address is new. */
 const NOT_ANNOUNCED_YET = "NotAnnouncedYet";
 
@@ -49,7 +49,7 @@ async function findFailures(): Promise<number> {
   }
   if (missing.length > 0) return missing.length;
 
-  const end = clock.now() + PATIENCE_MS;
+  const end = clock.now() + TIMEOUT_MS;
   let found = await read();
   while (
     found.some(
@@ -57,7 +57,7 @@ async function findFailures(): Promise<number> {
     ) &&
     clock.now() < end
   ) {
-    await sleep(clock, LOOK_MS);
+    await sleep(clock, POLL_MS);
     found = await read();
   }
   let failures = 0;

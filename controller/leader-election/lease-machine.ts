@@ -92,7 +92,7 @@ interface Pending {
 }
 
 /** A candidate's wait is up to this fraction longer, at random, to spread the candidates. */
-const jitter = 0.2;
+const JITTER = 0.2;
 
 /** The election of one candidate. */
 export class LeaseMachine {
@@ -289,7 +289,7 @@ export class LeaseMachine {
     const { retryPeriodMs } = this.#timings;
     this.#nextAttemptAt =
       now +
-      (this.#leading ? retryPeriodMs : (retryPeriodMs / 2) * (1 + jitter * this.#random.next()));
+      (this.#leading ? retryPeriodMs : (retryPeriodMs / 2) * (1 + JITTER * this.#random.next()));
   }
 
   #stepDown(reason: "lost" | "released", out: LeaseOutput[]): void {

@@ -38,7 +38,7 @@ export interface LeaderElectorOptions {
 }
 
 /** Longest wait for the release of the Lease (milliseconds). */
-const stopTimeoutMs = 3_000;
+const STOP_TIMEOUT_MS = 3_000;
 
 /** One candidate. It can compete with candidates that use client-go. */
 export class LeaderElector {
@@ -69,7 +69,7 @@ export class LeaderElector {
     const waiting = new AbortController();
     await Promise.race([
       this.#stopped.promise,
-      sleep(this.#options.clock, stopTimeoutMs, waiting.signal),
+      sleep(this.#options.clock, STOP_TIMEOUT_MS, waiting.signal),
     ]);
     waiting.abort();
     this.#timer?.cancel();
@@ -94,9 +94,12 @@ export class LeaderElector {
     const { onStartedLeading, onStoppedLeading, onNewLeader } = this.#options;
     switch (output.kind) {
       case "read":
-        return void this.#ask(output.request, this.#read());
+        return void this.#awaitResponse(output.request, this.#read());
       case "write":
-        return void this.#ask(output.request, this.#write(output.write, output.resourceVersion));
+        return void this.#awaitResponse(
+          output.request,
+          this.#write(output.write, output.resourceVersion),
+        );
       case "startedLeading":
         return onStartedLeading();
       case "stoppedLeading":
@@ -108,7 +111,7 @@ export class LeaderElector {
     }
   }
 
-  async #ask(request: number, answer: Promise<Lease | undefined>): Promise<void> {
+  async #awaitResponse(request: number, answer: Promise<Lease | undefined>): Promise<void> {
     let input: LeaseInput;
     try {
       const lease = await answer;

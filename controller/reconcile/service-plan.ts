@@ -43,7 +43,7 @@ export interface PlanContext {
    * A Service that can't keep its address, although it requests nothing else, has it a while
    * longer.
    */
-  readonly isPatient: boolean;
+  readonly isInGracePeriod: boolean;
 }
 
 export interface ServicePlan {
@@ -60,7 +60,7 @@ export interface ServicePlan {
    * The Service keeps an address that it shouldn't have. The next change of another object may
    * solve this.
    */
-  readonly isDisputed?: true;
+  readonly needsGracePeriod?: true;
 }
 
 export interface WaitingRequest {
@@ -82,32 +82,32 @@ const WAITS: ReadonlySet<string> = new Set(["NoFreeAddress", "AddressInUse", "Sh
 export function planService(service: Service, context: PlanContext): ServicePlan {
   const { allocator } = context;
   const key = keyOf(service);
-  const wish = readServiceRequest(service, context.lbClass, context.namespaceLabels);
-  if (wish.kind === "foreign" || wish.kind === "none") {
+  const parsed = readServiceRequest(service, context.lbClass, context.namespaceLabels);
+  if (parsed.kind === "foreign" || parsed.kind === "none") {
     allocator.leave(key);
     // The status of a Service of another class belongs to another load balancer.
-    if (wish.kind === "foreign") return { events: [] };
+    if (parsed.kind === "foreign") return { events: [] };
     allocator.guard(key, statusAddresses(service));
     const patch = statusPatch(service, { addresses: [] }, context.now);
     return patch === undefined ? { events: [] } : { patch, events: [] };
   }
   allocator.guard(key, statusAddresses(service));
-  switch (wish.kind) {
+  switch (parsed.kind) {
     case "impossible":
       allocator.leave(key);
       return conclude(service, context, {
-        ...wish,
+        ...parsed,
         event:
-          wish.reason === "NotEnoughClusterIps" ? "not enough clusterips" : "LoadBalancerFailed",
+          parsed.reason === "NotEnoughClusterIps" ? "not enough clusterips" : "LoadBalancerFailed",
       });
     case "unreadable":
-      return planKeeping(service, context, wish.request, {
+      return planKeeping(service, context, parsed.request, {
         reason: "InvalidRequest",
-        message: wish.message,
+        message: parsed.message,
         event: "LoadBalancerFailed",
       });
     case "wanted":
-      return planWanted(service, context, wish.request);
+      return planWanted(service, context, parsed.request);
   }
 }
 
@@ -120,7 +120,7 @@ function planWanted(
   // No client depends on an address that no node has announced. Any other stays, whatever other
   // machines do.
   if (request.addresses.length === 0 && wasNeverAnnounced(service.status?.conditions)) {
-    allocator.evade(request);
+    allocator.avoidConflicts(request);
   }
   const held = allocator.holding(request.service);
   const { pool: named = held?.pool ?? "" } = request;
@@ -134,9 +134,9 @@ function planWanted(
       held.addresses.every(mayStay) &&
       request.addresses.every((address) => includesAddress(held.addresses, address))
     );
-  const objection = seeksOther ? undefined : allocator.objection(request);
-  if (objection !== undefined && context.isPatient) {
-    return planKeeping(service, context, request, { ...objection, event: "AllocationFailed" });
+  const violation = seeksOther ? undefined : allocator.validate(request);
+  if (violation !== undefined && context.isInGracePeriod) {
+    return planKeeping(service, context, request, { ...violation, event: "AllocationFailed" });
   }
   const result = allocator.allocate(request);
   if (result.kind === "refused") {
@@ -152,7 +152,7 @@ function planWanted(
       service,
       context,
       { ...request, pool: undefined },
-      { ...(objection ?? result), event: "AllocationFailed" },
+      { ...(violation ?? result), event: "AllocationFailed" },
     );
     return WAITS.has(result.reason) ? { ...plan, waiting: { request, refusal: result } } : plan;
   }
@@ -171,17 +171,20 @@ function planKeeping(
   request: KnownRequest,
   problem: Problem,
 ): ServicePlan {
-  const { allocator, isPatient } = context;
+  const { allocator, isInGracePeriod } = context;
   const isLosing = allocator.isLosing(request);
-  if (!isPatient || (!isLosing && allocator.objection(request) === undefined)) {
+  if (!isInGracePeriod || (!isLosing && allocator.validate(request) === undefined)) {
     allocator.keep(request);
     return conclude(service, context, problem, request);
   }
-  allocator.insist(request);
+  allocator.forceKeep(request);
   const message = isLosing
     ? `${problem.message} If this lasts, the Service loses the address.`
     : problem.message;
-  return { ...conclude(service, context, { ...problem, message }, request), isDisputed: true };
+  return {
+    ...conclude(service, context, { ...problem, message }, request),
+    needsGracePeriod: true,
+  };
 }
 
 /** What is known of a request, whether it can be read or not. */
@@ -267,7 +270,7 @@ function lossEvents(
     }
     const machine = allocator.avoided.machineAt(address);
     const why =
-      allocator.objection(request, [address])?.message ??
+      allocator.validate(request, [address])?.message ??
       (machine === undefined
         ? undefined
         : `Another machine uses it. The MAC address of that machine is ${machine}.`);

@@ -31,16 +31,16 @@ describe.each([
   it.each([0, 5, 60_000])("with %i ms between, addresses are exchanged", async (gap) => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
-    const wishes = { blue: "10.0.0.1", green: "10.0.0.2" };
-    for (const [name, ip] of Object.entries(wishes)) {
+    const initial = { blue: "10.0.0.1", green: "10.0.0.2" };
+    for (const [name, ip] of Object.entries(initial)) {
       world.service(name, { annotations: { [IPS]: ip } });
     }
     const client = new WatchfulClient(world);
     await world.lead({ client });
-    request(world, first, IPS, wishes[second]);
+    request(world, first, IPS, initial[second]);
     if (gap > 0) await world.settle(gap);
-    expect(world.ip(first)).toBe(wishes[first]);
-    request(world, second, IPS, wishes[first]);
+    expect(world.ip(first)).toBe(initial[first]);
+    request(world, second, IPS, initial[first]);
     await expectExchange(world, client);
     for (const name of ["blue", "green"]) {
       expect(world.events(name).filter((event) => event.startsWith("ClearAssignment"))).toEqual([]);

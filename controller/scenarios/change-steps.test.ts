@@ -17,7 +17,7 @@ const PLACES = [1, 2, 3, 4, 5, 6];
 const shape = fc.record({
   /** "pair": two Services share the address. */
   kind: fc.constantFrom("plain", "dual", "pair"),
-  asks: fc.constantFrom("nothing", "address", "pool"),
+  requests: fc.constantFrom("nothing", "address", "pool"),
   key: fc.constantFrom("k", "j"),
   local: fc.boolean(),
   ports: fc.constantFrom([80, 443], [443, 80]),
@@ -68,7 +68,7 @@ function servicesOf(
   former: Configuration,
 ): Map<string, (service: Service) => void> {
   return new Map(
-    places.flatMap(({ owner, shape: { asks, key, local, ports } }, index) => {
+    places.flatMap(({ owner, shape: { requests, key, local, ports } }, index) => {
       const kind = former.places[index]?.shape.kind;
       if (owner === undefined || closed.includes(owner)) return [];
       const place = PLACES[index];
@@ -84,9 +84,11 @@ function servicesOf(
                   ),
                 ),
                 ...(kind === "pair" ? { "metallb.io/allow-shared-ip": key } : {}),
-                ...(asks === "address" ? { "metallb.io/loadBalancerIPs": `10.0.0.${place}` } : {}),
+                ...(requests === "address"
+                  ? { "metallb.io/loadBalancerIPs": `10.0.0.${place}` }
+                  : {}),
                 // A request for another pool that exists already moves the Service at once.
-                ...(asks === "pool" &&
+                ...(requests === "pool" &&
                 former.places.every(
                   (each, at) =>
                     each.owner !== owner || at === index || former.places[index]?.owner === owner,
@@ -134,9 +136,9 @@ it("no order of changes takes an address away that the old and the new configura
       let controller = await world.lead({ client });
       const shown = (names: readonly string[]): unknown =>
         names.map((name) => [name, world.ip(name), world.condition(name)]);
-      const right = (names: readonly string[]): unknown =>
+      const expected = (names: readonly string[]): unknown =>
         names.map((name) => [name, addressOf(name), "True Assigned"]);
-      expect(shown([...services.keys()])).toEqual(right([...services.keys()]));
+      expect(shown([...services.keys()])).toEqual(expected([...services.keys()]));
 
       const lasting = [...services.keys()].filter((name) => nextServices.has(name));
       const lost: string[] = [];
@@ -194,7 +196,7 @@ it("no order of changes takes an address away that the old and the new configura
         expect(lost, `after the change of ${name}`).toEqual([]);
       }
       await world.settle(40_000);
-      expect([lost, shown(lasting)]).toEqual([[], right(lasting)]);
+      expect([lost, shown(lasting)]).toEqual([[], expected(lasting)]);
       const others = [...services.keys()].filter((name) => !lasting.includes(name));
       expect(others.filter((name) => world.ip(name) === addressOf(name))).toEqual([]);
       for (const { message = "" } of POOLS.flatMap(

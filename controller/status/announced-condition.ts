@@ -22,7 +22,7 @@ export const SETTLE_MS = 1_500;
  * The same for states that usually end by themselves: a speaker that restarts, and the number of
  * nodes that announce over BGP while the speakers are updated one by one.
  */
-export const PATIENCE_MS = 30_000;
+export const TRANSIENT_MS = 30_000;
 /** The same for an address that another node is about to test. */
 const TEST_MS = 10_000;
 
@@ -75,11 +75,11 @@ export function settleMs(reachability: Reachability | undefined, { status }: Ser
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
     return isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker"
-      ? PATIENCE_MS
+      ? TRANSIENT_MS
       : SETTLE_MS;
   }
   if (reachability?.proof === "untested") return TEST_MS;
-  return known?.status === "True" && reachability?.protocol === "bgp" ? PATIENCE_MS : SETTLE_MS;
+  return known?.status === "True" && reachability?.protocol === "bgp" ? TRANSIENT_MS : SETTLE_MS;
 }
 
 /**

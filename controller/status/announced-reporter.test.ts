@@ -30,7 +30,7 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
-import { PATIENCE_MS, SETTLE_MS } from "./announced-condition.ts";
+import { TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
 import { AnnouncedReporter } from "./announced-reporter.ts";
 
 const namespace = "metallb-system";
@@ -122,7 +122,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(scene.condition).toBe(
       "True Reachable: node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.",
     );
-    await scene.pass(10 * PATIENCE_MS);
+    await scene.pass(10 * TRANSIENT_MS);
     expect(scene.patches).toBe(1);
   });
 
@@ -178,7 +178,7 @@ describe("the condition metallb.io/Announced", () => {
       client.put(pods, pod("controller", "node1", ["--lb-class=own"]));
       client.put(services, service("web", "10.0.0.1", { loadBalancerClass: "own" }));
     });
-    await scene.pass(2 * PATIENCE_MS);
+    await scene.pass(2 * TRANSIENT_MS);
     expect(scene.condition).toMatch(/^False NoSpeaker: /);
   });
 
@@ -220,7 +220,7 @@ describe("the condition metallb.io/Announced", () => {
     ]);
     client.put(endpointSlices, endpoints("web"));
     client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
-    await scene.pass(2 * PATIENCE_MS);
+    await scene.pass(2 * TRANSIENT_MS);
     expect([scene.condition, isNew()]).toEqual([expect.stringMatching(/^False NoPods: /), false]);
   });
 
@@ -228,9 +228,9 @@ describe("the condition metallb.io/Announced", () => {
     await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
     await scene.pass(2 * SETTLE_MS);
     scene.client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
-    await scene.pass(PATIENCE_MS / 2);
+    await scene.pass(TRANSIENT_MS / 2);
     expect(scene.condition).toMatch(/^True/);
-    await scene.pass(PATIENCE_MS);
+    await scene.pass(TRANSIENT_MS);
     expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
   });
 
@@ -255,14 +255,14 @@ describe("the condition metallb.io/Announced", () => {
       client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
       await scene.pass(5_000);
     }
-    await scene.pass(2 * PATIENCE_MS);
+    await scene.pass(2 * TRANSIENT_MS);
     expect(scene.patches).toBe(before);
   });
 
   it("waits until all Services have their address", async () => {
     await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
     scene.isBusy = true;
-    await scene.pass(PATIENCE_MS);
+    await scene.pass(TRANSIENT_MS);
     expect(scene.patches).toBe(0);
     scene.isBusy = false;
     await scene.pass(3 * SETTLE_MS);

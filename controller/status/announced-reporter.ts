@@ -54,7 +54,7 @@ import {
   announcedEvent,
   announcedPatch,
   announcedCondition,
-  PATIENCE_MS,
+  TRANSIENT_MS,
   settleMs,
 } from "./announced-condition.ts";
 
@@ -243,7 +243,7 @@ export class AnnouncedReporter {
     if (service === undefined || (written !== undefined && isOlder(service, written.version))) {
       return "done";
     }
-    const reachability = this.#judge(key, service);
+    const reachability = this.#reachabilityOf(key, service);
     const condition = announcedCondition(reachability);
     const patch = announcedPatch(service, condition, {
       now: rfc3339Seconds(clock.wallMs()),
@@ -260,7 +260,7 @@ export class AnnouncedReporter {
     this.#pending.set(key, { text, since });
     // Another program removed or changed what we wrote. It may insist, so Herald doesn't.
     const due =
-      since + (written?.text === text ? 2 * PATIENCE_MS : settleMs(reachability, service));
+      since + (written?.text === text ? 2 * TRANSIENT_MS : settleMs(reachability, service));
     if (now < due) return { kind: "retryAfter", ms: due - now };
     try {
       const { namespace = "", name } = service.metadata;
@@ -284,7 +284,7 @@ export class AnnouncedReporter {
     return "done";
   }
 
-  #judge(key: string, service: Service): Reachability | undefined {
+  #reachabilityOf(key: string, service: Service): Reachability | undefined {
     if (service.spec.type !== "LoadBalancer" || this.#cluster === undefined) return undefined;
     const leader = this.#leaderOf(key);
     const routes = this.#routes
@@ -311,15 +311,15 @@ export class AnnouncedReporter {
       { pools, l2Advertisements: this.#l2Advertisements.list() },
       this.#config,
     ).config;
-    const facts = all.map(nodeInfo);
+    const nodeInfos = all.map(nodeInfo);
     this.#bgp = parseBgp(
       { advertisements: this.#bgpAdvertisements.list(), pools },
-      facts.map(({ labels }) => labels),
+      nodeInfos.map(({ labels }) => labels),
       this.#bgp,
     ).config;
     this.#cluster = new ClusterInfo({
       namespace: this.#options.namespace,
-      nodes: facts,
+      nodes: nodeInfos,
       notReady: new Set(all.filter(isNotReady).map(({ metadata }) => metadata.name)),
       config: this.#config,
       bgp: this.#bgp,

@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 
 /** What a replica finds when it looks now. */
-function look(name = HOST): Promise<IssuedCertificate> {
+function reconcile(name = HOST): Promise<IssuedCertificate> {
   return currentCertificate({
     client,
     clock,
@@ -54,7 +54,7 @@ describe("the webhooks' certificate", () => {
           data,
         });
       }
-      const [one, two] = await Promise.all([look(), look()]);
+      const [one, two] = await Promise.all([reconcile(), reconcile()]);
       expect(one).toEqual(two);
       expect(secret().data).toEqual({
         "tls.crt": Buffer.from(one.certificatePem).toString("base64"),
@@ -65,24 +65,24 @@ describe("the webhooks' certificate", () => {
   );
 
   it("stays for ten years", async () => {
-    const first = await look();
+    const first = await reconcile();
     await clock.advance(3649 * DAY_MS);
-    expect(await look()).toEqual(first);
+    expect(await reconcile()).toEqual(first);
     await clock.advance(2 * DAY_MS);
-    const second = await look();
+    const second = await reconcile();
     assert.notEqual(second.certificatePem, first.certificatePem);
-    expect(await look()).toEqual(second);
+    expect(await reconcile()).toEqual(second);
   });
 
   it.each(["tls.crt", "tls.key"])("is replaced when %s is damaged", async (part) => {
-    const before = await look();
+    const before = await reconcile();
     client.put(secrets, {
       ...secret(),
       data: { ...secret().data, [part]: Buffer.from("damaged").toString("base64") },
     });
-    const after = await look();
+    const after = await reconcile();
     assert.notEqual(after.certificatePem, before.certificatePem);
-    expect(await look()).toEqual(after);
+    expect(await reconcile()).toEqual(after);
   });
 
   it("is replaced if a replica made it whose clock was ahead", async () => {
@@ -99,13 +99,14 @@ describe("the webhooks' certificate", () => {
         "tls.key": Buffer.from(future.privateKeyPem).toString("base64"),
       },
     });
-    assert.notEqual((await look()).certificatePem, future.certificatePem);
+    assert.notEqual((await reconcile()).certificatePem, future.certificatePem);
   });
 
   it("is replaced for another Service", async () => {
-    await look();
+    await reconcile();
     assert.equal(
-      new X509Certificate((await look("other.metallb-system.svc")).certificatePem).subjectAltName,
+      new X509Certificate((await reconcile("other.metallb-system.svc")).certificatePem)
+        .subjectAltName,
       "DNS:other.metallb-system.svc",
     );
   });

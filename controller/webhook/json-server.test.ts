@@ -203,10 +203,10 @@ describe("the JSON server", () => {
   });
 
   it("closes a connection that sends a request before the last one is answered", async () => {
-    let asked = 0;
+    let calls = 0;
     await start({
       "/": () => {
-        asked++;
+        calls++;
         return new Promise(() => {});
       },
     });
@@ -222,7 +222,7 @@ describe("the JSON server", () => {
         ),
       );
     await closed;
-    assert.ok(asked <= 1);
+    assert.ok(calls <= 1);
   });
 
   it("keeps to the TLS version that is asked for", async () => {

@@ -21,7 +21,7 @@ export interface AdmissionRequest {
 }
 
 /** Allowed without a `refusal`. The user sees the warnings in either case. */
-export interface AdmissionAnswer {
+export interface AdmissionResponse {
   readonly refusal?: string;
   readonly warnings?: readonly string[];
 }
@@ -84,7 +84,7 @@ export function decodeAdmissionReview(body: unknown): AdmissionRequest {
 /** The AdmissionReview that answers. */
 export function encodeAdmissionReview(
   request: { readonly uid: string },
-  { refusal, warnings = [] }: AdmissionAnswer,
+  { refusal, warnings = [] }: AdmissionResponse,
 ): object {
   const status =
     refusal === undefined ? {} : { status: { code: 422, reason: "Invalid", message: refusal } };

@@ -58,7 +58,7 @@ class Cluster {
     return this;
   }
 
-  async ask(kind: Kind, request: object): Promise<Answer> {
+  async review(kind: Kind, request: object): Promise<Answer> {
     const version = kind === "bgppeer" ? "v1beta2" : "v1beta1";
     const route = webhookRoutes({ client: this.client, namespace }).get(
       `/validate-metallb-io-${version}-${kind}`,
@@ -78,7 +78,7 @@ class Cluster {
   }
 
   create(kind: Kind, name: string, spec: unknown, metadata: object = {}): Promise<Answer> {
-    return this.ask(kind, {
+    return this.review(kind, {
       operation: "CREATE",
       name,
       object: object(name, spec, metadata),
@@ -92,7 +92,7 @@ class Cluster {
     { from, to, metadata = {} }: { from: unknown; to: unknown; metadata?: object },
   ): Promise<Answer> {
     this.client.put(types[kind], object(name, from));
-    return this.ask(kind, {
+    return this.review(kind, {
       operation: "UPDATE",
       name,
       object: object(name, to, metadata),
@@ -298,7 +298,7 @@ describe("each refusal names object and field", () => {
       name: "new",
       object: object("new", {}, { namespace: "default" }),
     };
-    const answer = await cluster.ask(kind, request);
+    const answer = await cluster.review(kind, request);
     expect(answer).toMatchObject({
       allowed: false,
       status: {
@@ -306,11 +306,11 @@ describe("each refusal names object and field", () => {
       },
     });
     expect(
-      await cluster.ask(kind, { ...request, operation: "UPDATE", oldObject: request.object }),
+      await cluster.review(kind, { ...request, operation: "UPDATE", oldObject: request.object }),
       "what lies there already may be cleaned up",
     ).toMatchObject({ allowed: true });
     expect(
-      await cluster.ask(kind, { operation: "DELETE", namespace: "default", name: "new" }),
+      await cluster.review(kind, { operation: "DELETE", namespace: "default", name: "new" }),
     ).toMatchObject({ allowed: true });
   });
 
@@ -500,26 +500,26 @@ describe("deleting a BFDProfile", () => {
     const cluster = new Cluster()
       .has("bgppeer", "p1", peer())
       .has("bgppeer", "p2", peer({ bfdProfile: "fast" }));
-    expect(await cluster.ask("bfdprofile", request)).toMatchObject({
+    expect(await cluster.review("bfdprofile", request)).toMatchObject({
       allowed: false,
       status: {
         message:
           'failed to delete BFDProfile "fast", used by BGPPeer "p2". Remove spec.bfdProfile from that BGPPeer first',
       },
     });
-    expect(await cluster.ask("bfdprofile", { ...request, name: "slow" })).toMatchObject({
+    expect(await cluster.review("bfdprofile", { ...request, name: "slow" })).toMatchObject({
       allowed: true,
     });
     cluster.has("bgppeer", "p2", peer({ bfdProfile: "fast" }), {
       deletionTimestamp: "2026-01-01T00:00:00Z",
     });
-    expect(await cluster.ask("bfdprofile", request)).toMatchObject({ allowed: true });
+    expect(await cluster.review("bfdprofile", request)).toMatchObject({ allowed: true });
   });
 
   it("takes the name from the object when many are deleted at once", async () => {
     const cluster = new Cluster().has("bgppeer", "p2", peer({ bfdProfile: "fast" }));
     expect(
-      await cluster.ask("bfdprofile", { operation: "DELETE", oldObject: object("fast", {}) }),
+      await cluster.review("bfdprofile", { operation: "DELETE", oldObject: object("fast", {}) }),
     ).toMatchObject({ allowed: false });
   });
 });

@@ -19,7 +19,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
-import type { AdmissionRequest, AdmissionAnswer } from "./review.ts";
+import type { AdmissionRequest, AdmissionResponse } from "./review.ts";
 
 /** Lists from the API server. When they reject, the request fails, and the failurePolicy decides. */
 export interface ExistingObjects {
@@ -40,7 +40,7 @@ interface Validation {
   readonly onDelete?: (
     request: AdmissionRequest,
     existing: ExistingObjects,
-  ) => Promise<AdmissionAnswer>;
+  ) => Promise<AdmissionResponse>;
 }
 
 /** By the path that the API server requests. */
@@ -78,7 +78,7 @@ export async function validate(
   validation: Validation,
   request: AdmissionRequest,
   context: { readonly namespace: string; readonly existing: ExistingObjects },
-): Promise<AdmissionAnswer> {
+): Promise<AdmissionResponse> {
   const { namespace, existing } = context;
   const { object, oldObject, name } = request;
   const { type } = validation;
@@ -164,7 +164,7 @@ function describe(errors: readonly FieldError[]): string {
 async function refuseWhileUsed(
   request: AdmissionRequest,
   existing: ExistingObjects,
-): Promise<AdmissionAnswer> {
+): Promise<AdmissionResponse> {
   const peers = await existing.list(bgpPeers);
   const user = peers.find(
     ({ metadata, spec }) =>

@@ -17,7 +17,7 @@ import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./rev
 import { type ExistingObjects, validate, validations } from "./validation.ts";
 
 /** Time between two checks of the certificate and its registration (milliseconds). */
-const LOOK_MS = 10_000;
+const POLL_MS = 10_000;
 
 export interface WebhooksOptions {
   readonly client: KubeClient;
@@ -65,16 +65,16 @@ export class Webhooks {
     const { clock, log } = this.#options;
     let problem: string | undefined;
     while (!signal.aborted) {
-      const failure = await this.look().then(() => undefined, String);
+      const failure = await this.reconcile().then(() => undefined, String);
       // Once is enough for the log.
       if (failure !== undefined && failure !== problem) {
         log.warn("webhooksDelayed", {
-          msg: `Couldn't set up the webhooks: ${failure}. Trying again in ${LOOK_MS / 1000} seconds`,
+          msg: `Couldn't set up the webhooks: ${failure}. Trying again in ${POLL_MS / 1000} seconds`,
           reason: failure,
         });
       }
       problem = failure;
-      await sleep(clock, LOOK_MS, signal);
+      await sleep(clock, POLL_MS, signal);
     }
     await this.#server?.close();
   }
@@ -84,7 +84,7 @@ export class Webhooks {
    *
    * @throws Error when one of them fails
    */
-  async look(): Promise<void> {
+  async reconcile(): Promise<void> {
     const {
       client,
       log,
@@ -147,7 +147,7 @@ export function webhookRoutes({
   const routes = new Map<string, JsonRoute>();
   for (const [path, validation] of validations) {
     routes.set(path, async (body) => {
-      const request = understood(body);
+      const request = decodeRequest(body);
       return encodeAdmissionReview(
         request,
         await validate(validation, request, { namespace, existing }),
@@ -157,7 +157,7 @@ export function webhookRoutes({
   return routes;
 }
 
-function understood(body: unknown): ReturnType<typeof decodeAdmissionReview> {
+function decodeRequest(body: unknown): ReturnType<typeof decodeAdmissionReview> {
   try {
     return decodeAdmissionReview(body);
   } catch (error) {

@@ -299,7 +299,7 @@ function readSeconds(field: Field): number | undefined {
   return undefined;
 }
 
-const unitMs: Readonly<Record<string, number>> = {
+const UNIT_MS: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,
   µs: 1e-3,
@@ -315,7 +315,7 @@ export function parseGoDuration(text: string): number | undefined {
   if (!/^[+-]?((\d+(\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h))+$/.test(text)) return undefined;
   let total = 0;
   for (const [, number = "", unit = ""] of text.matchAll(/([\d.]+)([a-zµ]+)/g)) {
-    total += Number(number) * (unitMs[unit] ?? 0);
+    total += Number(number) * (UNIT_MS[unit] ?? 0);
   }
   return text.startsWith("-") ? -total : total;
 }

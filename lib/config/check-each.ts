@@ -1,14 +1,14 @@
 /**
  * Checks each object by itself, so that an error costs only the object that has it. The version
  * before the error stays in use. A program that has just started knows no such version, and leaves
- * the object out, or uses its `spare`. Pure.
+ * the object out, or uses its `fallback`. Pure.
  */
 import { compareText } from "../compare-text.ts";
 import type { Condition, CustomResource } from "../kube/objects.ts";
 import { type FieldError, isSameConfig } from "./config.ts";
 import { FieldErrors } from "./field-errors.ts";
 
-export interface Trial<T> {
+export interface CheckOptions<T> {
   readonly kind: string;
   readonly objects: readonly CustomResource[];
   /** What was in use before, by name. */
@@ -22,7 +22,7 @@ export interface Trial<T> {
     errors: FieldErrors,
   ) => T | undefined;
   /** What to use if nothing fits. `value` is undefined if the object has an error. */
-  readonly spare?: (name: string, value: T | undefined, others: readonly T[]) => T | undefined;
+  readonly fallback?: (name: string, value: T | undefined, others: readonly T[]) => T | undefined;
   /** The part of an object that can conflict with others; by default, all of it. */
   readonly claims?: (value: T) => unknown;
   /** Compares an object with those that come before it. Returns what can be used of it. */
@@ -36,7 +36,7 @@ export const VALID = "Valid";
  * 0 if this version of the object was in use before a restart, 1 if the version before it was, or
  * else 2.
  */
-function doubtsAbout({ metadata: { generation }, status }: CustomResource): number {
+function statusRank({ metadata: { generation }, status }: CustomResource): number {
   const { conditions } = (status ?? {}) as { readonly conditions?: readonly Condition[] | null };
   const valid = conditions?.find(
     (condition) => condition.type === VALID && condition.status === "True",
@@ -53,10 +53,13 @@ export function checkEach<T>({
   objects,
   previous,
   read,
-  spare,
+  fallback,
   claims = (value) => value,
   fit = (value) => value,
-}: Trial<T>): { readonly valid: ReadonlyMap<string, T>; readonly errors: readonly FieldError[] } {
+}: CheckOptions<T>): {
+  readonly valid: ReadonlyMap<string, T>;
+  readonly errors: readonly FieldError[];
+} {
   const candidates = objects.map((object) => {
     const {
       metadata: { name, creationTimestamp = "", annotations = {} },
@@ -77,7 +80,7 @@ export function checkEach<T>({
           before !== undefined &&
           isSameConfig(claims(value), claims(before))
         ),
-        doubtsAbout(object),
+        statusRank(object),
         creationTimestamp,
         name,
       ].join(" "),
@@ -95,7 +98,7 @@ export function checkEach<T>({
     const used =
       fitting ??
       (before === undefined ? undefined : fit(before, new FieldErrors({ kind, name }), others)) ??
-      spare?.(name, value, others);
+      fallback?.(name, value, others);
     if (used !== undefined) valid.set(name, used);
   }
   const errors = candidates

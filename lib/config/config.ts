@@ -94,7 +94,7 @@ export interface FieldError {
 }
 
 /** What can be used of the resources, and what is wrong with the rest. */
-export interface Reading<T> {
+export interface ParseResult<T> {
   readonly config: T;
   /** Sorted by kind, name, and field. */
   readonly errors: readonly FieldError[];

@@ -13,7 +13,7 @@ import {
 import { type BgpPeer, describePeer, readBgpPeer } from "./bgp-peer.ts";
 import { checkEach } from "./check-each.ts";
 import { readCommunity } from "./community.ts";
-import { isSameConfig, type Labels, type LabelSelector, type Reading } from "./config.ts";
+import { isSameConfig, type Labels, type LabelSelector, type ParseResult } from "./config.ts";
 import { FieldErrors, fieldOf, readObject } from "./field-errors.ts";
 import { readIpAddressPool } from "./ip-address-pool.ts";
 import { matchesAny, readSelectors } from "./label-selector.ts";
@@ -79,7 +79,7 @@ export function parseBgp(
   resources: BgpResources,
   nodes: ConfiguredNodes,
   previous?: BgpConfig,
-): Reading<BgpConfig> {
+): ParseResult<BgpConfig> {
   const communities = checkEach({
     kind: "Community",
     objects: resources.communities ?? [],
@@ -125,7 +125,7 @@ export function parseBgp(
     claims: (own) => ({ ...own, communities: [], weightByPods: false }),
     fit: (advertisement, errors, others) => {
       checkAggregates(advertisement, errors, pools);
-      return unlessContrary(
+      return unlessConflicting(
         withDeletedPools(advertisement, previous?.advertisements, resources.pools),
         errors,
         { others, nodes, pools },
@@ -133,12 +133,12 @@ export function parseBgp(
     },
     // After a restart, the other advertisement can be the wrong one. So this one keeps the pools
     // that only it has.
-    spare: (name, own, others) =>
+    fallback: (name, own, others) =>
       own && {
         ...own,
         pools: own.pools.filter(
           (pool) =>
-            unlessContrary(
+            unlessConflicting(
               { ...own, pools: [pool] },
               new FieldErrors({ kind: "BGPAdvertisement", name }),
               { others, nodes, pools },
@@ -167,7 +167,7 @@ export function parseBgp(
       return isUnknown ? undefined : found;
     },
     // A session without BFD is better than none.
-    spare: (name, peer, others) =>
+    fallback: (name, peer, others) =>
       peer && unlessDuplicate(peer, new FieldErrors({ kind: "BGPPeer", name }), others, nodes),
   });
   // A peer whose profile was deleted continues to use it.
@@ -200,16 +200,16 @@ function unlessDuplicate(
   others: readonly BgpPeer[],
   nodes: ConfiguredNodes,
 ): BgpPeer | undefined {
-  const twin = others.find(
+  const duplicate = others.find(
     (other) =>
       isSameConfig(sessionOf(other), sessionOf(peer)) &&
       shareANode(other.nodeSelectors, peer.nodeSelectors, nodes),
   );
-  if (twin === undefined) return peer;
+  if (duplicate === undefined) return peer;
   const { kind } = peer.endpoint;
   errors.addConflict(
     kind === "address" ? "spec.peerAddress" : "spec.interface",
-    `BGPPeer ${JSON.stringify(twin.name)} already exists for ${kind} ${describePeer(peer)}, and both select the same node`,
+    `BGPPeer ${JSON.stringify(duplicate.name)} already exists for ${kind} ${describePeer(peer)}, and both select the same node`,
   );
   return undefined;
 }
@@ -217,7 +217,7 @@ function unlessDuplicate(
 /** The attributes that a prefix can have only once, with the field that sets them. */
 const ONE_PER_PREFIX = { localPref: "local preference", asPathPrepend: "AS path prepend" } as const;
 
-interface Surroundings {
+interface ConflictContext {
   readonly others: readonly BgpAdvertisement[];
   readonly nodes: ConfiguredNodes;
   readonly pools: readonly AdvertisedPool[];
@@ -227,10 +227,10 @@ interface Surroundings {
  * A prefix has one LOCAL_PREF and one AS_PATH, so advertisements of the same prefix to the same
  * peer must agree.
  */
-function unlessContrary(
+function unlessConflicting(
   own: BgpAdvertisement,
   errors: FieldErrors,
-  { others, nodes, pools }: Surroundings,
+  { others, nodes, pools }: ConflictContext,
 ): BgpAdvertisement | undefined {
   // Advertisements for certain Services are compared later, when the Services are known.
   if (own.serviceSelectors.length > 0) return own;

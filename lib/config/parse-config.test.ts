@@ -8,7 +8,7 @@ import {
   parseIpRange,
   rangeContains,
 } from "../net/ip-address.ts";
-import type { Config, FieldError, Reading } from "./config.ts";
+import type { Config, FieldError, ParseResult } from "./config.ts";
 import { MAX_ENTRIES } from "./field-errors.ts";
 import { parseConfig } from "./parse-config.ts";
 
@@ -233,7 +233,7 @@ describe("overlap", () => {
       pools: [made("a", ["10.0.0.0/25"], 2), made("b", ["10.0.0.64/26", "10.0.1.0/25"], 1)],
       l2Advertisements: [],
     };
-    const ranges = ({ config }: Reading<Config>): string[] =>
+    const ranges = ({ config }: ParseResult<Config>): string[] =>
       [...config.pools.values()].map(
         ({ name, ranges: all }) => `${name} ${all.map(formatIpRange).join(" ")}`,
       );

@@ -4,7 +4,7 @@
  */
 import type { CustomResource } from "../kube/objects.ts";
 import { checkEach } from "./check-each.ts";
-import type { Config, Pool, Reading } from "./config.ts";
+import type { Config, Pool, ParseResult } from "./config.ts";
 import { readIpAddressPool, withoutOverlaps } from "./ip-address-pool.ts";
 import { readL2Advertisement } from "./l2-advertisement.ts";
 import { checkNextHops } from "./next-hops.ts";
@@ -21,14 +21,14 @@ export interface ConfigResources {
  *
  * @param previous the one in use, which decides in conflicts.
  */
-export function parseConfig(resources: ConfigResources, previous?: Config): Reading<Config> {
+export function parseConfig(resources: ConfigResources, previous?: Config): ParseResult<Config> {
   const defined = new RangeSet<string>();
   const pools = checkEach({
     kind: "IPAddressPool",
     objects: resources.pools,
     previous: previous?.pools,
     read: readIpAddressPool,
-    spare: (name): Pool => ({
+    fallback: (name): Pool => ({
       name,
       ranges: [],
       autoAssign: false,

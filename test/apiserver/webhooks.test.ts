@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
-import { validatingWebhookConfigurations } from "../../controller/webhook/webhook-configuration.ts";
 import { validations } from "../../controller/webhook/validation.ts";
+import { validatingWebhookConfigurations } from "../../controller/webhook/webhook-configuration.ts";
 import { Webhooks } from "../../controller/webhook/webhooks.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
 import { nodes, secrets } from "../../lib/kube/objects.ts";
@@ -124,7 +124,7 @@ describe.skipIf(found.kind === "missing")(
         "--ignore-not-found",
       ]);
       await client.create(validatingWebhookConfigurations, { metadata: { name }, webhooks });
-      await replicas[1 - replica]?.look();
+      await replicas[1 - replica]?.reconcile();
       expect(
         (await client.get(validatingWebhookConfigurations, { name })).webhooks?.map(
           ({ clientConfig }) => clientConfig.caBundle ?? "",
