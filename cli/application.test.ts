@@ -74,8 +74,8 @@ describe("kubectl herald status", () => {
 
   it.each([
     [0, "Unreachable", /^Can't reach the API server/],
-    [403, "Forbidden", /^You don't have the rights/],
-    [404, "NotFound", /^This cluster doesn't have Herald's custom resources/],
+    [403, "Forbidden", /^You lack an RBAC permission/],
+    [404, "NotFound", /^This cluster doesn't have Herald's CRDs/],
   ])("ends with 2 when the cluster can't be read (%i)", async (code, reason, message) => {
     const client = new FakeKubeClient();
     client.failNext({ error: new KubeError({ code, reason, message: "x" }) });
@@ -137,7 +137,7 @@ describe("kubectl herald doctor", () => {
     expect(await herald("doctor")).toEqual({
       code: 0,
       err: "",
-      out: "Found no faults. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, Herald's configuration and pods, MetalLB's controller, resources in other namespaces, the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
+      out: "No problems found. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, Herald's configuration and pods, MetalLB's controller, resources in other namespaces, the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
     });
   });
 
@@ -162,7 +162,7 @@ describe("kubectl herald doctor", () => {
     expect(await herald("doctor", {}, { client })).toMatchObject({
       code: 2,
       out: expect.stringMatching(
-        / You don't have the right to read the configuration of kube-proxy, so this wasn't checked\.\n$/,
+        / Not checked, because you lack the RBAC permission: the configuration of kube-proxy\.\n$/,
       ),
     });
   });
@@ -190,10 +190,10 @@ describe("kubectl herald explain", () => {
     const { code, out } = await herald(`explain ${name}`);
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^default\/web is reachable\. node1 answers for 10\.0\.0\.1 on the local network\. node2 connected to port 80\.\n\nAddress: 10\.0\.0\.1 from pool "pool"\nLeader: {2}node1, MAC address 02:00:00:00:00:01\n/,
+      /^default\/web is reachable\. node1 announces 10\.0\.0\.1 over layer 2\. node2 connected to port 80\.\n\nAddress: 10\.0\.0\.1 from pool "pool"\nLeader: {2}node1, MAC address 02:00:00:00:00:01\n/,
     );
     expect(out).toMatch(
-      /Backup: {2}node[23] takes over if node1 fails\. node2 and node3 can answer\./,
+      /Backup: {2}node[23] takes over if node1 fails\. Eligible nodes: node2 and node3\./,
     );
   });
 
@@ -248,7 +248,7 @@ describe("kubectl herald simulate", () => {
       "kind: IPAddressPool\nmetadata: {name: pool}\nspec: {addresses: [10.7.0.0/24]}\n---\n";
     expect(await herald("simulate -f new.yaml", {}, { file })).toMatchObject({
       code: 1,
-      out: expect.stringContaining("No pool contains the address any more"),
+      out: expect.stringContaining("The address is no longer in a pool"),
     });
     expect(await herald("simulate -f new.yaml", {}, { file: "" })).toMatchObject({
       code: 2,

@@ -46,9 +46,9 @@ const routes = buildRouteMap({
     completion: completionCommand,
   },
   docs: {
-    brief: "Operate Herald without reading logs",
+    brief: "Inspect, test, and troubleshoot Herald",
     fullDescription:
-      "Operate Herald without reading logs.\n\nThe command 'convert' converts the ConfigMap of MetalLB 0.12 or earlier to resources ('kubectl herald convert --help').",
+      "Inspect, test, and troubleshoot Herald.\n\nTo convert the ConfigMap of MetalLB 0.12 or earlier, see 'kubectl herald convert --help'.",
   },
 });
 

@@ -19,21 +19,21 @@ export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
     parse: text,
     optional: true,
     placeholder: "name",
-    brief: "Namespace of Herald, if there are several",
+    brief: "Namespace of Herald, if it's installed more than once",
   },
   kubeconfig: {
     kind: "parsed",
     parse: text,
     optional: true,
     placeholder: "file",
-    brief: "Kubeconfig file. By default the same as kubectl's",
+    brief: "Kubeconfig file. Defaults to the one that kubectl uses",
   },
   context: {
     kind: "parsed",
     parse: text,
     optional: true,
     placeholder: "name",
-    brief: "Context of the kubeconfig",
+    brief: "Kubeconfig context to use",
   },
 };
 

@@ -46,7 +46,7 @@ export async function isConfirmed({ prompt }: CliContext, what: string): Promise
   const answer = await prompt(`${what}\nMove? [y/N] `);
   if (answer === undefined) {
     throw new CliError(
-      "Nothing was changed, because there is no terminal for a question. To move without one, add --yes.",
+      "Nothing was changed, because standard input isn't a terminal. To skip the confirmation prompt, add --yes.",
     );
   }
   return /^y(es)?$/i.test(answer.trim());

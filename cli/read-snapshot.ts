@@ -56,7 +56,7 @@ export async function readSnapshot({
     return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
   } catch (error) {
     throw error instanceof KubeError && error.code === 404
-      ? new CliError("This cluster doesn't have Herald's custom resources. Install Herald first.")
+      ? new CliError("This cluster doesn't have Herald's CRDs. Install Herald first.")
       : error;
   }
 }
@@ -101,7 +101,7 @@ export function adviceFor({ code, message }: KubeError): string {
     return `The API server rejects your credentials. Log in again, and check with 'kubectl get nodes'.`;
   }
   if (code === 403) {
-    return `You don't have the rights for this command: ${message}. Ask your administrator for them.`;
+    return `You lack an RBAC permission for this command: ${message}. Ask your cluster administrator to grant it.`;
   }
-  return `The API server answered with an error: ${message}. Try again.`;
+  return `The API server returned an error: ${message}. Try again.`;
 }

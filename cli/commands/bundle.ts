@@ -66,7 +66,7 @@ It does contain names and IP addresses of your cluster. Check them before you pu
         parse: String,
         optional: true,
         placeholder: "file",
-        brief: "Archive to write. By default, it's in the current directory",
+        brief: "Archive to write. Defaults to a file in the current directory",
       },
     },
     aliases: { ...clusterAliases, f: "filename" },

@@ -13,8 +13,8 @@ export const completionCommand = buildCommand<Record<never, never>, [], CliConte
   },
   parameters: {},
   docs: {
-    brief: "Print the script that completes commands in bash, zsh, and fish",
+    brief: "Print the completion script for bash, zsh, and fish",
     fullDescription:
-      "Prints the script that completes commands. It works in every shell in which kubectl itself completes.\nkubectl herald completion | sudo install -m 755 /dev/stdin /usr/local/bin/kubectl_complete-herald",
+      "Prints the shell completion script. It works wherever kubectl's own completion does.\nTo install it, run:\nkubectl herald completion | sudo install -m 755 /dev/stdin /usr/local/bin/kubectl_complete-herald",
   },
 });

@@ -35,7 +35,7 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
     const skipped =
       forbidden.length === 0
         ? ""
-        : ` You don't have the right to read ${listOf(forbidden)}, so this wasn't checked.`;
+        : ` Not checked, because you lack the RBAC permission: ${listOf(forbidden)}.`;
     const diagnosis: Diagnosis = {
       findings: [...environmentProblems(environment, report), ...report.problems],
       checked: `Checked ${listOf([...counts, "Herald's configuration and pods", ...checked], Infinity)}.${skipped}`,
@@ -49,15 +49,15 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
   },
   parameters: { flags: clusterFlags, aliases: clusterAliases },
   docs: {
-    brief: "Find known faults, with the command that fixes each",
+    brief: "Find known problems, with a command to fix each",
     fullDescription:
-      "Finds known faults, with the command that fixes each. Changes nothing.\nExit codes: 0 if there are no errors, 1 if there are, 2 if you aren't allowed to read everything, or the cluster can't be read.",
+      "Finds known problems, with a command to fix each. Changes nothing.\nExit codes: 0 if there are no errors, 1 if there are, 2 if you lack an RBAC permission or the cluster can't be read.",
   },
 });
 
 function describe({ findings, checked }: Diagnosis): string {
   return [
     ...findings.map(describeProblem),
-    `${findings.length === 0 ? "Found no faults. " : ""}${checked}\n`,
+    `${findings.length === 0 ? "No problems found. " : ""}${checked}\n`,
   ].join("\n");
 }

@@ -116,7 +116,7 @@ function describe(
     lines.push(
       next === undefined
         ? `Backup:  None. If ${node} fails, the address is unreachable.`
-        : `Backup:  ${next} takes over if ${node} fails.${others.length < 2 ? "" : ` ${listOf(others)} can answer.`}`,
+        : `Backup:  ${next} takes over if ${node} fails.${others.length < 2 ? "" : ` Eligible nodes: ${listOf(others)}.`}`,
     );
   }
   for (const { node, peers } of bgp) {

@@ -33,9 +33,7 @@ describe("kubectl herald move", () => {
     expect(err).toBe(
       "This moves 10.0.0.1 of default/web from node1 to node2.\nNew connections continue to work. Established connections may break.\nMove? [y/N] ",
     );
-    expect(out).toMatch(
-      /^node2 answers for 10.0.0.1 now. node1 answered until then. The move took 0\.\d s\.\n$/,
-    );
+    expect(out).toMatch(/^Moved 10.0.0.1 from node1 to node2 in 0\.\d s\.\n$/);
     expect(code).toBe(0);
   });
 
@@ -92,17 +90,17 @@ describe("kubectl herald move", () => {
   it("ends with 1 if the node can't or doesn't take the address", async () => {
     expect(await herald("move web node9 --yes")).toMatchObject({
       code: 1,
-      out: "There is no node node9. 'kubectl get nodes' lists all nodes.\n",
+      out: "There is no node node9. To list nodes, run 'kubectl get nodes'.\n",
     });
     expect(await herald("move web node2 --yes")).toMatchObject({
       code: 1,
       out: expect.stringMatching(
-        /^node2 didn't take 10.0.0.1 within 75\.\d s, so node1 still answers/,
+        /^node2 didn't take over 10.0.0.1 within 75\.\d s, so node1 is still the leader/,
       ),
     });
   });
 
-  it("says which right is missing", async () => {
+  it("says which permission is missing", async () => {
     const client = new FakeKubeClient();
     client.failNext({
       verb: "patch",
@@ -111,7 +109,7 @@ describe("kubectl herald move", () => {
     expect(await herald("move web node2 --yes", {}, { client })).toMatchObject({
       code: 2,
       err: expect.stringContaining(
-        "You don't have the rights for this command: services is forbidden",
+        "You lack an RBAC permission for this command: services is forbidden",
       ),
     });
   });

@@ -53,8 +53,8 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     finish(
       moved,
       moved
-        ? `${to} answers for ${listOf(plan.addresses)} now. ${plan.from} answered until then. The move took ${seconds} s.`
-        : `${to} didn't take ${listOf(plan.addresses)} within ${seconds} s, so ${plan.from} still answers. Find the reason with 'kubectl herald status', and try again.`,
+        ? `Moved ${listOf(plan.addresses)} from ${plan.from} to ${to} in ${seconds} s.`
+        : `${to} didn't take over ${listOf(plan.addresses)} within ${seconds} s, so ${plan.from} is still the leader. Run 'kubectl herald status' to find the cause, and try again.`,
     );
   },
   parameters: {
@@ -71,7 +71,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
         kind: "boolean",
         default: false,
         withNegated: false,
-        brief: "Don't ask before the move",
+        brief: "Skip the confirmation prompt",
       },
     },
     aliases: { ...clusterAliases, n: "namespace", y: "yes" },

@@ -12,7 +12,7 @@ interface NextHopsFlags extends ClusterFlags {
 }
 
 const NO_HOPS =
-  "There are no next hops. Add the field nextHops to an L2Advertisement, with free addresses of the nodes' network.\n";
+  "There are no next hops. To create some, set nextHops in an L2Advertisement to free addresses from the subnet of your nodes.\n";
 
 export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   async func({ output, heraldNamespace, router, ...flags }) {
@@ -56,6 +56,6 @@ export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   docs: {
     brief: "Show the next hops of routed pools, and the commands for your router",
     fullDescription:
-      "Shows the next hops of routed pools, the nodes that answer for them, and the commands for your router.\nExit codes: 0 if a node answers for each next hop, 1 if not, 2 if the cluster can't be read.",
+      "Shows the next hops of routed pools, their leaders, and the ECMP commands for your router.\nExit codes: 0 if every next hop has a leader, 1 if not, 2 if the cluster can't be read.",
   },
 });

@@ -35,7 +35,7 @@ it("shows the moves with --dry-run, and changes nothing", async () => {
     `SERVICE     ADDRESS    FROM    TO
 default/a   10.0.0.1   node1   node2
 default/b   10.0.0.2   node1   node2
-2 moves, one after the other. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.
+2 moves, one at a time. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.
 `,
   ]);
 });
@@ -86,7 +86,7 @@ it("says that a drained node keeps the Services for which you chose it", async (
     service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }),
   );
   expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe(
-    "node1 has no address that can move. node1 still answers for 4 of its addresses. 'kubectl herald simulate drain node1' shows where they go when it stops.\n",
+    "node1 has no address that can move. node1 still announces 4 of its addresses. 'kubectl herald simulate drain node1' shows where they go when it stops.\n",
   );
 });
 
@@ -103,7 +103,7 @@ it.each([{ args: ["--failback=rank"] }, { env: [{ name: "METALLB_NODE_NAME" }] }
     expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({
       out: "",
       err: expect.stringContaining(
-        "Nothing was changed. The settings of your speakers give each address to the first node",
+        "Nothing was changed. With the current settings, every address fails back",
       ),
     });
   },
@@ -127,6 +127,6 @@ it("doesn't ask a node again that didn't take an address", async () => {
   expect(await herald("rebalance --yes", UNEVEN)).toMatchObject({
     code: 1,
     out: "0 of 2 moves done.\n",
-    err: "node2 didn't take 10.0.0.1, so node1 still answers.\n",
+    err: "node2 didn't take over 10.0.0.1, so node1 is still the leader.\n",
   });
 });

@@ -22,7 +22,7 @@ interface RebalanceFlags extends ClusterFlags {
 
 /** Each address would go back as soon as its Service has no preferred node any more. */
 const ALWAYS_FIRST =
-  "Nothing was changed. The settings of your speakers give each address to the first node in rank, so it wouldn't stay elsewhere. Set speaker.layer2.failback to sticky and speaker.memberlist.enabled to true in the values of the chart, or choose nodes with 'kubectl herald move'.";
+  "Nothing was changed. With the current settings, every address fails back to its highest-ranked node, so a move wouldn't last. Set the Helm values speaker.layer2.failback to sticky and speaker.memberlist.enabled to true, or choose nodes with 'kubectl herald move'.";
 
 export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
   async func({ output, heraldNamespace, drain, dryRun, pause, yes, ...flags }) {
@@ -32,7 +32,7 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
     );
     const { nodes, speakers } = view.cluster.parts;
     if (drain !== undefined && !nodes.some(({ name }) => name === drain)) {
-      throw new CliError(`There is no node ${drain}. 'kubectl get nodes' lists all nodes.`);
+      throw new CliError(`There is no node ${drain}. To list nodes, run 'kubectl get nodes'.`);
     }
     const plan = planRebalance(view, drain);
     if (speakers.movesToFirst && plan.length === 0) throw new CliError(ALWAYS_FIRST);
@@ -44,14 +44,14 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
       const rest =
         drain === undefined || stay <= 0
           ? ""
-          : ` ${drain} still answers for ${stay} of its addresses. 'kubectl herald simulate drain ${drain}' shows where they go when it stops.`;
+          : ` ${drain} still announces ${stay} of its addresses. 'kubectl herald simulate drain ${drain}' shows where they go when it stops.`;
       print(this, output, { data: { plan, moved }, text: () => `${message}${rest}\n` });
     };
     if (plan.length === 0) {
       return finish(
         [],
         drain === undefined
-          ? "The addresses are spread evenly. Nothing moves."
+          ? "The addresses are already balanced. Nothing to move."
           : `${drain} has no address that can move.`,
       );
     }
@@ -64,7 +64,7 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
         to,
       ]),
     );
-    const cost = `${countOf(plan.length, "move")}, one after the other. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.`;
+    const cost = `${countOf(plan.length, "move")}, one at a time. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.`;
     if (dryRun) return finish([], `${table}${cost}`);
     if (!yes && !(await isConfirmed(this, `${table}${cost}`))) {
       return finish([], "Nothing was changed.");
@@ -84,8 +84,8 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
       else unable.add(move.to);
       this.process.stderr.write(
         isMoved
-          ? `${move.to} answers for ${listOf(move.addresses)} now.\n`
-          : `${move.to} didn't take ${listOf(move.addresses)}, so ${move.from} still answers.\n`,
+          ? `Moved ${listOf(move.addresses)} from ${move.from} to ${move.to}.\n`
+          : `${move.to} didn't take over ${listOf(move.addresses)}, so ${move.from} is still the leader.\n`,
       );
     }
     if (unable.size > 0) this.process.exitCode = PROBLEMS_FOUND;
@@ -113,7 +113,7 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
         kind: "boolean",
         default: false,
         withNegated: false,
-        brief: "Don't ask before the moves",
+        brief: "Skip the confirmation prompt",
       },
     },
     aliases: { ...clusterAliases, y: "yes" },
@@ -121,6 +121,6 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
   docs: {
     brief: "Spread the addresses evenly over the nodes",
     fullDescription:
-      "Moves addresses from nodes that have many to nodes that have few, one after the other, and as few as possible.\nServices for which you chose a node stay there.\nExit codes: 0 if all moves worked, 1 if not, 2 if the cluster can't be read.",
+      "Moves addresses from nodes that have many to nodes that have few.\nIt moves as few as possible, one at a time.\nServices with a preferred node stay where they are.\nExit codes: 0 if all moves worked, 1 if not, 2 if the cluster can't be read.",
   },
 });

@@ -112,7 +112,7 @@ export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
         kind: "boolean",
         default: false,
         withNegated: false,
-        brief: "Continue, and print Services that change",
+        brief: "Keep watching, and print Services as they change",
       },
     },
     aliases: { o: "output", n: "namespace", A: "allNamespaces", w: "watch" },

@@ -19,7 +19,7 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
     const { client } = this.connect(connection);
     const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
     if (!snapshot.nodes.some(({ metadata }) => metadata.name === node)) {
-      throw new CliError(`There is no node ${node}. 'kubectl get nodes' lists all nodes.`);
+      throw new CliError(`There is no node ${node}. To list nodes, run 'kubectl get nodes'.`);
     }
     show(this, output, simulateDrain(snapshot, node));
   },
@@ -65,7 +65,7 @@ const change = buildCommand<ChangeFlags, [], CliContext>({
   },
   docs: {
     brief: "Show which addresses move when you apply a file",
-    fullDescription: `Shows which addresses move when you apply a file with resources of Herald. Changes nothing.\n${EXIT_CODES}`,
+    fullDescription: `Shows which addresses move when you apply a file with Herald resources. Changes nothing.\n${EXIT_CODES}`,
   },
 });
 

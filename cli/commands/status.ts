@@ -74,7 +74,7 @@ export function describeReport({
   const reachable = services.filter(({ state }) => state === "reachable").length;
   const others = (
     [
-      ["announced", "announced without proof"],
+      ["announced", "announced but unverified"],
       ["starting", "starting"],
     ] as const
   ).map(
@@ -97,7 +97,7 @@ export function describeReport({
       ]),
     ),
     tableOf(
-      ["NODE", "SPEAKER", "LEADS", "BGP", "NOTE"],
+      ["NODE", "SPEAKER", "LAYER2", "BGP", "NOTE"],
       nodes.map(({ name, speaker, leads, bgpServices, obstacle = "" }) => [
         name,
         speaker,

@@ -33,7 +33,7 @@ describe("kubectl herald test", () => {
     );
     expect([code, err]).toEqual([0, ""]);
     expect(out).toMatch(
-      /^1 of 1 Service is reachable\.\n\nSERVICE .*\ndefault\/web +10\.0\.0\.1 +reachable +node1 answers .* node2 connected to port 80\.\n$/s,
+      /^1 of 1 Service is reachable\.\n\nSERVICE .*\ndefault\/web +10\.0\.0\.1 +reachable +node1 announces .* node2 connected to port 80\.\n$/s,
     );
   });
 

@@ -67,7 +67,7 @@ export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext
   docs: {
     brief: "Connect to Services as a client would",
     fullDescription:
-      "Connects to a Service as a client would, or to all Services. The connection comes from a node that doesn't answer for the Service.\nYou need the right to patch servicel2statuses/status in Herald's namespace.\nExit codes: 0 if the connections worked, 1 if one failed, 2 if there is no proof. Without a name, Services that can't be tested don't count.",
+      "Connects to a Service as a client would, or to all Services. The connection comes from a node other than the leader.\nRequires RBAC permission to patch servicel2statuses/status in Herald's namespace.\nExit codes: 0 if the connections worked, 1 if one failed, 2 if the result is inconclusive. Without a name, Services that can't be tested don't count.",
   },
 });
 
@@ -163,7 +163,7 @@ function describeTest({ services, problems }: TestReport): string {
   const reachable = services.filter(({ proof }) => proof === "connected").length;
   const isUnproven = services.some(({ proof = "connected" }) => proof !== "connected");
   return [
-    `${reachable} of ${countOf(services.length, "Service")} ${services.length === 1 ? "is" : "are"} reachable.${isUnproven ? " Where the state is 'announced', the result says why there is no proof." : ""}\n`,
+    `${reachable} of ${countOf(services.length, "Service")} ${services.length === 1 ? "is" : "are"} reachable.${isUnproven ? " Where the state is 'announced', the result says why the test is inconclusive." : ""}\n`,
     ...problems.map(describeProblem),
     ...(services.length === 0
       ? []

@@ -43,7 +43,7 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
       );
     });
     stdout.write(
-      `Open this address in a browser on this machine:\n\n  ${url}\n\nIt works until you press Ctrl+C. Don't share it: everyone on this machine who has it can read the page.\n`,
+      `Open this address in a browser on this machine:\n\n  ${url}\n\nIt works until you press Ctrl+C. Don't share it: any user of this machine who has it can read the page.\n`,
     );
   },
   parameters: {
@@ -63,7 +63,7 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   docs: {
     brief: "Show the cluster live in your browser",
     fullDescription:
-      "Shows the cluster live in your browser: problems, moves of addresses, pools, nodes, and BGP sessions.\nThe page is served on this machine only, and reads the cluster with your own credentials.",
+      "Shows the cluster live in your browser: problems, failover history, pools, nodes, and BGP sessions.\nThe page is served on this machine only, and reads the cluster with your own credentials.",
   },
 });
 

@@ -13,7 +13,7 @@ describe("kubectl herald who-has", () => {
       "exec --namespace metallb-system speaker-node2 --container speaker -- node /opt/herald/who-has.mjs 10.0.0.1",
     );
     expect(out).toBe(
-      "node1 answers for 10.0.0.1, as it should.\n\nMAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nnode2 asked the local network for a second.\n",
+      "node1 answers for 10.0.0.1, as it should.\n\nMAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nProbed from node2 for 1 second.\n",
     );
     expect(code).toBe(0);
   });
@@ -23,9 +23,7 @@ describe("kubectl herald who-has", () => {
       '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"},{"address":"10.0.0.1","mac":"02:00:00:00:00:99"}]';
     expect(await herald("who-has 10.0.0.1", {}, { kubectl })).toMatchObject({
       code: 1,
-      out: expect.stringMatching(
-        /^1 host outside the cluster answers .*\nFind the machine with this MAC address/,
-      ),
+      out: expect.stringMatching(/^1 host outside the cluster answers .*\nLook up the MAC address/),
     });
   });
 
@@ -37,7 +35,7 @@ describe("kubectl herald who-has", () => {
     expect(await herald("who-has 10.0.0.1")).toMatchObject({
       code: 2,
       err: expect.stringContaining(
-        "The speaker on node2 couldn't ask the local network: kubectl isn't installed",
+        "The speaker on node2 couldn't send the probe: kubectl isn't installed",
       ),
     });
     expect(await herald("who-has 10.0.0.1", { pods: [] })).toMatchObject({

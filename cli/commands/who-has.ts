@@ -29,7 +29,7 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     const probe = planProbe(view, address);
     if (probe === undefined) {
       throw new CliError(
-        "No speaker is ready, so none can ask the local network. Run 'kubectl herald status' for the reason.",
+        "No speaker is ready, so Herald can't send a probe. Run 'kubectl herald status' to find the cause.",
       );
     }
     const { prober, nodes } = probe;
@@ -46,7 +46,7 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
       ...nodes.keys(),
     ]).catch((error: unknown) => {
       throw new CliError(
-        `The speaker on ${prober.node} couldn't ask the local network: ${error instanceof Error ? error.message : String(error)}\nCheck that you have the right to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
+        `The speaker on ${prober.node} couldn't send the probe: ${error instanceof Error ? error.message : String(error)}\nCheck that you have RBAC permission to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
       );
     });
     // The program prints a list of this type.
@@ -65,9 +65,9 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     },
   },
   docs: {
-    brief: "Ask the local network which host answers for an address",
+    brief: "Find out which hosts answer ARP or NDP for an address",
     fullDescription:
-      "Asks the local network which host answers for an address, and compares it with the node that should.\nThe question comes from a speaker, so you need the right to run 'kubectl exec' in Herald's namespace.\nExit codes: 0 if only the right node answers, 1 if not, 2 if the plugin couldn't ask.",
+      "Sends an ARP or NDP probe from a speaker, and checks that only the leader answers.\nRequires RBAC permission to run 'kubectl exec' in Herald's namespace.\nExit codes: 0 if only the right node answers, 1 if not, 2 if the probe couldn't be sent.",
   },
 });
 
@@ -78,7 +78,7 @@ function checkAddress(text: string): void {
   } catch (error) {
     if (error instanceof AddressError) {
       throw new CliError(
-        `"${text}" isn't an IP address. 'kubectl get services' lists the addresses of your Services.`,
+        `"${text}" isn't an IP address. To list the addresses of your Services, run 'kubectl get services'.`,
       );
     }
     throw error;
@@ -91,6 +91,6 @@ function describe({ answers, message, nextStep, askedFrom }: AddressReport): str
     `${message}\n`,
     ...(nextStep === "" ? [] : [`${nextStep}\n`]),
     ...(rows.length === 0 ? [] : [`\n${tableOf(["MAC ADDRESS", "HOST"], rows)}`]),
-    `\n${askedFrom} asked the local network for a second.\n`,
+    `\nProbed from ${askedFrom} for 1 second.\n`,
   ].join("");
 }

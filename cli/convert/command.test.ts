@@ -128,7 +128,7 @@ describe("kubectl herald convert", () => {
       {
         kind: "converted",
         warnings: [
-          "peers[0].peer-port: the API server takes no BGPPeer with a port over 16384, and this is 16385",
+          "peers[0].peer-port: the API server rejects a BGPPeer with a port above 16384, and this is 16385",
         ],
       },
     ]);
@@ -136,7 +136,7 @@ describe("kubectl herald convert", () => {
 
   it.each([
     ["", "the input is empty"],
-    ["~", "there is no configuration in it"],
+    ["~", "the file contains no configuration"],
     [
       "peers: [{my-asn: 1, peer-asn: 2, peer-address: 10.0.0.1, hold-time: 2.9s}]",
       'BGPPeer "peer1": spec.holdTime: invalid hold time of 2 s',
@@ -166,7 +166,10 @@ describe("kubectl herald convert", () => {
       "address-pools: [{name: a, protocol: bgp, addresses: [10.0.0.0/24], bgp-advertisements: [{communities: [none]}]}]",
       'unknown community "none"',
     ],
-    ["address-pools: [{name: '123', addresses: [10.0.0.0/24]}]", "no name that Kubernetes takes"],
+    [
+      "address-pools: [{name: '123', addresses: [10.0.0.0/24]}]",
+      "can't be converted to a valid Kubernetes name",
+    ],
     ["bgp-communities: {a: 7}", "bgp-communities.a: must be a string"],
     ["{", "expected"],
   ])("%s is refused: %s", (data, message) => {

@@ -26,7 +26,7 @@ const flags = defineFlags({
   namespace: {
     kind: "string",
     default: "",
-    help: "Namespace of the resources. By default the namespace of the ConfigMap, or metallb-system",
+    help: "Namespace of the resources. Defaults to that of the ConfigMap, or metallb-system",
   },
 });
 

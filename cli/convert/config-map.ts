@@ -98,7 +98,7 @@ class Converter {
 
   convert(value: unknown): Conversion {
     if (value === undefined || value === null) {
-      return { kind: "refused", errors: ["there is no configuration in it"] };
+      return { kind: "refused", errors: ["the file contains no configuration"] };
     }
     const root: Field = { value, path: "", errors: this.#errors };
     const object = readObject(root) ?? {};
@@ -115,7 +115,7 @@ class Converter {
     for (const profile of readList(top("bfd-profiles"))) this.#bfdProfile(profile);
     this.#community(top("bgp-communities"));
     if (Object.hasOwn(object, "peer-autodiscovery")) {
-      this.#warnings.push("peer-autodiscovery has no counterpart: it is left out");
+      this.#warnings.push("peer-autodiscovery has no equivalent, so it's ignored");
     }
     const errors = [
       ...this.#errors.list.map(({ path, message }) => `${path}: ${message}`),
@@ -171,7 +171,7 @@ class Converter {
     const peerPort = readInteger(of("peer-port")) || undefined;
     if (peerPort !== undefined && peerPort > MAX_PEER_PORT) {
       this.#warnings.push(
-        `${of("peer-port").path}: the API server takes no BGPPeer with a port over ${MAX_PEER_PORT}, and this is ${peerPort}`,
+        `${of("peer-port").path}: the API server rejects a BGPPeer with a port above ${MAX_PEER_PORT}, and this is ${peerPort}`,
       );
     }
     this.#add(
@@ -250,7 +250,7 @@ class Converter {
     if (protocol !== "bgp") {
       if (advertisements.length > 0) {
         this.#warnings.push(
-          `pool ${JSON.stringify(given)}: its bgp-advertisements are left out, since its protocol is not bgp`,
+          `pool ${JSON.stringify(given)}: its bgp-advertisements are ignored, because its protocol isn't bgp`,
         );
       }
       return;
@@ -383,7 +383,7 @@ class Converter {
     const warning = `the name ${JSON.stringify(name)} becomes ${JSON.stringify(safe)}`;
     if (safe !== name && !this.#warnings.includes(warning)) this.#warnings.push(warning);
     if (!/^[a-z0-9.-]+$/.test(safe)) {
-      this.#errors.add(name, "no name that Kubernetes takes can be made of it");
+      this.#errors.add(name, "can't be converted to a valid Kubernetes name: rename it");
     }
     return safe;
   }

@@ -120,7 +120,7 @@ describe("the condition metallb.io/Announced", () => {
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toBe(
-      "True Reachable: node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.",
+      "True Reachable: node1 announces 10.0.0.1 over layer 2. node2 connected to port 80.",
     );
     await scene.pass(10 * TRANSIENT_MS);
     expect(scene.patches).toBe(1);
@@ -148,7 +148,7 @@ describe("the condition metallb.io/Announced", () => {
     await scene.pass(10_000);
     client.put(serviceL2Statuses, l2Status("web", "node2", "LeaderDead"));
     await scene.pass(2 * SETTLE_MS);
-    expect(scene.condition).toMatch(/^True Reachable: node2 answers/);
+    expect(scene.condition).toMatch(/^True Reachable: node2 announces/);
     expect(scene.patches).toBe(2);
   });
 
@@ -189,7 +189,7 @@ describe("the condition metallb.io/Announced", () => {
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^False ConnectionRefused: /);
     expect(scene.events).toEqual([
-      expect.stringMatching(/^Warning NotReachable: node1 answers for 10\.0\.0\.1, but /),
+      expect.stringMatching(/^Warning NotReachable: node1 announces 10\.0\.0\.1, but /),
     ]);
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(2 * SETTLE_MS);

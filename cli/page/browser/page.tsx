@@ -43,7 +43,7 @@ function Report({
   const { cluster, problems, services, pools, nodes, sessions, isConnected } = report;
   const lost = isConnected
     ? ""
-    : "The API server doesn't answer, or you don't have the right to watch all objects. This page may be out of date.";
+    : "The API server isn't responding, or you lack the RBAC permission to watch all objects. This page may be out of date.";
   const ofCluster = problems.filter(({ subject }) => subject.kind !== "Service");
   const rows = services.map((service) => ({
     service,
@@ -85,7 +85,7 @@ function Report({
         )}
       </header>
       {ofCluster.length > 0 && (
-        <Section title="Problems of the cluster">
+        <Section title="Cluster problems">
           <Long
             items={ofCluster}
             shown={5}
@@ -110,7 +110,7 @@ function Report({
           <Sessions sessions={sessions} />
         </Section>
       )}
-      <Section title="Moves of addresses">
+      <Section title="Failover history">
         <Moves entries={timelineOf(services)} />
       </Section>
     </>
@@ -433,7 +433,7 @@ const SPEAKER = { ready: "Ready", notReady: "Not ready", missing: "None" } as co
 
 function Nodes({ nodes }: { readonly nodes: readonly NodeReport[] }): JSX.Element {
   return (
-    <Table head={["Node", "Speaker", "Leads", "BGP", "Note"]}>
+    <Table head={["Node", "Speaker", "Layer 2", "BGP", "Note"]}>
       {nodes.map(({ name, speaker, leads, bgpServices, obstacle }) => (
         <tr key={name}>
           <th scope="row">{name}</th>
@@ -496,9 +496,7 @@ async function follow(
       }
       onTrouble(response.ok || response.status === 304 ? "" : await response.text());
     } catch {
-      onTrouble(
-        "The command 'kubectl herald ui' doesn't answer. Start it again, and open its new address.",
-      );
+      onTrouble("'kubectl herald ui' isn't responding. Start it again, and open its new address.");
     }
     await new Promise((resolve) => setTimeout(resolve, INTERVAL_MS));
   }

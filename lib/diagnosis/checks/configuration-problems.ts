@@ -3,7 +3,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts";
 import { fieldsOf, textOf } from "../cluster/speaker-statuses.ts";
 import type { Problem } from "../problem.ts";
 
-const EFFECT = "Herald uses the rest of the configuration.";
+const EFFECT = "The other resources aren't affected.";
 
 export function configurationProblems({
   errors,
@@ -32,7 +32,7 @@ export function configurationProblems({
         subject: { kind: "ConfigurationState", namespace, name },
         reason: "ConfigurationError",
         message: `${textOf(errorSummary)}. ${EFFECT}`,
-        nextStep: "Correct the resource in this message.",
+        nextStep: "Correct the resource that this message names.",
         command: `kubectl describe configurationstate ${name} --namespace ${namespace}`,
       },
     ];

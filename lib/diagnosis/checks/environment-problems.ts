@@ -45,7 +45,7 @@ const WITHOUT_STRICT_ARP: Problem = {
   subject: { kind: "ConfigMap", namespace: "kube-system", name: "kube-proxy" },
   reason: "KubeProxyWithoutStrictArp",
   message:
-    "kube-proxy runs in IPVS mode without strict ARP. All nodes answer for the address of each Service, and not only its leader.",
+    "kube-proxy runs in IPVS mode without strict ARP. Every node answers ARP requests for every Service address, instead of only the leader.",
   nextStep: "Turn on strict ARP. This command also restarts kube-proxy.",
   command: `kubectl get configmap ${PROXY} --output yaml | sed 's/strictARP: false/strictARP: true/' | kubectl replace --filename - && kubectl rollout restart daemonset ${PROXY}`,
 };
@@ -56,7 +56,7 @@ function metalLbRuns({ name, namespace = "" }: NonNullable<Environment["metalLb"
     subject: { kind: "Pod", namespace, name },
     reason: "MetalLBRuns",
     message:
-      "MetalLB's controller is still running. Two controllers take each other's addresses back, so Herald's controller waits when it starts.",
+      "MetalLB's controller is still running. Two controllers would overwrite each other's assignments, so Herald's controller waits at startup.",
     nextStep:
       "Stop MetalLB's controller. Don't run 'helm uninstall metallb' and don't delete MetalLB's manifests, because both also delete your address pools.",
     // A pod's name is that of its Deployment and two more words.

@@ -27,8 +27,8 @@ export function nextHopProblems(view: ClusterView): Problem[] {
         severity: "error",
         subject,
         reason: "NodeAddressIsNextHop",
-        message: `The next hop ${address} is the address of ${owners.get(address)}. If this node fails, another one takes the address, and the node can't return.`,
-        nextStep: "Remove the address from the route of your router, and then from the nextHops.",
+        message: `The next hop ${address} is the address of ${owners.get(address)}. If this node fails, another one takes over the address, and the node can't rejoin the network.`,
+        nextStep: "Remove the address from the route on your router, and then from nextHops.",
         command: `kubectl edit l2advertisement ${name} --namespace ${namespace}`,
       }));
     const broken = hops
@@ -41,7 +41,7 @@ export function nextHopProblems(view: ClusterView): Problem[] {
         severity: "error",
         subject,
         reason: "NextHopFails",
-        message: `No node answers for ${listOf(broken)}, or another machine does. So connections fail that a router sends there.`,
+        message: `No node answers for ${listOf(broken)}, or another machine does. Connections that your router sends there fail.`,
         nextStep: "Find out which machine answers, and give it another address.",
         command: `kubectl herald who-has ${broken[0]}`,
       });
@@ -52,9 +52,9 @@ export function nextHopProblems(view: ClusterView): Problem[] {
         subject,
         reason: "PacketsCircle",
         message:
-          "Packets to addresses that no Service has can circle between your router and the nodes. A few senders can fill your network with them.",
+          "There is a routing loop: packets to unassigned addresses bounce between your router and the nodes. A few senders can saturate your network this way.",
         nextStep:
-          "Add the rule that the guide about next hops describes to your router. This command prints it for Linux.",
+          "Add a rule against routing loops to your router, as the guide on next hops describes. This command prints the rule for Linux.",
         command: "kubectl herald next-hops",
       });
     }
@@ -66,7 +66,7 @@ export function nextHopProblems(view: ClusterView): Problem[] {
         reason: "IdleNode",
         message: `${listOf(idle)} ${idle.length === 1 ? "has" : "have"} no next hop, so routers send no traffic there.`,
         nextStep:
-          "This command spreads the next hops again. It asks first, because each move breaks connections. Exclude nodes of other networks with the nodeSelectors.",
+          "This command rebalances the next hops. It asks for confirmation, because each move breaks connections. To exclude nodes on other subnets, use nodeSelectors.",
         command: "kubectl herald rebalance",
       });
     }

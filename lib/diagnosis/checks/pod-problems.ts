@@ -68,22 +68,21 @@ function explain(
       return {
         ...problem,
         message: `The image ${cause} isn't on ${listOf(nodes)}, and can't be pulled. Herald's pods can't start there.`,
-        nextStep: `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, or correct its name in the values of the chart. This command shows the answer of the registry.`,
+        nextStep: `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, or correct its name in the Helm values. This command shows the error from the registry.`,
         command: describe,
       };
     case "NotScheduled":
       return {
         ...problem,
-        message: `Kubernetes finds no node for ${listOf(same.map(({ pod }) => pod.metadata.name))}: ${cause}`,
-        nextStep:
-          "Correct what the message names, such as a port that another program uses, or a taint.",
+        message: `Kubernetes can't schedule ${listOf(same.map(({ pod }) => pod.metadata.name))}: ${cause}`,
+        nextStep: "Fix the cause in this message, such as a host port that is in use, or a taint.",
         command: describe,
       };
     case "Crashing":
       return {
         ...problem,
-        message: `The ${cause} ends again and again on ${listOf(nodes)}.`,
-        nextStep: "The last lines of its log say why.",
+        message: `The ${cause} is crash looping on ${listOf(nodes)}.`,
+        nextStep: "Check the end of its log for the cause.",
         command: `kubectl logs ${name} --namespace ${namespace} --previous --tail 20`,
       };
   }

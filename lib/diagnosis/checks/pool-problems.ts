@@ -86,7 +86,7 @@ function withoutPools(namespace: string): Problem {
     reason: "NoPools",
     message: `There is no IPAddressPool in the namespace ${namespace}, so Services get no address.`,
     nextStep:
-      "Create one there, with unused addresses from the network of your nodes, and an L2Advertisement. The quick start in Herald's README has an example.",
+      "Create an IPAddressPool with unused addresses from the subnet of your nodes, and an L2Advertisement. The quick start in Herald's README has an example.",
   };
 }
 

@@ -36,8 +36,8 @@ export function programProblems(view: ClusterView, nodes: readonly NodeReport[])
             (names, isOne) => ({
               severity: "error",
               reason: "NoSpeaker",
-              message: `${names} ${isOne ? "has" : "have"} no speaker that is ready, so ${isOne ? "it" : "they"} can't take an address.`,
-              nextStep: "Check the pods of the speakers.",
+              message: `${names} ${isOne ? "has" : "have"} no ready speaker, so ${isOne ? "it" : "they"} can't announce addresses.`,
+              nextStep: "Check the speaker pods.",
               command: list("speaker"),
             }),
           ),
@@ -46,9 +46,9 @@ export function programProblems(view: ClusterView, nodes: readonly NodeReport[])
             (names, isOne) => ({
               severity: "warning",
               reason: "NoSpeaker",
-              message: `${names} ${isOne ? "has" : "have"} no speaker, so ${isOne ? "it" : "they"} can't take an address.`,
+              message: `${names} ${isOne ? "has" : "have"} no speaker, so ${isOne ? "it" : "they"} can't announce addresses.`,
               nextStep:
-                "If you left out the speakers there, nothing is wrong. Otherwise, check the nodeSelector and the tolerations of their DaemonSet.",
+                "If that isn't intended, check the nodeSelector and the tolerations of the speaker DaemonSet.",
               command: list("speaker"),
             }),
           ),
@@ -91,7 +91,7 @@ function withoutController(namespace: string, command: string): Problem {
     reason: "NoController",
     message:
       "No controller is ready, so new Services get no address. Existing addresses keep working.",
-    nextStep: "Check the pods of the controller.",
+    nextStep: "Check the controller pods.",
     command,
   };
 }
@@ -115,7 +115,7 @@ function forbidden(namespace: string): Problem {
     severity: "error",
     subject: { kind: "Namespace", name: namespace },
     reason: "SpeakersForbidden",
-    message: `Pod Security forbids the speakers in the namespace ${namespace}, because they use the network of their node.`,
+    message: `Pod Security admission rejects the speaker pods in the namespace ${namespace}, because they use the host network.`,
     nextStep: "Allow them with this command. They start within a few minutes.",
     command: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite`,
   };

@@ -42,7 +42,7 @@ describe("a planned move", () => {
   });
 
   it("is done if the node has the address", () => {
-    expect(plan("node1")).toEqual({ kind: "done", message: "node1 answers for 10.0.0.1 already." });
+    expect(plan("node1")).toEqual({ kind: "done", message: "node1 already announces 10.0.0.1." });
   });
 
   const local = { externalTrafficPolicy: "Local" } as const;
@@ -54,7 +54,7 @@ describe("a planned move", () => {
         l2Advertisements: [resource("layer2", { nodeSelectors: [{ matchLabels: { rack: "a" } }] })],
         nodes: [node("node1", { rack: "a" }), node("node2")],
       },
-      /^node2 can't answer for 10.0.0.1: no advertisement of this Service selects node2\.$/,
+      /^node2 can't announce 10.0.0.1: no advertisement of this Service selects node2\.$/,
     ],
     [
       "no pod of the Service runs there",
@@ -62,7 +62,7 @@ describe("a planned move", () => {
         services: [service("web", "10.0.0.1", local)],
         endpointSlices: [endpoints("web", "node1")],
       },
-      /^node2 can't answer for 10.0.0.1: node2 has no ready pod/,
+      /^node2 can't announce 10.0.0.1: node2 has no ready pod/,
     ],
     [
       "another Service with the address has no pod there",
@@ -70,12 +70,12 @@ describe("a planned move", () => {
         services: [service("web", "10.0.0.1"), service("mail", "10.0.0.1", local)],
         endpointSlices: [endpoints("web", "node1"), endpoints("mail", "node1")],
       },
-      /^node2 can't answer for 10.0.0.1: node2 has no ready pod/,
+      /^node2 can't announce 10.0.0.1: node2 has no ready pod/,
     ],
     [
       "no speaker runs there",
       { pods: [pod("speaker", "node1")] },
-      /^node2 can't answer for 10.0.0.1: no speaker is ready there\.$/,
+      /^node2 can't announce 10.0.0.1: no speaker is ready there\.$/,
     ],
     [
       "the Service isn't reachable",
@@ -85,7 +85,7 @@ describe("a planned move", () => {
     [
       "the address is announced over BGP",
       { l2Statuses: [], bgpStatuses: [bgpStatus("web", "node1", "router")] },
-      /over BGP\. No single node answers/,
+      /over BGP\. It has no layer 2 leader/,
     ],
     [
       "the Service has no address",

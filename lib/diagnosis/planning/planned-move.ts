@@ -29,7 +29,7 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   const entry = services.get(key);
   if (entry === undefined) return refused(explainUnmanagedService(key, view));
   if (node === undefined) {
-    return refused(`There is no node ${to}. 'kubectl get nodes' lists all nodes.`);
+    return refused(`There is no node ${to}. To list nodes, run 'kubectl get nodes'.`);
   }
   const row = table.row(table.addressesOf(key)[0] ?? "");
   if (entry.leader === undefined || row === undefined) {
@@ -39,7 +39,7 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   if (from === to) {
     return {
       kind: "done",
-      message: `${to} answers for ${listOf(table.addressesOf(key))} already.`,
+      message: `${to} already announces ${listOf(table.addressesOf(key))}.`,
     };
   }
 
@@ -51,11 +51,11 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
   if (!row.candidates.some((candidate) => candidate.node === to)) {
     return refused(
-      `${to} can't answer for ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,
+      `${to} can't announce ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,
     );
   }
   if (!cluster.parts.speakers.ready.has(to)) {
-    return refused(`${to} can't answer for ${listOf(addresses)}: no speaker is ready there.`);
+    return refused(`${to} can't announce ${listOf(addresses)}: no speaker is ready there.`);
   }
   return { kind: "possible", from, services: together, addresses };
 }
@@ -68,7 +68,7 @@ function whyNothingMoves(entry: ServiceEntry, { cluster }: ClusterView): string 
   );
   if (state === undefined) return `${entry.info.key} has no address yet.`;
   return state.kind !== "unreachable"
-    ? `${state.message} No single node answers on the local network, so there is nothing to move.`
+    ? `${state.message} It has no layer 2 leader, so there is nothing to move.`
     : `${state.message} ${state.nextStep}`;
 }
 

@@ -20,7 +20,7 @@ interface Movable extends Pick<BalancingMove, "services" | "addresses"> {
 }
 
 /**
- * The moves in their order. The addresses of Services for which you chose a node stay there.
+ * The moves in their order. The addresses of Services with a preferred node stay where they are.
  *
  * @param drained a node that should give all its addresses away. Then nothing else moves
  */

@@ -86,7 +86,7 @@ function applied(
     }
   }
   if (Object.keys(lists).length + errors.length === 0) {
-    errors.push("None of the resources configures Herald.");
+    errors.push("None of the resources is part of Herald's configuration.");
   }
   return { snapshot: { ...snapshot, ...lists }, errors };
 }
@@ -113,7 +113,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
       : {
           ...subject,
           message:
-            "No pool contains the address any more. Herald assigns another one, and clients must use that.",
+            "The address is no longer in a pool. Herald assigns a new one, and clients must switch to it.",
         };
   }
   const row = rowOf(after, key);
@@ -123,7 +123,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
     if (to === undefined) {
       return {
         ...subject,
-        message: `${from} may not announce the address any more, and no other node can.`,
+        message: `${from} is no longer eligible, and no other node can announce the address.`,
       };
     }
     return {
@@ -131,7 +131,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
       to,
       message: row.candidates.some(({ node }) => node === from)
         ? `${to} is preferred now, so ${from} hands the address over.`
-        : `${from} may not announce the address any more, so it hands the address over to ${to}.`,
+        : `${from} is no longer eligible, so it hands the address over to ${to}.`,
     };
   }
   const wasReachable = from !== undefined || isAnnounced(entry, before);
@@ -139,10 +139,10 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
     if (wasReachable) {
       return from === undefined
         ? undefined
-        : { ...subject, message: "It's announced only over BGP from now on." };
+        : { ...subject, message: "The address is announced only over BGP from now on." };
     }
     const to = row === undefined ? undefined : succession.next(row, "");
-    return to === undefined ? undefined : { ...subject, to, message: `${to} starts to answer.` };
+    return to === undefined ? undefined : { ...subject, to, message: `${to} becomes the leader.` };
   }
   const silence = reachabilityOf({ ...entry, leader: undefined, routes: [] }, after.cluster);
   return wasReachable && silence?.kind === "unreachable"
@@ -164,7 +164,7 @@ function moveOfNextHop({ address, node: from }: NextHop, change: Change): Move |
     return {
       ...move,
       message:
-        "No node answers for this next hop any more. Remove it from the route of your router first.",
+        "No node announces this next hop anymore. Remove it from the route on your router first.",
     };
   }
   return { ...move, to, message: `${from} hands the next hop over to ${to}.` };

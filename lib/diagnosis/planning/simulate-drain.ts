@@ -66,11 +66,11 @@ function messageFor({
   readonly hasRow: boolean;
 }): string {
   if (!hasRow) {
-    return `All its ready pods are on ${node}. After the drain, no node answers until a new pod is ready on another node.`;
+    return `All its ready pods are on ${node}. After the drain, the address is unreachable until a new pod is ready on another node.`;
   }
   const when = leaves ? `its pods leave ${node}` : `${node} stops`;
   return to === undefined
-    ? `No other node can answer, so the address is unreachable as soon as ${when}.`
+    ? `No other node can take over, so the address is unreachable as soon as ${when}.`
     : `${to} takes over when ${when}.`;
 }
 

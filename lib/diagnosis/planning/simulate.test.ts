@@ -55,7 +55,7 @@ describe("a drain", () => {
     ];
     const nodes = [node("node1", { edge: "yes" }), node("node2")];
     expect(textOf(simulateDrain(snapshotWith({ l2Advertisements, nodes }), "node1"))).toEqual([
-      "web: node1 -> no node: No other node can answer, so the address is unreachable as soon as node1 stops.",
+      "web: node1 -> no node: No other node can take over, so the address is unreachable as soon as node1 stops.",
     ]);
   });
 
@@ -152,7 +152,7 @@ describe("a changed configuration", () => {
       ),
     ).toEqual([
       expect.stringMatching(
-        /^web: node1 -> (node[23]): node1 may not announce the address any more, so it hands the address over to \1\.$/,
+        /^web: node1 -> (node[23]): node1 is no longer eligible, so it hands the address over to \1\.$/,
       ),
     ]);
   });
@@ -201,7 +201,7 @@ describe("a changed configuration", () => {
           kind("IPAddressPool", resource("pool", { addresses: ["10.7.0.0/24"] })),
         ]),
       ),
-    ).toEqual([expect.stringContaining("No pool contains the address any more")]);
+    ).toEqual([expect.stringContaining("The address is no longer in a pool")]);
     expect(
       textOf(
         simulateChange(snapshotWith(), [
@@ -214,7 +214,7 @@ describe("a changed configuration", () => {
   it("says which Service becomes reachable", () => {
     const snapshot = snapshotWith({ l2Advertisements: [], l2Statuses: [] });
     expect(textOf(simulateChange(snapshot, [layer2({ ipAddressPools: ["pool"] })]))).toEqual([
-      expect.stringMatching(/^web: no node -> (node[123]): \1 starts to answer\.$/),
+      expect.stringMatching(/^web: no node -> (node[123]): \1 becomes the leader\.$/),
     ]);
   });
 
@@ -240,7 +240,7 @@ describe("a changed configuration", () => {
       ),
     ]);
     expect(textOf(simulateChange(snapshot, [routed({ nextHops: ["192.0.2.1"] })]))).toEqual([
-      expect.stringMatching(/^192\.0\.2\.2: .* Remove it from the route of your router first\.$/),
+      expect.stringMatching(/^192\.0\.2\.2: .* Remove it from the route on your router first\.$/),
     ]);
   });
 
@@ -253,7 +253,7 @@ describe("a changed configuration", () => {
       ),
     ).toEqual([expect.stringMatching(/^IPAddressPool second: spec.addresses/)]);
     expect(textOf(simulateChange(snapshotWith(), [kind("Service", resource("x", {}))]))).toEqual([
-      "None of the resources configures Herald.",
+      "None of the resources is part of Herald's configuration.",
     ]);
     // Another resource had an error before.
     const bgpPeers = [resource("router", {})];

@@ -17,7 +17,7 @@ export function explainInterfaces(
     ?.findLast(({ reason }) => reason === "announceFailed" || reason === "nodeAssigned");
   const pool = poolOfService(info, cluster);
   if (latest?.reason !== "announceFailed" || pool === undefined) return undefined;
-  const where = latest.source?.host ?? "The node that should answer";
+  const where = latest.source?.host ?? "The leader";
   const limited = advertisementsFor(info, pool, cluster.parts.config.l2Advertisements).filter(
     ({ interfaces }) => interfaces.length > 0,
   );
@@ -31,8 +31,8 @@ export function explainInterfaces(
   }
   return {
     reason: "NoUsableInterface",
-    message: `${where} should answer for the address, but it has none of the interfaces in the L2Advertisement: ${listOf(limited.flatMap(({ interfaces }) => interfaces))}.`,
-    nextStep: "Correct the interfaces, or remove them to use all.",
+    message: `${where} should announce the address, but it has none of the interfaces in the L2Advertisement: ${listOf(limited.flatMap(({ interfaces }) => interfaces))}.`,
+    nextStep: "Correct the interfaces, or remove the field to use all of them.",
     command: `kubectl edit l2advertisement ${first.name} --namespace ${namespace}`,
   };
 }

@@ -151,9 +151,9 @@ export function explainNextHops(
   if (unserved.length > 0) {
     return {
       reason: "NoNextHop",
-      message: `No node answers for ${unserved[0]?.family} next hops, so no router reaches ${listOf(unserved.map(formatIpAddress))}.`,
+      message: `No node announces an ${unserved[0]?.family} next hop, so routers can't reach ${listOf(unserved.map(formatIpAddress))}.`,
       nextStep:
-        "Check the nextHops and the nodeSelectors of the L2Advertisement, and the pods of the speakers.",
+        "Check the nextHops and the nodeSelectors of the L2Advertisement, and the speaker pods.",
       command: "kubectl herald next-hops",
     };
   }

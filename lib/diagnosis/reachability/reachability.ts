@@ -139,9 +139,7 @@ export function reachabilityOf(
   }
   const address = addressesOf(info);
   const parts = [
-    ...(leader === undefined
-      ? []
-      : [`${leader.node} answers for ${address} on the local network.`]),
+    ...(leader === undefined ? [] : [`${leader.node} announces ${address} over layer 2.`]),
     ...(routes.length === 0
       ? []
       : [
@@ -199,12 +197,12 @@ export function explainClass(
     ? `Another load balancer assigned ${addressesOf(info)}`
     : info.ingress.length === 0
       ? "The Service has no address"
-      : `No node announces ${addressesOf(info)} any more`;
+      : `No node announces ${addressesOf(info)} anymore`;
   return {
     reason: "OtherLoadBalancerClass",
     message: `${effect}. Herald ignores the Service, because it has ${describe(info.loadBalancerClass)}, and Herald handles Services with ${describe(own)}.`,
     nextStep: isForeign
-      ? "The tools of that load balancer say more."
+      ? "Use the tools of that load balancer to inspect it."
       : "If Herald should handle this Service, change its class. 'kubectl herald doctor' prints the command.",
   };
 }
@@ -253,7 +251,7 @@ function explainUnannounced(state: ServiceState, cluster: ClusterInfo): Reachabi
     return unreachable(
       "NoSpeaker",
       `Only ${listOf(able)} can announce ${address}, but no speaker is ready there.`,
-      "Check the pods of the speakers.",
+      "Check the speaker pods.",
       `kubectl get pods --namespace ${namespace} --selector app.kubernetes.io/component=speaker --output wide`,
     );
   }
@@ -261,7 +259,7 @@ function explainUnannounced(state: ServiceState, cluster: ClusterInfo): Reachabi
   const { service } = named(info);
   return unreachable(
     "NotAnnouncedYet",
-    `${listOf(running)} can answer for ${address}, but no speaker reports that it does.`,
+    `${listOf(running)} can announce ${address}, but no speaker reports that it does.`,
     "Wait a few seconds. If nothing changes, check the events of the Service.",
     `kubectl describe service ${service}`,
   );
@@ -298,7 +296,7 @@ function explainWithdrawal(
   if (reason === "sharedIPWithServiceSelector") {
     return unreachable(
       "SharedAddressWithSelectors",
-      `The Service has a sharing key, but the L2Advertisement of its pool has serviceSelectors. Services on one address need the same nodes.`,
+      `The Service has a sharing key, but the L2Advertisement of its pool has serviceSelectors. Services that share an address must be eligible on the same nodes.`,
       "Remove serviceSelectors from the L2Advertisement, or the annotation metallb.io/allow-shared-ip from the Service.",
     );
   }
@@ -306,7 +304,7 @@ function explainWithdrawal(
     return unreachable(
       "AddressNotInPool",
       `No pool contains ${address}.`,
-      "Add it to an IPAddressPool, and correct pools that have an error. Otherwise, wait until Herald has assigned another address.",
+      "To keep the address, add it to an IPAddressPool and fix any invalid pool. Otherwise, wait for Herald to assign another address.",
       `kubectl describe service ${service}`,
     );
   }
@@ -322,8 +320,8 @@ function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
   if (!hasPods) {
     const compare =
       selector === ""
-        ? "Or give the Service a selector, because it has none."
-        : `If there are none, compare their labels with the selector of the Service: ${selector}`;
+        ? "The Service has no selector, so you may need to add one."
+        : `If they run, compare their labels with the selector of the Service: ${selector}`;
     return unreachable(
       "NoPods",
       `The Service has no running pods, so no node announces ${address}.`,
@@ -382,7 +380,7 @@ export function createAdvertisement(
     spec: { ipAddressPools: [pool] },
   };
   return {
-    nextStep: "Create an advertisement. This command creates one for the local network.",
+    nextStep: "Create an advertisement. This command creates an L2Advertisement.",
     command: `echo '${JSON.stringify(resource)}' | kubectl create --filename -`,
   };
 }
@@ -400,7 +398,7 @@ function explainNodes(
     return unreachable(
       "NoEligibleNode",
       message,
-      "Remove the label from the nodes that can receive traffic from outside.",
+      "Remove the label from the nodes that should receive external traffic.",
       `kubectl label nodes ${excluded.join(" ")} ${EXCLUDE_LABEL}-`,
     );
   }
@@ -438,7 +436,9 @@ function explainSessions(
     );
   }
   const why =
-    broken === undefined ? "" : ` ${broken.node} reports about ${broken.peer}: ${broken.lastError}`;
+    broken === undefined
+      ? ""
+      : ` Last error between ${broken.node} and ${broken.peer}: ${broken.lastError}`;
   return unreachable(
     "NoBgpSession",
     `No BGP session that could announce ${address} is established.${why}`,

@@ -116,7 +116,7 @@ export function readAnswers(
     return say(
       false,
       `${countOf(unknownMacs.length, "host")} outside the cluster ${unknownMacs.length === 1 ? "answers" : "answer"} for ${address}, but ${should}: ${listOf(unknownMacs)}.`,
-      "Find the machine with this MAC address, for example in the tables of your switch. Give it another address, or remove this one from the pool.",
+      "Look up the MAC address in the MAC table of your switch. Give that machine another IP address, or remove this one from the pool.",
     );
   }
   const others = answers.flatMap(({ node }) =>
@@ -133,13 +133,13 @@ export function readAnswers(
   if (prober.node === leader) {
     return say(
       undefined,
-      `${leader} should answer for ${address}, and no other host does. No other node has a ready speaker that could ask ${leader}.`,
+      `${leader} should answer for ${address}, and no other host does. No other node has a ready speaker that could probe ${leader}.`,
     );
   }
   if (answers.length > 0) return say(true, `${leader} answers for ${address}, as it should.`);
   return say(
     false,
     `No host answers for ${address}, but ${leader} should.`,
-    `Check that ${prober.node} and ${leader} are on the same local network, and run 'kubectl herald status'.`,
+    `Check that ${prober.node} and ${leader} are on the same layer 2 network, and run 'kubectl herald status'.`,
   );
 }

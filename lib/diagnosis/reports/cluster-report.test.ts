@@ -53,7 +53,7 @@ describe("a healthy cluster", () => {
         pool: "pool",
         state: "reachable",
         proof: "connected",
-        summary: "node1 answers for 10.0.0.1 on the local network. node2 connected to port 80.",
+        summary: "node1 announces 10.0.0.1 over layer 2. node2 connected to port 80.",
         layer2: {
           node: "node1",
           since: "2026-01-01T11:00:00Z",
@@ -131,7 +131,7 @@ describe("a Service whose pool has next hops", () => {
       },
     ];
     expect(webWith({ l2Advertisements, l2Statuses, pools, services })).toMatch(
-      /^NoNextHop: No node answers for IPv6 next hops, so no router reaches 2001:db8:1::1\./,
+      /^NoNextHop: No node announces an IPv6 next hop, so routers can't reach 2001:db8:1::1\./,
     );
   });
 
@@ -268,7 +268,7 @@ describe("a Service that no node announces", () => {
     [
       "the configuration is invalid",
       { pools: [resource("pool", { addresses: ["nonsense"] })] },
-      /^AddressNotInPool: .*correct pools that have an error/,
+      /^AddressNotInPool: .*fix any invalid pool/,
     ],
     [
       "no pool contains the address",
@@ -292,7 +292,7 @@ describe("a Service that no node announces", () => {
     expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*there is no BGP session. Create a BGPPeer/);
     expect(
       webWith({ ...overBgp, bgpSessions: [session("node1", "Connect", "Connection refused.")] }),
-    ).toMatch(/^NoBgpSession: .*node1 reports about 10.0.0.254: Connection refused/);
+    ).toMatch(/^NoBgpSession: .*between node1 and 10.0.0.254: Connection refused/);
   });
 
   it("is reachable when a node announces it over BGP", () => {
@@ -351,7 +351,7 @@ describe("a Service that another node has tested", () => {
   it.each([
     [
       "Refused",
-      /^unreachable ConnectionRefused: node1 answers for 10.0.0.1, but the Service's pods refuse connections to port 80\. Compare the targetPort/,
+      /^unreachable ConnectionRefused: node1 announces 10.0.0.1, but the Service's pods refuse connections to port 80\. Compare the targetPort/,
     ],
     [
       "OtherHost",
@@ -361,15 +361,15 @@ describe("a Service that another node has tested", () => {
       "NotForwarded",
       /^unreachable NotForwarded: .* doesn't forward .* Check kube-proxy and the firewall of node1\.$/,
     ],
-    ["NoHost", /^unreachable NoAnswer: node1 should answer for 10.0.0.1, but node2 asked/],
+    ["NoHost", /^unreachable NoAnswer: node1 is the leader for 10.0.0.1, but node2 got no ARP/],
     [
       "NoRoute",
-      /^unreachable NoRoute: 10.0.0.1 doesn't belong to the network of your nodes, and node2 has no route to it\./,
+      /^unreachable NoRoute: 10.0.0.1 is outside the subnet of your nodes, and node2 has no route to it\./,
     ],
-    ["OtherNetwork", /^announced : .* because node2 isn't in the network of the address\. $/],
+    ["OtherNetwork", /^announced : .* because node2 isn't on the subnet of the address\. $/],
     [
       "Silence",
-      /^announced : .* node2 got no answer from port 80\. Clients get none either, unless a NetworkPolicy/,
+      /^announced : .* node2 got no answer from port 80\. Clients probably time out too, unless a NetworkPolicy/,
     ],
   ])("explains %s", (result, expected) => {
     const [web] = explainCluster(
@@ -410,7 +410,7 @@ describe("a Service that another node has tested", () => {
     const [web] = explainCluster(snapshotWith(changes)).services;
     expect([web?.state, web?.summary]).toEqual([
       "announced",
-      `node1 answers for 10.0.0.1 on the local network. Herald can't test the connection, because ${why}.`,
+      `node1 announces 10.0.0.1 over layer 2. Herald can't test the connection, because ${why}.`,
     ]);
   });
 });
@@ -933,7 +933,7 @@ describe("pods of Herald that can't start", () => {
     ];
     const { problems } = explainCluster(snapshotWith({ pods, l2Statuses: [], services: [] }));
     expect(problems.map((problem) => `${problem.reason}: ${problem.message}`)).toEqual([
-      `NotScheduled: Kubernetes finds no node for speaker-: ${message}`,
+      `NotScheduled: Kubernetes can't schedule speaker-: ${message}`,
     ]);
   });
 
@@ -947,7 +947,7 @@ describe("pods of Herald that can't start", () => {
     expect(explainCluster(snapshotWith({ pods })).problems).toMatchObject([
       {
         reason: "Crashing",
-        message: "The controller ends again and again on node1.",
+        message: "The controller is crash looping on node1.",
         command: expect.stringContaining("--previous"),
       },
     ]);

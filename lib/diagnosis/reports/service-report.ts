@@ -140,7 +140,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
   return {
     reason: "NotAssignedYet",
     message: "Herald hasn't processed this Service yet.",
-    nextStep: "Wait a few seconds. If nothing changes, check the pods of the controller.",
+    nextStep: "Wait a few seconds. If nothing changes, check the controller pods.",
     command: `kubectl get pods --namespace ${cluster.parts.namespace} --selector app.kubernetes.io/component=controller`,
   };
 }

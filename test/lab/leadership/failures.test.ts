@@ -45,7 +45,7 @@ async function untilAnnounced(lab: Lab, leaders: Leaders): Promise<void> {
         const announced = (await serviceOf(lab, name)).status.conditions?.find(
           ({ type }) => type === "metallb.io/Announced",
         );
-        assert.match(announced?.message ?? "", new RegExp(`^${node} answers for `), name);
+        assert.match(announced?.message ?? "", new RegExp(`^${node} announces `), name);
       }
     },
     { ...WITHIN, what: "the conditions name the leaders" },

@@ -98,7 +98,7 @@ describeOnLab(
       await eventually(
         async () => {
           const { stdout } = await lab().herald(["doctor"]);
-          assert.match(stdout, /can circle between your router and the nodes/);
+          assert.match(stdout, /bounce between your router and the nodes/);
           // Another node can be idle too.
           assert.match(stdout, new RegExp(`${victim}\\b.* no next hop`));
         },

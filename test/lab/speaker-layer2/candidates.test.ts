@@ -147,7 +147,7 @@ describeOnLab(
       const move = async (node: string): Promise<void> => {
         const { code, stdout, stderr } = await lab().herald(["move", BUSY.name, node, "--yes"]);
         assert.equal(code, 0, stdout + stderr);
-        assert.match(stdout, new RegExp(`^${node} answers for ${address} now`));
+        assert.match(stdout, new RegExp(`^Moved ${address} from \\S+ to ${node} in `));
         await expectLeader(lab(), BUSY.name, address, node);
       };
       for (const node of [second, third]) {
