@@ -19,7 +19,7 @@ const IPV6_KERNEL_ADDRESS = "fd09::2";
 const STALL_MS = 50;
 const STALL_EVERY_MS = 100;
 
-const questions = process.argv[2] ?? "3000";
+const requests = process.argv[2] ?? "3000";
 const why = whyNoNamespaces();
 if (why !== undefined) {
   process.stderr.write(`arp-latency: ${why}\n`);
@@ -39,11 +39,11 @@ async function measure(name: string, address: string, goalOfMean?: string): Prom
     new URL("arp-client.ts", import.meta.url).pathname,
     pair.client,
     address,
-    questions,
+    requests,
   ]);
   const figures = JSON.parse(stdout) as Record<string, number>;
   if (figures["lost"] !== 0) {
-    throw new Error(`${name}: ${figures["lost"]} questions without an answer`);
+    throw new Error(`${name}: ${figures["lost"]} requests without an answer`);
   }
   for (const [key, metric] of METRICS) {
     const value = Number((figures[key] ?? Number.NaN).toFixed(1));
@@ -54,7 +54,7 @@ async function measure(name: string, address: string, goalOfMean?: string): Prom
       metric,
       value,
       unit: "us",
-      samples: Number(questions),
+      samples: Number(requests),
       ...goal,
     });
   }

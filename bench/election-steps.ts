@@ -1,5 +1,5 @@
 /**
- * CPU time of single steps of the agreement between speakers, on one of 1,000 nodes with 10,000
+ * CPU time of single steps of the leader election, on one of 1,000 nodes with 10,000
  * addresses. While a step runs, the packet thread answers no ARP request. The messages of the other
  * speakers are real ones.
  */
@@ -29,16 +29,17 @@ const [own = ""] = nodes;
 const ipOf = (index: number): string => `10.1.${index >> 8}.${index & 255}`;
 const addressOf = (index: number): string =>
   `10.${2 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
+const hexByte = (value: number): string => value.toString(16).padStart(2, "0");
 const stationOf = (index: number): PeerInterface => ({
   name: "eth0",
-  mac: `02:00:00:00:${(index >> 8).toString(16).padStart(2, "0")}:${(index & 255).toString(16).padStart(2, "0")}`,
+  mac: `02:00:00:00:${hexByte(index >> 8)}:${hexByte(index & 255)}`,
   addresses: [`${ipOf(index)}/8`],
   hasIpv6: false,
   isSecondary: false,
 });
 
 class Scene {
-  readonly #agreement = new Election(
+  readonly #election = new Election(
     { node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" },
     seededRandom(1),
     (now) => BOOT + now,
@@ -55,7 +56,7 @@ class Scene {
   /** One step. */
   give(input: ElectionInput): void {
     const before = process.cpuUsage();
-    const outputs = this.#agreement.handle(input, this.#now);
+    const outputs = this.#election.handle(input, this.#now);
     const { user, system } = process.cpuUsage(before);
     this.#worst = Math.max(this.#worst, (user + system) / 1000);
     this.#total += (user + system) / 1000;
@@ -68,7 +69,7 @@ class Scene {
   }
 
   /** A message of another speaker arrives. */
-  hear(index: number, body: Body): void {
+  receive(index: number, body: Body): void {
     for (const bytes of this.#envelopes.pack({ sender: nodes[index] ?? "", boot: BOOT, body })) {
       this.give({ kind: "datagram", from: ipOf(index), bytes });
     }
@@ -78,7 +79,7 @@ class Scene {
     const version = this.#published.get(index);
     const digests =
       version === undefined ? [] : [{ publisher: nodes[index] ?? "", boot: BOOT, version }];
-    this.hear(index, { kind: "heartbeat", isReady: true, digests });
+    this.receive(index, { kind: "heartbeat", isReady: true, digests });
   }
 
   /** Another speaker publishes a list. */
@@ -87,7 +88,7 @@ class Scene {
     this.#published.set(index, version);
     const entries = addresses.map((address) => ({ address, state: "claim" as const, term: BOOT }));
     const facts = { ready: true, fresh: true, inMajority: true, stations: [stationOf(index)] };
-    this.hear(index, {
+    this.receive(index, {
       kind: "update",
       update: {
         publisher: nodes[index] ?? "",
@@ -105,7 +106,7 @@ class Scene {
   die(index: number): void {
     this.#dead.add(index);
     for (const other of [1, 2, 3]) {
-      this.hear(other, { kind: "report", about: nodes[index] ?? "", boot: BOOT, class: "dead" });
+      this.receive(other, { kind: "report", about: nodes[index] ?? "", boot: BOOT, class: "dead" });
     }
   }
 
@@ -120,9 +121,9 @@ class Scene {
     for (let beatAt = this.#now; beatAt < end; beatAt += BEAT_MS) {
       for (const index of observed) if (!this.#dead.has(index)) this.beat(index);
       for (
-        let due = this.#agreement.nextTimeout();
+        let due = this.#election.nextTimeout();
         left > 0 && due !== undefined && due < beatAt + BEAT_MS;
-        due = this.#agreement.nextTimeout()
+        due = this.#election.nextTimeout()
       ) {
         this.#now = Math.max(this.#now, due);
         this.give({ kind: "timeout" });

@@ -21,7 +21,7 @@ const eth0 = monitor.links().find(({ name }) => name === "eth0");
 if (eth0?.mac === undefined) throw new Error("there is no eth0 here");
 const own = parseMacAddress(eth0.mac);
 const socket = openArpSocket(eth0.index, acceptAllFilter);
-const question = encodeArpPacket({
+const request = encodeArpPacket({
   ethernetDestination: BROADCAST_MAC,
   ethernetSource: own,
   operation: ArpOperation.request,
@@ -33,7 +33,9 @@ const question = encodeArpPacket({
 const buffer = new Uint8Array(2048);
 const waiting = new PollSet([socket.fd]);
 const now = (): number => performance.timeOrigin + performance.now();
-const print = (line: ArpLine): void => void process.stdout.write(`${JSON.stringify(line)}\n`);
+const print = (line: ArpLine): void => {
+  process.stdout.write(`${JSON.stringify(line)}\n`);
+};
 
 function readAll(): void {
   for (let length = socket.receive(buffer); length !== undefined; length = socket.receive(buffer)) {
@@ -50,7 +52,7 @@ function readAll(): void {
 
 let next = now();
 function turn(): void {
-  socket.send(question);
+  socket.send(request);
   next += intervalMs;
   for (let left = next - now(); left > 0; left = next - now()) {
     if (waiting.wait(Math.ceil(left)).length > 0) readAll();

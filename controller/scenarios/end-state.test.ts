@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
 import { ipAddressPools, type Service, services } from "../../lib/kube/objects.ts";
-import { judge } from "../../test/controller/end-state-checker.ts";
+import { findViolations } from "../../test/controller/end-state-checker.ts";
 import { Scene } from "../../test/controller/sequence-scene.ts";
 import { step } from "../../test/controller/sequence-steps.ts";
 
@@ -20,7 +20,7 @@ test("after any sequence of changes and failures, every Service has what it can 
       scene.mendPools();
       // A controller that has seen no pool yet waits for ten minutes.
       await world.settle(world.client.peekAll(ipAddressPools).length === 0 ? 660_000 : 120_000);
-      assert.deepEqual(judge(world), []);
+      assert.deepEqual(findViolations(world), []);
       assert.deepEqual(doubled, []);
       const before = scene.state();
       const calls = writes(scene);
@@ -28,7 +28,7 @@ test("after any sequence of changes and failures, every Service has what it can 
       assert.deepEqual(writes(scene), calls, "nothing is written without need");
       await scene.restart();
       await world.settle(60_000);
-      assert.deepEqual(judge(world), [], "after a restart");
+      assert.deepEqual(findViolations(world), [], "after a restart");
       assert.deepEqual(
         scene.state(),
         before,

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { test } from "vitest";
 import { type CoreEvent, events, type Service, services } from "../../lib/kube/objects.ts";
-import { entitled, judge, overtaken } from "../../test/controller/end-state-checker.ts";
+import { entitled, findViolations, overtaken } from "../../test/controller/end-state-checker.ts";
 import { Scene } from "../../test/controller/sequence-scene.ts";
 import { calmStep, type Step } from "../../test/controller/sequence-steps.ts";
 import { CONDITION } from "./world-fake.ts";
@@ -122,7 +122,7 @@ async function follow(steps: readonly Step[]): Promise<void> {
     await done;
     await scene.world.settle(60_000);
     const at = `after step ${index}, ${JSON.stringify(each)}: ${scene.state().join("; ")}`;
-    assert.deepEqual(judge(scene.world), [], at);
+    assert.deepEqual(findViolations(scene.world), [], at);
     assert.deepEqual(chronicle.doubled, [], at);
     assert.deepEqual(movedWithoutCause(scene, before, kept), [], at);
     assert.deepEqual(

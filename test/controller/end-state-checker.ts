@@ -1,13 +1,13 @@
-import { CONDITION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
 /**
  * Checks that every Service has the addresses that it can have, and none that it may not have.
  * Reads only the objects of the cluster, and uses no code of the controller. The pools of tests are
  * small, so that it can try every address.
  */
+import { CONDITION, NAMESPACE, type World } from "../../controller/scenarios/world-fake.ts";
 import { ipAddressPools, namespaces, type Service, services } from "../../lib/kube/objects.ts";
 
 /** A pool with all of its single addresses. */
-interface JudgedPool {
+interface CheckedPool {
   readonly name: string;
   readonly members: readonly string[];
   readonly autoAssign: boolean;
@@ -28,11 +28,11 @@ interface PoolSpec {
   readonly addresses: readonly string[];
   readonly autoAssign?: boolean;
   readonly avoidBuggyIPs?: boolean;
-  readonly serviceAllocation?: JudgedPool["allocation"];
+  readonly serviceAllocation?: CheckedPool["allocation"];
 }
 
 /** What a Service requests. */
-interface Wish {
+interface IpRequest {
   readonly families: readonly string[];
   readonly oneIsEnough: boolean;
   readonly pool: string;
@@ -45,8 +45,8 @@ const FORMER = "metallb.universe.tf/";
 const OF_POOL = `${PREFIX}ip-allocated-from-pool`;
 
 /** Returns what is wrong, or nothing. */
-export function judge(world: World): string[] {
-  return new Judge(world).complaints();
+export function findViolations(world: World): string[] {
+  return new EndStateChecker(world).violations();
 }
 
 /**
@@ -58,7 +58,7 @@ export function entitled(
   before: ReadonlyMap<string, readonly string[]>,
   subject: string | undefined,
 ): { readonly stay: string[]; readonly stayOrGetMore: string[] } {
-  return new Judge(world).entitled(before, subject);
+  return new EndStateChecker(world).entitled(before, subject);
 }
 
 /**
@@ -70,13 +70,13 @@ export function overtaken(
   before: ReadonlyMap<string, readonly string[]>,
   subject: string | undefined,
 ): string[] {
-  return new Judge(world).overtaken(before, subject);
+  return new EndStateChecker(world).overtaken(before, subject);
 }
 
-class Judge {
+class EndStateChecker {
   readonly #world: World;
   readonly #services: readonly Service[];
-  readonly #pools: readonly JudgedPool[];
+  readonly #pools: readonly CheckedPool[];
   readonly #namespaceLabels: Readonly<Record<string, string>>;
 
   constructor(world: World) {
@@ -84,12 +84,12 @@ class Judge {
     this.#services = world.client.peekAll<Service>(services);
     this.#pools = world.client
       .peekAll(ipAddressPools)
-      .map(({ metadata: { name }, spec }) => judged(name, spec as PoolSpec));
+      .map(({ metadata: { name }, spec }) => toCheckedPool(name, spec as PoolSpec));
     this.#namespaceLabels =
       world.client.peek(namespaces, { name: "default" })?.metadata.labels ?? {};
   }
 
-  complaints(): string[] {
+  violations(): string[] {
     return [
       ...this.#services.flatMap((service) =>
         this.#ofService(service).map((text) => `${service.metadata.name}: ${text}`),
@@ -106,13 +106,13 @@ class Judge {
       (service) => isOurs(service) && this.#mayKeep(service, before, subject),
     );
     const asRequested = ({ metadata, spec }: Service): boolean => {
-      const wish = wishOf({ metadata, spec });
+      const request = ipRequestOf({ metadata, spec });
       const shown = before.get(metadata.name) ?? [];
-      if (typeof wish === "string") return false;
+      if (typeof request === "string") return false;
       return (
-        wish.addresses === "unreadable" ||
-        ((wish.pool === "" || this.#poolOf(shown)?.name === wish.pool) &&
-          wish.addresses.every((address) => shown.includes(address)))
+        request.addresses === "unreadable" ||
+        ((request.pool === "" || this.#poolOf(shown)?.name === request.pool) &&
+          request.addresses.every((address) => shown.includes(address)))
       );
     };
     return {
@@ -141,28 +141,28 @@ class Judge {
   }
 
   #couldHaveInstead(loser: Service, winner: Service): boolean {
-    const wish = wishOf(loser);
+    const request = ipRequestOf(loser);
     const [address = ""] = shownBy(winner);
     const pool = this.#poolOf([address]);
     if (
-      typeof wish === "string" ||
-      wish.addresses === "unreadable" ||
+      typeof request === "string" ||
+      request.addresses === "unreadable" ||
       pool === undefined ||
-      wish.families.length !== 1 ||
-      wish.families[0] !== familyOf(address)
+      request.families.length !== 1 ||
+      request.families[0] !== familyOf(address)
     ) {
       return false;
     }
     const wants =
-      wish.addresses.length > 0
-        ? wish.addresses.join() === address
-        : wish.pool !== "" || pool.autoAssign;
+      request.addresses.length > 0
+        ? request.addresses.join() === address
+        : request.pool !== "" || pool.autoAssign;
     const others = this.#services.filter(
       (other) => other !== loser && other !== winner && shownBy(other).includes(address),
     );
     return (
       wants &&
-      (wish.pool === "" || wish.pool === pool.name) &&
+      (request.pool === "" || request.pool === pool.name) &&
       this.#admits(pool, loser) &&
       others.every((other) => mayShare(loser, other))
     );
@@ -175,11 +175,11 @@ class Judge {
   ): boolean {
     const { name } = service.metadata;
     const shown = before.get(name) ?? [];
-    const wish = wishOf(service);
+    const request = ipRequestOf(service);
     const pool = this.#poolOf(shown);
     if (
       shown.length === 0 ||
-      typeof wish === "string" ||
+      typeof request === "string" ||
       pool === undefined ||
       !this.#admits(pool, service)
     ) {
@@ -187,8 +187,8 @@ class Judge {
     }
     const families = shown.map(familyOf);
     if (
-      families.some((family) => !wish.families.includes(family)) ||
-      (families.length < wish.families.length && !wish.oneIsEnough)
+      families.some((family) => !request.families.includes(family)) ||
+      (families.length < request.families.length && !request.oneIsEnough)
     ) {
       return false;
     }
@@ -201,7 +201,7 @@ class Judge {
     });
   }
 
-  #poolOf(shown: readonly string[]): JudgedPool | undefined {
+  #poolOf(shown: readonly string[]): CheckedPool | undefined {
     return this.#pools.find(({ members }) => shown.every((address) => members.includes(address)));
   }
 
@@ -219,17 +219,17 @@ class Judge {
         ? []
         : [`is none of ours and shows ${shown.join()} ${condition?.reason} ${owner}`];
     }
-    const wish = wishOf(service);
+    const request = ipRequestOf(service);
     const says = `${condition?.status} ${condition?.reason}`;
-    if (typeof wish === "string") {
-      return shown.length === 0 && says === `False ${wish}`
+    if (typeof request === "string") {
+      return shown.length === 0 && says === `False ${request}`
         ? []
         : [`can't have ${shown.join()}: ${says}`];
     }
     if (shown.length === 0) {
       const could =
-        wish.addresses !== "unreadable" && this.#couldHave(service, wish, wish.addresses);
-      const why = this.#whyNone(service, wish);
+        request.addresses !== "unreadable" && this.#couldHave(service, request, request.addresses);
+      const why = this.#whyNone(service, request);
       if (!why.includes(condition?.reason ?? "")) {
         return [`shows nothing, says ${says}, and it is ${why.join(" or ")}`];
       }
@@ -240,11 +240,14 @@ class Judge {
           : [`shows nothing, and ${says} ${owner}`]),
       ];
     }
-    return this.#ofHolder(service, wish, { shown, says, owner });
+    return this.#ofHolder(service, request, { shown, says, owner });
   }
 
   /** Possible reasons of a Service without an address. */
-  #whyNone(service: Service, { families, oneIsEnough, pool: named, addresses }: Wish): string[] {
+  #whyNone(
+    service: Service,
+    { families, oneIsEnough, pool: named, addresses }: IpRequest,
+  ): string[] {
     if (addresses === "unreadable") return ["InvalidRequest"];
     if (addresses.length > 0) {
       const owners = addresses.map((address) => this.#poolOf([address]));
@@ -270,7 +273,7 @@ class Judge {
     if (named !== "" && candidates.length === 0) return ["UnknownPool"];
     const admitting = candidates.filter((pool) => this.#admits(pool, service));
     if (admitting.length === 0) return [named === "" ? "NoPools" : "PoolNotAllowed"];
-    const has = ({ members }: JudgedPool, family: string): boolean =>
+    const has = ({ members }: CheckedPool, family: string): boolean =>
       members.some((address) => familyOf(address) === family);
     const suits = admitting.some((pool) =>
       oneIsEnough
@@ -282,56 +285,56 @@ class Judge {
 
   #ofHolder(
     service: Service,
-    wish: Wish,
+    request: IpRequest,
     { shown, says, owner }: { shown: readonly string[]; says: string; owner: string | undefined },
   ): string[] {
-    const complaints: string[] = [];
+    const violations: string[] = [];
     const pool = this.#poolOf(shown);
     if (pool === undefined) return [`shows ${shown.join()}, which no pool has`];
     if (pool.name !== owner) {
-      complaints.push(`shows ${shown.join()} of ${pool.name}, and says that it is of ${owner}`);
+      violations.push(`shows ${shown.join()} of ${pool.name}, and says that it is of ${owner}`);
     }
     if (!this.#admits(pool, service)) {
-      complaints.push(`shows ${shown.join()} of ${pool.name}, which does not admit it`);
+      violations.push(`shows ${shown.join()} of ${pool.name}, which does not admit it`);
     }
     const families = new Set(shown.map(familyOf));
-    const enough = families.size === wish.families.length || wish.oneIsEnough;
+    const enough = families.size === request.families.length || request.oneIsEnough;
     if (
       families.size !== shown.length ||
       !enough ||
-      [...families].some((family) => !wish.families.includes(family))
+      [...families].some((family) => !request.families.includes(family))
     ) {
-      complaints.push(`shows ${shown.join()}, and wants ${wish.families.join()}`);
+      violations.push(`shows ${shown.join()}, and wants ${request.families.join()}`);
     }
     for (const other of this.#services) {
       const common =
         other === service ? [] : shownBy(other).filter((address) => shown.includes(address));
       if (common.length > 0 && !mayShare(service, other)) {
-        complaints.push(`shows ${common.join()} beside ${other.metadata.name}`);
+        violations.push(`shows ${common.join()} beside ${other.metadata.name}`);
       }
     }
     const granted =
-      wish.addresses !== "unreadable" &&
-      (wish.pool === "" || wish.pool === pool.name) &&
-      wish.addresses.every((address) => shown.includes(address));
+      request.addresses !== "unreadable" &&
+      (request.pool === "" || request.pool === pool.name) &&
+      request.addresses.every((address) => shown.includes(address));
     if (says !== (granted ? "True Assigned" : "True RequestRefused")) {
-      complaints.push(`says ${says}`);
+      violations.push(`says ${says}`);
     }
     if (
       !granted &&
-      wish.addresses !== "unreadable" &&
-      this.#couldHave(service, wish, wish.addresses)
+      request.addresses !== "unreadable" &&
+      this.#couldHave(service, request, request.addresses)
     ) {
-      complaints.push(`shows ${shown.join()}, and could have what it asks for`);
+      violations.push(`shows ${shown.join()}, and could have what it asks for`);
     }
-    const missing = wish.families.filter((family) => !families.has(family));
+    const missing = request.families.filter((family) => !families.has(family));
     if (granted && missing.some((family) => this.#usable(pool, family, service))) {
-      complaints.push(`shows ${shown.join()}, and ${pool.name} has ${missing.join()} too`);
+      violations.push(`shows ${shown.join()}, and ${pool.name} has ${missing.join()} too`);
     }
-    return complaints;
+    return violations;
   }
 
-  #ofPool(pool: JudgedPool): string[] {
+  #ofPool(pool: CheckedPool): string[] {
     const status = this.#world.client.peek(ipAddressPools, {
       namespace: NAMESPACE,
       name: pool.name,
@@ -343,44 +346,44 @@ class Judge {
       const [total, assigned] = [pool.members, [...used]].map(
         (addresses) => addresses.filter((address) => familyOf(address) === family).length,
       );
-      const told = [status?.[`assigned${family}`], status?.[`available${family}`]];
-      return told[0] === assigned && told[1] === (total ?? 0) - (assigned ?? 0)
-        ? []
-        : [
-            `pool ${pool.name}: ${family} tells ${told.join(" + ")} of ${total}, ${assigned} in use`,
-          ];
+      const reported = [status?.[`assigned${family}`], status?.[`available${family}`]];
+      if (reported[0] === assigned && reported[1] === (total ?? 0) - (assigned ?? 0)) return [];
+      return [
+        `pool ${pool.name}: ${family} reports ${reported.join(" + ")} of ${total}, ` +
+          `${assigned} in use`,
+      ];
     });
   }
 
-  #couldHave(service: Service, wish: Wish, addresses: readonly string[]): boolean {
+  #couldHave(service: Service, request: IpRequest, addresses: readonly string[]): boolean {
     if (addresses.length > 0) {
       const pool = this.#pools.find(({ members }) =>
         addresses.every((address) => members.includes(address)),
       );
-      const open = wish.families.filter((family) => !addresses.map(familyOf).includes(family));
-      const fits = addresses.every((address) => wish.families.includes(familyOf(address)));
+      const open = request.families.filter((family) => !addresses.map(familyOf).includes(family));
+      const fits = addresses.every((address) => request.families.includes(familyOf(address)));
       return (
         fits &&
         pool !== undefined &&
-        (wish.oneIsEnough || open.every((family) => this.#usable(pool, family, service))) &&
-        (wish.pool === "" || wish.pool === pool.name) &&
+        (request.oneIsEnough || open.every((family) => this.#usable(pool, family, service))) &&
+        (request.pool === "" || request.pool === pool.name) &&
         this.#admits(pool, service) &&
         addresses.every((address) => this.#isOpen(address, service))
       );
     }
     return this.#pools.some((pool) => {
       if (
-        !(wish.pool === "" ? pool.autoAssign : wish.pool === pool.name) ||
+        !(request.pool === "" ? pool.autoAssign : request.pool === pool.name) ||
         !this.#admits(pool, service)
       ) {
         return false;
       }
-      const has = wish.families.filter((family) => this.#usable(pool, family, service));
-      return has.length === wish.families.length || (wish.oneIsEnough && has.length > 0);
+      const has = request.families.filter((family) => this.#usable(pool, family, service));
+      return has.length === request.families.length || (request.oneIsEnough && has.length > 0);
     });
   }
 
-  #usable(pool: JudgedPool, family: string, service: Service): boolean {
+  #usable(pool: CheckedPool, family: string, service: Service): boolean {
     return pool.members.some(
       (address) => familyOf(address) === family && this.#isOpen(address, service),
     );
@@ -392,7 +395,7 @@ class Judge {
     );
   }
 
-  #admits({ allocation }: JudgedPool, { metadata }: Service): boolean {
+  #admits({ allocation }: CheckedPool, { metadata }: Service): boolean {
     if (allocation === undefined) return true;
     const { namespaces: names = [], namespaceSelectors = [], serviceSelectors = [] } = allocation;
     const anywhere = names.length === 0 && namespaceSelectors.length === 0;
@@ -408,7 +411,7 @@ class Judge {
   }
 }
 
-function judged(name: string, spec: PoolSpec): JudgedPool {
+function toCheckedPool(name: string, spec: PoolSpec): CheckedPool {
   const members = poolMembers(spec.addresses).filter(
     (address) => spec.avoidBuggyIPs !== true || !/\.(0|255)$/.test(address),
   );
@@ -447,7 +450,7 @@ function asked({ annotations }: Service["metadata"], suffix: string): string {
 }
 
 /** A text is the reason why it can't have any. */
-function wishOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): Wish | string {
+function ipRequestOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): IpRequest | string {
   const families = (spec.clusterIPs ?? []).filter((text) => text !== "None").map(familyOf);
   if (families.length === 0) return "NoClusterIp";
   if (spec.ipFamilyPolicy === "RequireDualStack" && families.length < 2) {

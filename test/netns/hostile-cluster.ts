@@ -12,7 +12,7 @@ import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
 import { pause, poll } from "../lab/poll.ts";
 import { ATTACKS, HOSTILE, SHARED_ADDRESS, type Target } from "./hostile-requests.ts";
-import { type Assignment, EVERYDAY, PATIENCE_MS } from "./ordinary-user.ts";
+import { type Assignment, EVERYDAY, ASSIGN_TIMEOUT_MS } from "./ordinary-user.ts";
 
 export interface Report {
   /**
@@ -102,10 +102,9 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
   const problems: string[] = [];
   let controller = startController();
   const leader = await poll(holder, { timeoutMs: START_MS, what: "a leader" });
-  const user = fork(join(import.meta.dirname, "ordinary-user.ts")).on(
-    "message",
-    (assignment) => void assignments.push(assignment as Assignment),
-  );
+  const user = fork(join(import.meta.dirname, "ordinary-user.ts")).on("message", (assignment) => {
+    assignments.push(assignment as Assignment);
+  });
   await poll(() => assignments.length > 0, { timeoutMs: START_MS, what: "the first address" });
   for (const { name, run } of [
     { name: "no attack", run: () => pause(2_000) },
@@ -135,7 +134,7 @@ async function attack({ url, powerlessToken }: ApiServer): Promise<Report> {
   controller = startController();
   const stoppedAtMs = performance.timeOrigin + performance.now();
   const isServed = ({ createdAtMs, tookMs }: Assignment): boolean =>
-    createdAtMs > stoppedAtMs && tookMs < PATIENCE_MS;
+    createdAtMs > stoppedAtMs && tookMs < ASSIGN_TIMEOUT_MS;
   await poll(() => assignments.some(isServed), {
     timeoutMs: START_MS,
     what: "an address from the next controller",

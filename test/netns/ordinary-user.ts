@@ -23,7 +23,7 @@ export interface Assignment {
 /** Time between two looks at a Service. */
 const PAUSE_MS = 50;
 /** The user gives up after this time, and reports it as the wait. */
-export const PATIENCE_MS = 40_000;
+export const ASSIGN_TIMEOUT_MS = 40_000;
 
 if (process.send !== undefined) await main();
 
@@ -32,7 +32,7 @@ async function main(): Promise<void> {
     kubeConfig: loadKubeConfig(),
     userAgent: "ordinary-user",
     clock: systemClock,
-    requestTimeoutMs: PATIENCE_MS,
+    requestTimeoutMs: ASSIGN_TIMEOUT_MS,
   });
   const now = (): number => performance.timeOrigin + performance.now();
   process.once("disconnect", () => process.exit(0));
@@ -46,7 +46,7 @@ async function main(): Promise<void> {
     await client.create(services, { metadata: name, spec });
     const createdAtMs = now();
     let hasAddress = false;
-    while (!hasAddress && now() - createdAtMs < PATIENCE_MS) {
+    while (!hasAddress && now() - createdAtMs < ASSIGN_TIMEOUT_MS) {
       await pause(PAUSE_MS);
       hasAddress = (await client.get(services, name)).status?.loadBalancer?.ingress !== undefined;
     }
