@@ -29,6 +29,15 @@ export function findApiServerBinaries(): ApiServerBinariesResult {
   );
   return {
     kind: "missing",
-    reason: `no ${missing.join(", ")} in ${[...new Set(missing.flatMap(searchedFolders))].join(", ")}: run scripts/setup`,
+    reason:
+      `no ${missing.join(", ")} in ` +
+      `${[...new Set(missing.flatMap(searchedFolders))].join(", ")}: run scripts/setup`,
   };
+}
+
+/** Why tests that need an API server and Helm can't run here, or undefined if they can. */
+export function whyNoApiServerOrHelm(): string | undefined {
+  const found = findApiServerBinaries();
+  if (found.kind === "missing") return found.reason;
+  return findProgram("helm") === undefined ? "no helm: run 'scripts/setup helm'" : undefined;
 }

@@ -12,9 +12,9 @@ import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { renderChart } from "../../scripts/chart-render.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
-import { CHECKOUT, findProgram } from "../lab/programs.ts";
+import { CHECKOUT } from "../lab/programs.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
-import { findApiServerBinaries } from "./binaries.ts";
+import { whyNoApiServerOrHelm } from "./binaries.ts";
 
 const pages = execFileSync("git", ["ls-files", "README.md", "docs/*.md", ":!docs/contributing"], {
   cwd: CHECKOUT,
@@ -28,13 +28,7 @@ const examples = pages.flatMap((page) =>
     .map(({ text, file, line }) => ({ where: `${page}:${line}`, text, file })),
 );
 
-const found = findApiServerBinaries();
-const missing =
-  found.kind === "missing"
-    ? found.reason
-    : findProgram("helm") === undefined
-      ? "no helm: run 'scripts/setup helm'"
-      : undefined;
+const missing = whyNoApiServerOrHelm();
 
 describe.skipIf(missing !== undefined)(
   `YAML of the documentation${missing === undefined ? "" : ` (${missing})`}`,

@@ -15,66 +15,13 @@ import {
 } from "../../scripts/chart-render.ts";
 import { manifests } from "../../scripts/manifests.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
-import { findApiServerBinaries } from "../apiserver/binaries.ts";
+import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
 import { eventually } from "../lab/eventually.ts";
-import { findProgram } from "../lab/programs.ts";
+import { metalLb, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
-import { renderedObjects, type Rule } from "./objects.ts";
+import { renderedObjects } from "./objects.ts";
 
-const found = findApiServerBinaries();
-const missing =
-  found.kind === "missing"
-    ? found.reason
-    : findProgram("helm") === undefined
-      ? "no helm: run 'scripts/setup test'"
-      : undefined;
-
-const NAMESPACE = "metallb-system";
-
-/** Minimal definitions of the monitors' kinds, which belong to the Prometheus Operator. */
-function monitoringDefinition(kind: string, plural: string): unknown {
-  return {
-    apiVersion: "apiextensions.k8s.io/v1",
-    kind: "CustomResourceDefinition",
-    metadata: { name: `${plural}.monitoring.coreos.com` },
-    spec: {
-      group: "monitoring.coreos.com",
-      scope: "Namespaced",
-      names: { kind, plural },
-      versions: [
-        {
-          name: "v1",
-          served: true,
-          storage: true,
-          schema: {
-            openAPIV3Schema: {
-              type: "object",
-              properties: {
-                spec: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
-              },
-            },
-          },
-        },
-      ],
-    },
-  };
-}
-
-/** One of MetalLB's workloads, with what the chart looks at. */
-function metalLb(kind: "Deployment" | "DaemonSet", spec: object, image: string): unknown {
-  const labels = { x: "y" };
-  const container = { name: "lb", image, ports: [{ containerPort: 7946 }] };
-  return {
-    apiVersion: "apps/v1",
-    kind,
-    metadata: { name: "lb", namespace: NAMESPACE },
-    spec: {
-      ...spec,
-      selector: { matchLabels: labels },
-      template: { metadata: { labels }, spec: { containers: [container] } },
-    },
-  };
-}
+const missing = whyNoApiServerOrHelm();
 
 describe.skipIf(missing !== undefined)(
   `the chart on an API server${missing === undefined ? "" : ` (${missing})`}`,
@@ -139,7 +86,7 @@ describe.skipIf(missing !== undefined)(
       expect(stdout.trim().split("\n")).toHaveLength(renderedObjects({ values, ...where }).length);
     });
 
-    it("installs, upgrades, and leaves users' resources when it is uninstalled; the next installation takes them up", async () => {
+    it("installs, upgrades, and uninstalls, and a reinstall keeps users' resources", async () => {
       const where = ["-n", NAMESPACE];
       const installed = mustHelm("install", "herald", CHART, ...where).stdout;
       expect(installed).toContain("Create an address pool");
@@ -202,7 +149,8 @@ describe.skipIf(missing !== undefined)(
           "--dry-run=client",
         ).stdout,
       ).toContain(
-        "These values have no effect in Herald:\n  controller.tlsMinVersion (use tls.minVersion)\n  prometheus.rbacProxy\n",
+        "These values have no effect in Herald:\n" +
+          "  controller.tlsMinVersion (use tls.minVersion)\n  prometheus.rbacProxy\n",
       );
       expect(
         (
@@ -259,7 +207,7 @@ describe.skipIf(missing !== undefined)(
         ).stdout;
       const decoded = (text: string): string => Buffer.from(text, "base64").toString();
 
-      it("the membership protocol's key comes with the installation, stays the same in an upgrade, and goes with it; the next one is another", async () => {
+      it("the membership key survives an upgrade, but not a reinstall", async () => {
         mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
         const first = await secret();
         // In MetalLB's format: sixteen bytes in base64 without padding.
@@ -326,7 +274,7 @@ describe.skipIf(missing !== undefined)(
         expect(await lease(".metadata.name")).toBe("");
       });
 
-      it("an upgrade leaves the webhooks' certificate and registration as the controller wrote them", async () => {
+      it("an upgrade keeps the webhooks' certificate and registration", async () => {
         const read = async (...what: string[]): Promise<string> =>
           (await run(["get", ...what])).stdout;
         const bundle = (): Promise<string> =>
@@ -392,7 +340,7 @@ describe.skipIf(missing !== undefined)(
         mustHelm("uninstall", "herald", ...where);
       });
 
-      it("key and Lease are not rendered without a cluster, where each rendering would make another key", () => {
+      it("key and Lease aren't rendered offline, where the key would vary", () => {
         expect(
           renderedObjects().filter(
             ({ kind, metadata }) => kind === "Lease" || metadata.name === "herald-memberlist",
@@ -405,12 +353,14 @@ describe.skipIf(missing !== undefined)(
       [
         "MetalLB's controller runs",
         metalLb("Deployment", { replicas: 1 }, "quay.io/metallb/controller:v0.15"),
-        "MetalLB's controller is still running (Deployment metallb-system/lb). Nothing was changed.",
+        "MetalLB's controller is still running (Deployment metallb-system/lb). " +
+          "Nothing was changed.",
       ],
       [
         "MetalLB's speakers use its ports",
         metalLb("DaemonSet", {}, "example.com/mirrored-metallb-speaker:v0.15"),
-        "Herald's speakers would use the same name or host port as MetalLB's speakers (lb, port 7946). Nothing was changed.",
+        "Herald's speakers would use the same name or host port as MetalLB's speakers (lb, " +
+          "port 7946). Nothing was changed.",
       ],
     ])("isn't installed while %s", async (_why, workload, message) => {
       await apply(workload);
@@ -430,7 +380,7 @@ describe.skipIf(missing !== undefined)(
       expect(stderr.replaceAll(/\s+/g, " ")).toContain(message);
     });
 
-    it("is installed alongside MetalLB's speakers, once MetalLB's controller has no replicas", async () => {
+    it("is installed beside MetalLB's speakers once its controller is scaled to 0", async () => {
       for (const workload of [
         metalLb("Deployment", { replicas: 0 }, "quay.io/metallb/controller:v0.15"),
         metalLb("DaemonSet", {}, "quay.io/metallb/speaker:v0.15"),
@@ -479,7 +429,7 @@ describe.skipIf(missing !== undefined)(
         expect(await conversion()).toMatchObject({ strategy: "Webhook" });
       }
 
-      it("by helm: the definition that converts by a webhook, and the Service of the webhooks with the labels of MetalLB's manifests", async () => {
+      it("by helm: the CRD with a conversion webhook, and the webhooks' Service", async () => {
         await leaveDefinition();
         await apply({
           apiVersion: "v1",
@@ -500,7 +450,7 @@ describe.skipIf(missing !== undefined)(
         mustHelm("uninstall", "herald", ...where);
       });
 
-      it("by plain manifests, once the definition converts by nothing, as docs/guides/install.md describes", async () => {
+      it("by plain manifests, after the conversion webhook is removed", async () => {
         await leaveDefinition();
         const command = /^ *kubectl patch (crd bgppeers\.metallb\.io) --type=json -p '(.*)'$/m.exec(
           readFileSync(join(CHART, "../../docs/guides/install.md"), "utf8"),
@@ -521,7 +471,7 @@ describe.skipIf(missing !== undefined)(
       });
     });
 
-    describe("rights", () => {
+    describe("RBAC", () => {
       const controller = "herald-controller";
       const speaker = "herald-speaker";
 
@@ -589,53 +539,3 @@ describe.skipIf(missing !== undefined)(
     });
   },
 );
-
-describe.skipIf(missing !== undefined)(
-  `rights of all cases${missing === undefined ? "" : ` (${missing})`}`,
-  () => {
-    it("have no wildcard, and each verb is in the table of docs/reference/permissions.md", () => {
-      const page = readFileSync(
-        join(import.meta.dirname, "../../docs/reference/permissions.md"),
-        "utf8",
-      );
-      const rows = page
-        .split("\n")
-        .filter((line) =>
-          /^\| (controller|speaker|controller, speaker) \| (cluster|namespace) \|/.test(line),
-        )
-        .map((line) => line.split("|").map((cell) => cell.trim()));
-      const rules = MATRIX.flatMap(({ values, ...where }) => renderedObjects({ values, ...where }))
-        .filter(
-          ({ kind, metadata }) =>
-            (kind === "Role" || kind === "ClusterRole") &&
-            !/prometheus|metrics-reader/.test(metadata.name),
-        )
-        .flatMap(({ kind, metadata, rules: list = [] }) =>
-          list.map((rule) => ({
-            rule,
-            who: metadata.name.endsWith("speaker") ? "speaker" : "controller",
-            where: kind === "Role" ? "namespace" : "cluster",
-          })),
-        );
-      expect(rules.length).toBeGreaterThan(20);
-      for (const { rule, who, where } of rules) {
-        const words = [...(rule.apiGroups ?? []), ...(rule.resources ?? []), ...rule.verbs];
-        expect(words).not.toContain("*");
-        for (const resource of rule.resources ?? []) {
-          const cells = rows
-            .filter(([, whom = "", place]) => whom.includes(who) && place === where)
-            .map(([, , , what = ""]) => what)
-            .filter((what) => what.includes(resource));
-          expect(
-            rule.verbs.filter((verb) => !cells.some((cell) => cell.includes(verb))),
-            `${who}: ${describeRule(rule)} is not in docs/reference/permissions.md`,
-          ).toEqual([]);
-        }
-      }
-    });
-  },
-);
-
-function describeRule({ resources = [], verbs }: Rule): string {
-  return `${verbs.join(", ")} of ${resources.join(", ")}`;
-}

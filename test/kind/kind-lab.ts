@@ -41,6 +41,30 @@ const CLIENT_ADDRESSES = { ipv4: "172.20.0.100", ipv6: "fd00:20::100" } as const
 
 const AUDIT_FOLDER = "/var/log/audit";
 
+/** Starts the container of the client, outside the cluster. */
+async function startClient(): Promise<void> {
+  // The image of the nodes is there already.
+  const nodeImage = (await docker("inspect", "--format", "{{.Image}}", CONTROL_PLANE)).trim();
+  await docker(
+    "run",
+    "--detach",
+    "--name",
+    `${NAME}-client`,
+    "--network",
+    NAME,
+    "--ip",
+    CLIENT_ADDRESSES.ipv4,
+    "--ip6",
+    CLIENT_ADDRESSES.ipv6,
+    "--sysctl",
+    "net.ipv4.ip_forward=1",
+    "--entrypoint",
+    "sleep",
+    nodeImage,
+    "infinity",
+  );
+}
+
 /** The containers of the cluster, as hosts that can fail. */
 class KindCluster extends Cluster {
   constructor(folder: LabFolder) {
@@ -140,26 +164,7 @@ export class KindLab extends Lab {
       lab.kubeconfig,
       readFileSync(lab.kubeconfig, "utf8").replace(/server: .*/, `server: https://${address}:6443`),
     );
-    // The image of the nodes is there already.
-    const nodeImage = (await docker("inspect", "--format", "{{.Image}}", CONTROL_PLANE)).trim();
-    await docker(
-      "run",
-      "--detach",
-      "--name",
-      `${NAME}-client`,
-      "--network",
-      NAME,
-      "--ip",
-      CLIENT_ADDRESSES.ipv4,
-      "--ip6",
-      CLIENT_ADDRESSES.ipv6,
-      "--sysctl",
-      "net.ipv4.ip_forward=1",
-      "--entrypoint",
-      "sleep",
-      nodeImage,
-      "infinity",
-    );
+    await startClient();
     for (const host of ["switch", "client", "control", ...WORKERS]) await lab.#cluster.attach(host);
     await lab.waitForNodes(lab.allNodes.length);
     await lab.importImage(heraldImage());
@@ -273,7 +278,8 @@ export class KindLab extends Lab {
     copyFileSync(program, join(folder, basename(program)));
     await run("bash", [
       "-c",
-      `tar --create --directory "$0" . | docker import --change 'ENTRYPOINT ["/${basename(program)}"]' - "$1"`,
+      `tar --create --directory "$0" . ` +
+        `| docker import --change 'ENTRYPOINT ["/${basename(program)}"]' - "$1"`,
       folder,
       reference,
     ]);

@@ -13,8 +13,18 @@ import { metricsOf } from "../lab/observers/metrics.ts";
 import { addressOf, expectAddress, expectLeader, l2StatusesOf } from "../lab/observers/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import { app } from "../lab/walkthrough/manifests.ts";
+import {
+  answered,
+  CERTIFICATE,
+  CONTROLLER,
+  KEY,
+  MAY,
+  NEITHER_MAY,
+  SPEAKER,
+  SPEAKER_MAY_NOT,
+} from "./access-review.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
-import { type KindLab, NODE1 } from "./kind-lab.ts";
+import { NODE1 } from "./kind-lab.ts";
 
 /** Starting pods, and whatever goes through kubectl, takes its time on a busy machine. */
 const BUDGET = { timeoutMs: 180_000 } as const;
@@ -24,138 +34,6 @@ const BUDGET = { timeoutMs: 180_000 } as const;
  * answer.
  */
 const GIVES_BACK_MS = 5_000;
-
-const CONTROLLER = "herald-controller";
-const SPEAKER = "herald-speaker";
-const KEY = "herald-memberlist";
-const CERTIFICATE = "metallb-webhook-cert";
-
-type Question = readonly [
-  verb: string,
-  resource: string,
-  where?: {
-    readonly group?: string;
-    readonly namespace?: string;
-    readonly name?: string;
-    readonly subresource?: string;
-  },
-];
-
-/** What the programs of this ServiceAccount need, as far as it tells one from the other. */
-const MAY: Readonly<Record<string, readonly Question[]>> = {
-  [SPEAKER]: [
-    ["list", "services"],
-    ["watch", "nodes"],
-    ["list", "endpointslices", { group: "discovery.k8s.io" }],
-    ["create", "events", { namespace: "default" }],
-    ["patch", "servicel2statuses", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
-    ["list", "pods", { namespace: HERALD_NAMESPACE }],
-    ["list", "secrets", { namespace: HERALD_NAMESPACE }],
-  ],
-  [CONTROLLER]: [
-    ["patch", "services", { subresource: "status" }],
-    ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
-    ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERTIFICATE }],
-    [
-      "patch",
-      "leases",
-      { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: CONTROLLER },
-    ],
-    ["list", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
-  ],
-};
-
-/** What neither may. */
-const NEITHER_MAY: readonly Question[] = [
-  ["list", "secrets"],
-  ["watch", "secrets"],
-  ["list", "secrets", { namespace: "kube-system" }],
-  ["get", "secrets", { namespace: "default", name: KEY }],
-  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
-  ["create", "secrets", { namespace: "default" }],
-  ["patch", "services"],
-  ["update", "services", { subresource: "status" }],
-  ["delete", "services"],
-  ["create", "services", { namespace: "default" }],
-  ["delete", "pods", { namespace: HERALD_NAMESPACE }],
-  ["create", "pods", { namespace: HERALD_NAMESPACE }],
-  ["create", "pods", { subresource: "exec", namespace: HERALD_NAMESPACE }],
-  ["list", "pods", { namespace: "kube-system" }],
-  ["patch", "nodes"],
-  ["update", "nodes", { subresource: "status" }],
-  ["get", "nodes", { subresource: "proxy" }],
-  ["create", "leases", { group: "coordination.k8s.io", namespace: "kube-system" }],
-  [
-    "patch",
-    "leases",
-    { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: "another" },
-  ],
-  ["patch", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
-  ["delete", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
-  [
-    "patch",
-    "validatingwebhookconfigurations",
-    { group: "admissionregistration.k8s.io", name: "another" },
-  ],
-  ["create", "validatingwebhookconfigurations", { group: "admissionregistration.k8s.io" }],
-  [
-    "patch",
-    "customresourcedefinitions",
-    { group: "apiextensions.k8s.io", name: "bgppeers.metallb.io" },
-  ],
-  ["delete", "customresourcedefinitions", { group: "apiextensions.k8s.io" }],
-  ["create", "clusterrolebindings", { group: "rbac.authorization.k8s.io" }],
-  ["impersonate", "users"],
-  ["create", "serviceaccounts", { subresource: "token", namespace: HERALD_NAMESPACE }],
-];
-
-/** What the controller may and the speaker may not. */
-const SPEAKER_MAY_NOT: readonly Question[] = [
-  ...(MAY[CONTROLLER]?.filter(([, resource]) => resource !== "ipaddresspools") ?? []),
-  ["create", "secrets", { namespace: HERALD_NAMESPACE }],
-  ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
-  [
-    "patch",
-    "ipaddresspools",
-    { group: "metallb.io", namespace: HERALD_NAMESPACE, subresource: "status" },
-  ],
-];
-
-/** Those of these questions that the API server's authorizer answers so. */
-async function answered(
-  lab: KindLab,
-  answer: boolean,
-  serviceAccount: string,
-  questions: readonly Question[],
-): Promise<Question[]> {
-  const waiting = [...questions];
-  const found: Question[] = [];
-  const ask = async (): Promise<void> => {
-    for (let question = waiting.pop(); question !== undefined; question = waiting.pop()) {
-      const [verb, resource, where = {}] = question;
-      const user = `system:serviceaccount:${HERALD_NAMESPACE}:${serviceAccount}`;
-      const groups = [
-        "system:serviceaccounts",
-        `system:serviceaccounts:${HERALD_NAMESPACE}`,
-        "system:authenticated",
-      ];
-      const review = {
-        apiVersion: "authorization.k8s.io/v1",
-        kind: "SubjectAccessReview",
-        spec: { user, groups, resourceAttributes: { verb, resource, ...where } },
-      };
-      const { status } = JSON.parse(
-        await lab.kubectl(
-          ["create", "--raw", "/apis/authorization.k8s.io/v1/subjectaccessreviews", "-f", "-"],
-          { input: JSON.stringify(review) },
-        ),
-      ) as { status: { allowed: boolean } };
-      if (status.allowed === answer) found.push(question);
-    }
-  };
-  await Promise.all([ask(), ask(), ask()]);
-  return found;
-}
 
 /** The processes of a program on all nodes. The nodes are containers, so this machine sees them. */
 function processesOf(program: "controller" | "speaker"): number[] {
@@ -172,7 +50,7 @@ function processesOf(program: "controller" | "speaker"): number[] {
     .map(Number);
 }
 
-/** What the kernel keeps of a process: the fields of /proc/PID/status, and how its root is mounted. */
+/** The fields of /proc/PID/status, and the mount options of the process's root. */
 function confinementOf(pid: number): {
   readonly status: Readonly<Record<string, string>>;
   readonly root: string;
@@ -193,7 +71,7 @@ const NET_RAW = "0000000000002000";
 const NONE = "0000000000000000";
 const SECCOMP_FILTER = "2";
 
-describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
+describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (lab) => {
   it("gives the speaker what it needs, and nothing else", async () => {
     assert.deepEqual(await answered(lab, false, SPEAKER, MAY[SPEAKER] ?? []), []);
     assert.deepEqual(await answered(lab, true, SPEAKER, [...NEITHER_MAY, ...SPEAKER_MAY_NOT]), []);
@@ -204,7 +82,7 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
     assert.deepEqual(await answered(lab, true, CONTROLLER, NEITHER_MAY), []);
   });
 
-  it("hides the members' key from a user who may look at Herald's namespace and work in another", async () => {
+  it("hides the membership key from a user who can view Herald's namespace", async () => {
     const bind = (name: string, namespace: string, role: string): object => ({
       apiVersion: "rbac.authorization.k8s.io/v1",
       kind: "RoleBinding",
@@ -257,8 +135,9 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
     }
   });
 
-  it("runs the programs with only the capability for ARP, no way to get more, and a read-only file system", () => {
-    const [speakers, controllers] = [processesOf("speaker"), processesOf("controller")];
+  it("runs with only NET_RAW, no privilege escalation, and a read-only file system", () => {
+    const speakers = processesOf("speaker");
+    const controllers = processesOf("controller");
     assert.deepEqual(
       [speakers.length, controllers.length],
       [lab.allNodes.length, 2],
@@ -304,7 +183,7 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
       "-o",
       "jsonpath={.items[0].status.podIP}",
     ]);
-    const stranger = (await lab.kubectl(["create", "token", "default", "-n", "default"])).trim();
+    const outsider = (await lab.kubectl(["create", "token", "default", "-n", "default"])).trim();
     for (const host of ["127.0.0.1", address]) {
       const ask = async (...header: string[]): Promise<string> =>
         (
@@ -323,7 +202,7 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
         async () => {
           const asked = [
             await ask(),
-            await ask("-H", `Authorization: Bearer ${stranger}`),
+            await ask("-H", `Authorization: Bearer ${outsider}`),
             await ask("-H", `Authorization: Bearer ${readToken(labFolder(lab.name))}`),
           ];
           assert.deepEqual(asked, ["401", "403", "200"], `${host}: ${asked.join(" ")}`);
@@ -334,14 +213,22 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
     assert.match(await metricsOf(lab, { node: NODE1, program: "speaker" }), /^herald_/m);
   });
 
-  it("lets an administrator ask which host has an address, and collect what a bug report needs", async () => {
+  it("lets an administrator probe an IP address and collect a bug report", async () => {
     const spec = {
       type: "LoadBalancer",
       selector: { "app.kubernetes.io/component": "controller" },
       ports: [{ port: 80, targetPort: 9120 }],
     };
+    const metricsService = {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "metrics", namespace: HERALD_NAMESPACE },
+      spec,
+    };
     await lab.apply(
-      `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${JSON.stringify({ apiVersion: "v1", kind: "Service", metadata: { name: "metrics", namespace: HERALD_NAMESPACE }, spec })}`,
+      pool("main", ["172.20.250.10-172.20.250.60"]) +
+        advertisement("all") +
+        `---\n${JSON.stringify(metricsService)}`,
     );
     const address = "172.20.250.10";
     const ask = async (code: number, says: RegExp): Promise<void> =>
@@ -399,7 +286,7 @@ describeOnKind("what Herald and its users may", { name: "rights" }, (lab) => {
     }
   });
 
-  describe("needs every right that it has", () => {
+  describe("needs every permission that it has", () => {
     const object = (kind: string, version: string, name: string, spec: object): string =>
       JSON.stringify({
         apiVersion: `metallb.io/${version}`,

@@ -1,0 +1,48 @@
+/** Objects that exist in the cluster before the chart is installed. */
+
+export const NAMESPACE = "metallb-system";
+
+/** Minimal definitions of the monitors' kinds, which belong to the Prometheus Operator. */
+export function monitoringDefinition(kind: string, plural: string): unknown {
+  return {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `${plural}.monitoring.coreos.com` },
+    spec: {
+      group: "monitoring.coreos.com",
+      scope: "Namespaced",
+      names: { kind, plural },
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          schema: {
+            openAPIV3Schema: {
+              type: "object",
+              properties: {
+                spec: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+              },
+            },
+          },
+        },
+      ],
+    },
+  };
+}
+
+/** One of MetalLB's workloads, with what the chart looks at. */
+export function metalLb(kind: "Deployment" | "DaemonSet", spec: object, image: string): unknown {
+  const labels = { x: "y" };
+  const container = { name: "lb", image, ports: [{ containerPort: 7946 }] };
+  return {
+    apiVersion: "apps/v1",
+    kind,
+    metadata: { name: "lb", namespace: NAMESPACE },
+    spec: {
+      ...spec,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers: [container] } },
+    },
+  };
+}

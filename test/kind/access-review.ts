@@ -1,0 +1,135 @@
+/** What RBAC must allow and deny for Herald's programs, checked by SubjectAccessReviews. */
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import type { KindLab } from "./kind-lab.ts";
+
+export const CONTROLLER = "herald-controller";
+export const SPEAKER = "herald-speaker";
+export const KEY = "herald-memberlist";
+export const CERTIFICATE = "metallb-webhook-cert";
+
+type AccessRequest = readonly [
+  verb: string,
+  resource: string,
+  where?: {
+    readonly group?: string;
+    readonly namespace?: string;
+    readonly name?: string;
+    readonly subresource?: string;
+  },
+];
+
+/** Typical requests that each ServiceAccount must be allowed to make. */
+export const MAY: Readonly<Record<string, readonly AccessRequest[]>> = {
+  [SPEAKER]: [
+    ["list", "services"],
+    ["watch", "nodes"],
+    ["list", "endpointslices", { group: "discovery.k8s.io" }],
+    ["create", "events", { namespace: "default" }],
+    ["patch", "servicel2statuses", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+    ["list", "pods", { namespace: HERALD_NAMESPACE }],
+    ["list", "secrets", { namespace: HERALD_NAMESPACE }],
+  ],
+  [CONTROLLER]: [
+    ["patch", "services", { subresource: "status" }],
+    ["get", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
+    ["patch", "secrets", { namespace: HERALD_NAMESPACE, name: CERTIFICATE }],
+    [
+      "patch",
+      "leases",
+      { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: CONTROLLER },
+    ],
+    ["list", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+  ],
+};
+
+/** What neither program is allowed to do. */
+export const NEITHER_MAY: readonly AccessRequest[] = [
+  ["list", "secrets"],
+  ["watch", "secrets"],
+  ["list", "secrets", { namespace: "kube-system" }],
+  ["get", "secrets", { namespace: "default", name: KEY }],
+  ["delete", "secrets", { namespace: HERALD_NAMESPACE, name: KEY }],
+  ["create", "secrets", { namespace: "default" }],
+  ["patch", "services"],
+  ["update", "services", { subresource: "status" }],
+  ["delete", "services"],
+  ["create", "services", { namespace: "default" }],
+  ["delete", "pods", { namespace: HERALD_NAMESPACE }],
+  ["create", "pods", { namespace: HERALD_NAMESPACE }],
+  ["create", "pods", { subresource: "exec", namespace: HERALD_NAMESPACE }],
+  ["list", "pods", { namespace: "kube-system" }],
+  ["patch", "nodes"],
+  ["update", "nodes", { subresource: "status" }],
+  ["get", "nodes", { subresource: "proxy" }],
+  ["create", "leases", { group: "coordination.k8s.io", namespace: "kube-system" }],
+  [
+    "patch",
+    "leases",
+    { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE, name: "another" },
+  ],
+  ["patch", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+  ["delete", "ipaddresspools", { group: "metallb.io", namespace: HERALD_NAMESPACE }],
+  [
+    "patch",
+    "validatingwebhookconfigurations",
+    { group: "admissionregistration.k8s.io", name: "another" },
+  ],
+  ["create", "validatingwebhookconfigurations", { group: "admissionregistration.k8s.io" }],
+  [
+    "patch",
+    "customresourcedefinitions",
+    { group: "apiextensions.k8s.io", name: "bgppeers.metallb.io" },
+  ],
+  ["delete", "customresourcedefinitions", { group: "apiextensions.k8s.io" }],
+  ["create", "clusterrolebindings", { group: "rbac.authorization.k8s.io" }],
+  ["impersonate", "users"],
+  ["create", "serviceaccounts", { subresource: "token", namespace: HERALD_NAMESPACE }],
+];
+
+/** What only the controller is allowed to do. */
+export const SPEAKER_MAY_NOT: readonly AccessRequest[] = [
+  ...(MAY[CONTROLLER]?.filter(([, resource]) => resource !== "ipaddresspools") ?? []),
+  ["create", "secrets", { namespace: HERALD_NAMESPACE }],
+  ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
+  [
+    "patch",
+    "ipaddresspools",
+    { group: "metallb.io", namespace: HERALD_NAMESPACE, subresource: "status" },
+  ],
+];
+
+/** The requests for which the API server's authorizer gives this answer. */
+export async function answered(
+  lab: KindLab,
+  answer: boolean,
+  serviceAccount: string,
+  requests: readonly AccessRequest[],
+): Promise<AccessRequest[]> {
+  const waiting = [...requests];
+  const found: AccessRequest[] = [];
+  const reviewNext = async (): Promise<void> => {
+    for (let request = waiting.pop(); request !== undefined; request = waiting.pop()) {
+      const [verb, resource, where = {}] = request;
+      const user = `system:serviceaccount:${HERALD_NAMESPACE}:${serviceAccount}`;
+      const groups = [
+        "system:serviceaccounts",
+        `system:serviceaccounts:${HERALD_NAMESPACE}`,
+        "system:authenticated",
+      ];
+      const review = {
+        apiVersion: "authorization.k8s.io/v1",
+        kind: "SubjectAccessReview",
+        spec: { user, groups, resourceAttributes: { verb, resource, ...where } },
+      };
+      const { status } = JSON.parse(
+        await lab.kubectl(
+          ["create", "--raw", "/apis/authorization.k8s.io/v1/subjectaccessreviews", "-f", "-"],
+          { input: JSON.stringify(review) },
+        ),
+      ) as { status: { allowed: boolean } };
+      if (status.allowed === answer) found.push(request);
+    }
+  };
+  await Promise.all([reviewNext(), reviewNext(), reviewNext()]);
+  return found;
+}
