@@ -26,7 +26,7 @@ const socket = isIpv6
   ? inNetworkNamespace(namespace, () => openNdpSocket(client.index))
   : client.socket;
 const group = solicitedNodeGroup(target);
-const question = isIpv6
+const request = isIpv6
   ? encodeNeighborMessage({
       kind: "solicitation",
       ethernetDestination: multicastMac(group),
@@ -55,7 +55,7 @@ const TIMEOUT_MS = 1_000;
 /** Microseconds until the answer. Undefined if there was none within a second. */
 function ask(): number | undefined {
   const begin = process.hrtime.bigint();
-  socket.send(question);
+  socket.send(request);
   for (;;) {
     if (waiting.wait(TIMEOUT_MS).length === 0) return undefined;
     const end = process.hrtime.bigint();
@@ -91,6 +91,5 @@ times.sort((a, b) => a - b);
 const at = (part: number): number =>
   times[Math.min(times.length - 1, Math.floor(times.length * part))] ?? Number.NaN;
 const mean = times.reduce((sum, time) => sum + time, 0) / times.length;
-process.stdout.write(
-  `${JSON.stringify({ meanUs: mean, p50Us: at(0.5), p99Us: at(0.99), maxUs: at(1), answered: times.length, lost })}\n`,
-);
+const latencies = { meanUs: mean, p50Us: at(0.5), p99Us: at(0.99), maxUs: at(1) };
+process.stdout.write(`${JSON.stringify({ ...latencies, answered: times.length, lost })}\n`);

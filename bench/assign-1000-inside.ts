@@ -46,7 +46,8 @@ for (let run = 0; run < RUNS; run++) {
   plainRate.push(await patchPlainly());
   ratio.push((rate.at(-1) ?? Number.NaN) / (plainRate.at(-1) ?? Number.NaN));
   console.log(
-    `run ${run + 1}: ${total.at(-1)?.toFixed(2)} s, ${rate.at(-1)?.toFixed(0)}/s; plain ${plainRate.at(-1)?.toFixed(0)}/s`,
+    `run ${run + 1}: ${total.at(-1)?.toFixed(2)} s, ${rate.at(-1)?.toFixed(0)}/s; ` +
+      `plain ${plainRate.at(-1)?.toFixed(0)}/s`,
   );
 }
 client.close();

@@ -1,4 +1,4 @@
-/** Memory of the controller and the speaker, idle and with 1,000 Services. See `memory-inside.ts`. */
+/** Memory of controller and speaker, idle and with 1,000 Services. See `memory-inside.ts`. */
 import { deployment } from "../test/lab/walkthrough/manifests.ts";
 import { runInLab } from "./in-lab.ts";
 

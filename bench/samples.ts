@@ -106,7 +106,7 @@ export class Samples {
   }
 }
 
-/** The smallest value that at least this share of all values doesn't exceed. NaN if there are none. */
+/** The smallest value that at least this share of the values doesn't exceed. NaN without values. */
 export function quantile(values: readonly number[], part: number): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.max(0, Math.ceil(sorted.length * part) - 1)] ?? Number.NaN;

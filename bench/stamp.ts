@@ -19,7 +19,9 @@ export function stampNow(): Stamp {
   return {
     date: new Date().toISOString().slice(0, 16),
     commit: commit(),
-    machine: `${cpus().length} x ${cpus()[0]?.model ?? arch()}, Linux ${release()}, Node ${process.versions.node}`,
+    machine:
+      `${cpus().length} x ${cpus()[0]?.model ?? arch()}, ` +
+      `Linux ${release()}, Node ${process.versions.node}`,
   };
 }
 

@@ -62,7 +62,8 @@ const stalled = {
   },
 };
 const lab = await Lab.up({ name: "bench-bfd", nodes: 1 });
-const [router, node] = [new Frr(lab, CLIENT), new Frr(lab, BACKEND_HOST)];
+const router = new Frr(lab, CLIENT);
+const node = new Frr(lab, BACKEND_HOST);
 const watch = new RouteWatch(lab.namespace(CLIENT));
 let failed = true;
 try {
@@ -105,7 +106,9 @@ try {
       samples: wantedRuns(RUNS),
       ...(speaker === "Herald"
         ? {
-            goal: `< ${Math.round(detected("FRR") + TOLERANCE_MS)} ms (FRR's, and ${TOLERANCE_MS} ms)`,
+            goal:
+              `< ${Math.round(detected("FRR") + TOLERANCE_MS)} ms (FRR's, ` +
+              `and ${TOLERANCE_MS} ms)`,
           }
         : {}),
     });

@@ -26,7 +26,8 @@ import { printFigure } from "../figure.ts";
 const CONNECTIONS = 1000;
 const VICTIM = "node2";
 const WITHIN = { timeoutMs: 120_000 };
-const [OVER_HOPS, OVER_BGP] = ["10.97.99.1", "192.168.10.1"];
+const OVER_HOPS = "10.97.99.1";
+const OVER_BGP = "192.168.10.1";
 
 checkHeraldBuilt();
 const lab = await Lab.up({ name: "bench-hops", nodes: 4 });
@@ -49,7 +50,8 @@ try {
       fileOfGuide("bgp.yaml"),
       fileOfGuide("bfd.yaml"),
       ...services,
-      `${pool("hops", ["10.97.99.0/24"])}${advertisement("hops", { ipAddressPools: ["hops"], nextHops: ["172.20.9.1-172.20.9.16"] })}`,
+      pool("hops", ["10.97.99.0/24"]) +
+        advertisement("hops", { ipAddressPools: ["hops"], nextHops: ["172.20.9.1-172.20.9.16"] }),
     ].join("\n---\n"),
   );
   await addOutside(lab);

@@ -33,7 +33,7 @@ const SERVICE = { namespace: "default", name: "bench" };
 const SERVICE_ADDRESS = "10.128.255.1";
 const PLAIN_ADDRESS = "10.128.254.1";
 
-/** A router, and a session of this process with it. `sent` has the messages since it was emptied. */
+/** A router and this process's session with it. `sent` has the messages since its last reset. */
 interface Router {
   readonly name: string;
   readonly watch: RouteWatch;
@@ -69,7 +69,11 @@ async function openRouter(name: string, address: string, namespace: string): Pro
     connect(target, events) {
       const opened = connectToRouter(target, events);
       connection = opened;
-      return { ...opened, send: (bytes) => (sent.push(bytes), opened.send(bytes)) };
+      const send: typeof opened.send = (bytes) => {
+        sent.push(bytes);
+        return opened.send(bytes);
+      };
+      return { ...opened, send };
     },
   });
   const announce = (routes: Routes): void =>
@@ -112,7 +116,7 @@ async function openRouter(name: string, address: string, namespace: string): Pro
   };
 }
 
-/** The Service gets and loses its address. After each time, the plain sessions announce another one. */
+/** The Service gets and loses its IP. After each round, the plain sessions announce another one. */
 async function measureService(runs: number): Promise<void> {
   const times = routers.map(() => ({ service: [] as number[], plain: [] as number[] }));
   for (let run = 0; run < runs; run++) {
@@ -140,7 +144,8 @@ async function measureService(runs: number): Promise<void> {
     await sleep(BETWEEN_MS);
   }
   for (const [index, { name }] of routers.entries()) {
-    const [whole, plain] = [median(times[index]?.service ?? []), median(times[index]?.plain ?? [])];
+    const whole = median(times[index]?.service ?? []);
+    const plain = median(times[index]?.plain ?? []);
     const common = { case: `one address, ${name}`, unit: "ms", samples: runs };
     print({
       ...common,
@@ -168,10 +173,8 @@ async function measureMany(router: Router, runs: number): Promise<void> {
     return Buffer.concat(router.sent);
   };
   // The first time isn't counted, because the router allocates its memory then.
-  const [announcement, withdrawal] = [
-    await bytesFor("added", routes),
-    await bytesFor("deleted", new Map()),
-  ];
+  const announcement = await bytesFor("added", routes);
+  const withdrawal = await bytesFor("deleted", new Map());
   const [whole, plain]: [number[], number[]] = [[], []];
   for (let run = 0; run < 2 * runs; run++) {
     // Whole, plain, plain, whole, and so on, so that neither always follows the other one.

@@ -28,7 +28,8 @@ try {
   await routers[0].start(forMany(fileOfGuide("frr.conf")));
   await routers[1].start(forMany(fileOfGuide("bird.conf")));
   await lab.apply(
-    `${forMany(fileOfGuide("bgp.yaml"))}---\n${JSON.stringify(bird)}\n---\n${app({ name: "bench", annotations: { "metallb.io/loadBalancerIPs": "10.128.255.1" } })}`,
+    `${forMany(fileOfGuide("bgp.yaml"))}---\n${JSON.stringify(bird)}\n---\n` +
+      app({ name: "bench", annotations: { "metallb.io/loadBalancerIPs": "10.128.255.1" } }),
   );
   await lab.kubectl(["rollout", "status", "deployment/bench", "--timeout=60s"]);
   const argv = [

@@ -6,7 +6,7 @@ import { ClientProgram } from "../../test/lab/observers/client-program.ts";
 /** The output of `arp-program.ts`: the start in Unix ms, and the time and MAC of each answer. */
 export type ArpLine = readonly [begun: number] | readonly [answered: number, mac: string];
 
-/** Sends ARP requests for the address from the client at this interval. Returns when it has started. */
+/** Sends ARP requests from the client at this interval. Resolves when the sender has started. */
 export function startArpWatch(
   lab: Lab,
   address: string,

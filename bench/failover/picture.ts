@@ -79,23 +79,32 @@ function picture(lanes: readonly (Round & { readonly name: string })[]): string 
       .join("");
   const drawings = lanes.map((lane, index) => {
     const y = 92 + index * 76;
-    return `<text x="${LEFT}" y="${y - 10}" class="name">${lane.name}</text><text x="${x(0) + 8}" y="${y - 10}">${seconds(lane.gapMs)} without an answer</text>
-<path stroke="#2ea043" d="${bars(lane, true, y)}"/><path stroke="#f85149" d="${bars(lane, false, y)}"/>`;
+    const gap = `${seconds(lane.gapMs)} without an answer`;
+    return `<text x="${LEFT}" y="${y - 10}" class="name">${lane.name}</text>
+<text x="${x(0) + 8}" y="${y - 10}">${gap}</text>
+<path stroke="#2ea043" d="${bars(lane, true, y)}"/>
+<path stroke="#f85149" d="${bars(lane, false, y)}"/>`;
   });
   const end = 92 + lanes.length * 76 - 30;
-  const ticks = Array.from(
-    { length: AFTER_MS / 1000 },
-    (_, second) =>
-      `<text x="${x(second * 1000)}" y="${end + 16}" class="tick">${second === 0 ? "power cut" : `${second} s`}</text>`,
-  );
-  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 840 ${end + 32}" role="img" aria-labelledby="title">
-<title id="title">A client opens 50 connections a second, and the node that answers loses its power. ${summary}</title>
+  const ticks = Array.from({ length: AFTER_MS / 1000 }, (_, second) => {
+    const label = second === 0 ? "power cut" : `${second} s`;
+    return `<text x="${x(second * 1000)}" y="${end + 16}" class="tick">${label}</text>`;
+  });
+  const caption = "The leader loses power while a client opens 50 connections a second.";
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 840 ${end + 32}"
+  role="img" aria-labelledby="title">
+<title id="title">${caption} ${summary}</title>
 <style>
-text { font: 14px ui-sans-serif, system-ui, -apple-system, "Segoe UI", "DejaVu Sans", sans-serif; fill: #c9d1d9 }
-.name { font-weight: 600 } .tick { font-size: 12px; fill: #8b949e; text-anchor: middle } path { stroke-width: 1.4 }
+text {
+  font: 14px ui-sans-serif, system-ui, -apple-system, "Segoe UI", "DejaVu Sans", sans-serif;
+  fill: #c9d1d9;
+}
+.name { font-weight: 600 }
+.tick { font-size: 12px; fill: #8b949e; text-anchor: middle }
+path { stroke-width: 1.4 }
 </style>
 <rect width="840" height="${end + 32}" rx="10" fill="#0d1117"/>
-<text x="${LEFT}" y="36">The node that answers loses its power. A client opens 50 connections a second, and each bar is one of them.</text>
+<text x="${LEFT}" y="36">${caption} Each bar is one connection.</text>
 ${drawings.join("\n")}
 <path stroke="#c9d1d9" d="M${x(0)} 66V${end}"/>
 ${ticks.join("")}

@@ -151,7 +151,9 @@ spec:
     spec:
       nodeSelector: {kubernetes.io/hostname: ${BACKEND_HOST}}
       containers:
-      - {name: web, image: "web", ports: [{containerPort: 8080}, {containerPort: 8081, protocol: UDP}]}
+      - name: web
+        image: "web"
+        ports: [{containerPort: 8080}, {containerPort: 8081, protocol: UDP}]
 `;
 }
 

@@ -58,7 +58,8 @@ async function measure(lab: Lab, name: RegExp): Promise<Record<string, number>> 
   if (pids.length === 0) throw new Error(`no process is named ${name.source}`);
   const mean = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / values.length;
-  const [before, begin] = [pids.map((pid) => cpuSecondsOf(pid)), performance.now()];
+  const before = pids.map((pid) => cpuSecondsOf(pid));
+  const begin = performance.now();
   await sleep(MEASURE_MS);
   const seconds = (performance.now() - begin) / 1000;
   return {

@@ -190,12 +190,10 @@ class LocalApiServer implements ApiServer {
         this.#binaries.kubectl,
         ["--kubeconfig", this.kubeconfig, "--cache-dir", this.#path("kubectl-cache"), ...args],
         { timeout: KUBECTL_TIMEOUT_MS, maxBuffer: MAX_KUBECTL_OUTPUT },
-        (error, stdout, stderr) =>
-          resolve({
-            code: error === null ? 0 : typeof error.code === "number" ? error.code : -1,
-            stdout,
-            stderr,
-          }),
+        (error, stdout, stderr) => {
+          const failure = typeof error?.code === "number" ? error.code : -1;
+          resolve({ code: error === null ? 0 : failure, stdout, stderr });
+        },
       );
       // kubectl can reject its arguments and end before it reads anything.
       child.stdin?.on("error", () => undefined);

@@ -79,7 +79,7 @@ export class Child {
     this.#process.kill("SIGCONT");
   }
 
-  /** SIGTERM (or SIGKILL at once), and SIGKILL after some time. Resolves when the program has ended. */
+  /** Sends SIGTERM and later SIGKILL, or SIGKILL at once. Resolves when the program has exited. */
   async stop(options: { kill?: boolean } = {}): Promise<void> {
     if (this.running) this.#process.kill(options.kill === true ? "SIGKILL" : "SIGTERM");
     const timer = setTimeout(() => this.#process.kill("SIGKILL"), STOP_GRACE_MS);

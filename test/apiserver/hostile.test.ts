@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import type { Report } from "../netns/hostile-cluster.ts";
+import { withSkipReason } from "../skip-reason.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
 const PROGRAM = join(import.meta.dirname, "../netns/hostile-cluster.ts");
@@ -15,15 +16,15 @@ const PROGRAM = join(import.meta.dirname, "../netns/hostile-cluster.ts");
  * server alone may need several.
  */
 const LIMIT_MS = 15_000;
-const missing =
-  process.getuid?.() !== 0
-    ? "needs root"
-    : findApiServerBinaries().kind === "missing"
-      ? "needs scripts/setup"
-      : undefined;
+const missing = whyNoAttack();
+
+function whyNoAttack(): string | undefined {
+  if (process.getuid?.() !== 0) return "needs root";
+  return findApiServerBinaries().kind === "missing" ? "needs scripts/setup" : undefined;
+}
 
 test.skipIf(missing !== undefined)(
-  `${missing === undefined ? "" : `${missing}: `}an ordinary user gets addresses whatever others send, and the leader stays`,
+  withSkipReason("an ordinary user gets IPs during an attack, and the leader stays", missing),
   async () => {
     const { stdout, stderr } = await promisify(execFile)(
       "unshare",

@@ -1,4 +1,4 @@
-/** Our client on a real API server: the same tests as for the fake, and some that need a real one. */
+/** Our client on a real API server: the compliance tests, and those that the fake can't run. */
 import { readFileSync } from "node:fs";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { load } from "js-yaml";
@@ -84,7 +84,9 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
         });
       const first = elector("a");
       const second = elector("b");
-      onTestFailed(async () => void (await Promise.all([first.stop(), second.stop()])));
+      onTestFailed(async () => {
+        await Promise.all([first.stop(), second.stop()]);
+      });
       first.start();
       await expect.poll(() => told).toEqual(["a started"]);
       second.start();
@@ -127,7 +129,7 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
       ).toEqual({ Service: 2, Node: 1 });
     });
 
-    test("a speaker reports what it leads, also with MetalLB's definition, which lacks some fields", async () => {
+    test("a speaker reports its VIPs with MetalLB's CRD, which lacks some fields", async () => {
       if (server === undefined || client === undefined) throw new Error("not set up");
       const definition = load(
         readFileSync(new URL("../../crds/servicel2status.yaml", import.meta.url), "utf8"),
@@ -186,7 +188,7 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
       await statuses.stop();
     });
 
-    test("nine Services of the maximum size don't prevent listing and watching the others", async () => {
+    test("nine Services of maximum size don't break lists and watches of others", async () => {
       if (client === undefined) throw new Error("not set up");
       const api = client;
       const list = async (): Promise<string[]> =>
@@ -246,7 +248,9 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
         clock: systemClock,
         random: systemRandom,
         log: silentLogger,
-        onChange: ({ kind, object }) => void told.push(`${kind} ${object.metadata.name}`),
+        onChange: ({ kind, object }) => {
+          told.push(`${kind} ${object.metadata.name}`);
+        },
       });
       informer.start();
       await informer.whenSynced();

@@ -19,10 +19,10 @@ const host = "127.0.0.1";
 
 /**
  * Herald's own account can ask for reviews. The account prometheus can read metrics. The account
- * stranger has no rights.
+ * outsider has no rights.
  */
 const MANIFEST = [
-  ...["herald", "prometheus", "stranger"].map((name) => ({
+  ...["herald", "prometheus", "outsider"].map((name) => ({
     apiVersion: "v1",
     kind: "ServiceAccount",
     metadata: { name, namespace: "default" },
@@ -126,14 +126,14 @@ describe.skipIf(missing)(
       return metrics;
     }
 
-    test("a token of an account that may is answered, others hear 401 or 403 and what is missing", async () => {
+    test("an authorized token gets metrics, and others get 401 or 403 with a reason", async () => {
       const metrics = await serveAs("herald");
       const allowed = await get(metrics, await tokenOf("prometheus"));
       assert.equal(allowed.code, 200, allowed.body);
       assert.match(allowed.body, /^metallb_k8s_client_updates_total 0$/m);
-      const denied = await get(metrics, await tokenOf("stranger"));
+      const denied = await get(metrics, await tokenOf("outsider"));
       assert.equal(denied.code, 403);
-      assert.match(denied.body, /^system:serviceaccount:default:stranger may not read \/metrics: /);
+      assert.match(denied.body, /^system:serviceaccount:default:outsider may not read \/metrics: /);
       const token = await tokenOf("prometheus");
       assert.equal(
         (await get(metrics, `${token.slice(0, -8)}AAAAAAAA`)).code,
@@ -144,15 +144,16 @@ describe.skipIf(missing)(
     });
 
     test("without the rights to ask, Herald says which it lacks", async () => {
-      const metrics = await serveAs("stranger");
+      const metrics = await serveAs("outsider");
       const { code, body } = await get(metrics, await tokenOf("prometheus"));
       assert.equal(code, 503);
       assert.match(body, /create tokenreviews and subjectaccessreviews/);
     });
 
-    test("while the API server is away, who was allowed stays so and others hear 503", async () => {
+    test("while the API server is away, cached decisions hold, and others get 503", async () => {
       const metrics = await serveAs("herald");
-      const [known, unasked] = [await tokenOf("prometheus"), await tokenOf("stranger")];
+      const known = await tokenOf("prometheus");
+      const unasked = await tokenOf("outsider");
       assert.equal((await get(metrics, known)).code, 200);
       await server.stopServer();
       try {
@@ -183,7 +184,9 @@ function get(server: HttpServer, token?: string): Promise<{ code: number; body: 
         let body = "";
         response
           .setEncoding("utf8")
-          .on("data", (part: string) => void (body += part))
+          .on("data", (part: string) => {
+            body += part;
+          })
           .on("end", () => resolve({ code: response.statusCode ?? 0, body }));
       },
     )

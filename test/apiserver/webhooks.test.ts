@@ -170,13 +170,14 @@ describe.skipIf(found.kind === "missing")(
       ...rest,
     });
 
-    it("warn of conflicts between objects, refuse other errors, and say which field of which object", async () => {
+    it("warn of conflicts, reject other errors, and name the object and field", async () => {
       expect(await apply("IPAddressPool", "a", { addresses: ["10.0.0.0/24"] })).toMatchObject(
         taken,
       );
       expect(await apply("IPAddressPool", "b", { addresses: ["10.0.0.128/25"] })).toMatchObject(
         warned(
-          'Warning: IPAddressPool "b": spec.addresses[0]: CIDR "10.0.0.128/25" overlaps with already defined CIDR "10.0.0.0/24"',
+          'Warning: IPAddressPool "b": spec.addresses[0]: ' +
+            'CIDR "10.0.0.128/25" overlaps with already defined CIDR "10.0.0.0/24"',
         ),
       );
       expect(await apply("IPAddressPool", "b", { addresses: ["10.0.1.0/28"] })).toMatchObject(

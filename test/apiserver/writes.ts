@@ -9,7 +9,8 @@ export function writesIn(metrics: string): Map<string, number> {
     const label = (name: string): string =>
       new RegExp(`[{,]${name}="([^"]*)"`).exec(line)?.[1] ?? "";
     if (!/^(POST|PUT|PATCH|APPLY|DELETE)$/.test(label("verb"))) continue;
-    const what = `${label("verb")} ${label("resource")}${label("subresource") === "" ? "" : `/${label("subresource")}`}`;
+    const subresource = label("subresource") === "" ? "" : `/${label("subresource")}`;
+    const what = `${label("verb")} ${label("resource")}${subresource}`;
     counts.set(what, (counts.get(what) ?? 0) + Number(line.slice(line.lastIndexOf(" ") + 1)));
   }
   return counts;

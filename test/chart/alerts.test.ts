@@ -24,12 +24,12 @@ interface Rule {
   };
 }
 
-const missing =
-  findProgram("helm") === undefined
-    ? "helm"
-    : spawnSync("promtool", ["--version"]).error === undefined
-      ? undefined
-      : "promtool";
+function missingProgram(): string | undefined {
+  if (findProgram("helm") === undefined) return "helm";
+  return spawnSync("promtool", ["--version"]).error === undefined ? undefined : "promtool";
+}
+
+const missing = missingProgram();
 const because = missing === undefined ? "" : ` (no ${missing}: run 'scripts/setup all')`;
 
 /** Labels of the metrics, as a PodMonitor adds them. */
@@ -65,7 +65,8 @@ const HEALTHY: Series = {
   [`herald_speakers_unreachable{${OF.speaker1}}`]: "0x20",
   [`herald_node_deaths_total{${OF.speaker1}}`]: "3x20",
 };
-const SECOND_ADDRESS = `metallb_speaker_announced{${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"}`;
+const SECOND_ADDRESS =
+  "metallb_speaker_announced" + `{${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"}`;
 const speaker = { ...LABELS, container: "speaker", pod: "speaker-1" };
 const controller = { ...LABELS, container: "controller", pod: "controller-1" };
 const inUse = (count: number): Series => ({
@@ -122,7 +123,8 @@ const PROBLEMS: readonly (readonly [
     "HeraldBFDSessionDown",
     { [`metallb_bfd_session_up{${OF.speaker1},peer="10.0.0.1"}`]: "0x20" },
     { ...speaker, peer: "10.0.0.1" },
-    "speaker on speaker-1 has had no BFD session with 10.0.0.1 for more than a minute, so failure detection is slower",
+    "speaker on speaker-1 has had no BFD session with 10.0.0.1 for more than a minute, " +
+      "so failure detection is slower",
   ],
   [
     "MetalLBBGPSessionDown",
@@ -134,13 +136,15 @@ const PROBLEMS: readonly (readonly [
     "HeraldAddressWithoutLeader",
     { [SECOND_ADDRESS]: "_x20" },
     { namespace: "lb" },
-    "Some VIPs are unreachable, because no node has announced them for more than a minute. Affected VIPs: 1",
+    "Some VIPs are unreachable, because no node has announced them for more than a minute. " +
+      "Affected VIPs: 1",
   ],
   [
     "HeraldSpeakersUnreachable",
     { [`herald_speakers_unreachable{${OF.speaker1}}`]: "1x20" },
     speaker,
-    "Speaker speaker-1 can't exchange messages with some other speakers. Open UDP and TCP port 7947 between all nodes",
+    "Speaker speaker-1 can't exchange messages with some other speakers. " +
+      "Open UDP and TCP port 7947 between all nodes",
   ],
   [
     "HeraldNodeDead",
@@ -152,7 +156,8 @@ const PROBLEMS: readonly (readonly [
     "HeraldAPIServerUnreachable",
     { [`herald_api_fresh{${OF.speaker1}}`]: "0x20" },
     speaker,
-    "speaker on speaker-1 has been unable to reach the API server for more than 5 minutes. Existing VIPs keep working, but changes don't take effect",
+    "speaker on speaker-1 has been unable to reach the API server for more than 5 minutes. " +
+      "Existing VIPs keep working, but changes don't take effect",
   ],
 ];
 

@@ -116,7 +116,8 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     ["no certificate when nothing is said", "", { insecureSkipVerify: true }],
     [
       "certificates by an authority",
-      "tlsConfig: {insecureSkipVerify: false, ca: {secret: {name: ca, key: ca.crt}}, serverName: herald}",
+      "tlsConfig: {insecureSkipVerify: false, " +
+        "ca: {secret: {name: ca, key: ca.crt}}, serverName: herald}",
       {
         insecureSkipVerify: false,
         ca: { secret: { name: "ca", key: "ca.crt" } },
@@ -124,7 +125,8 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       },
     ],
   ])("lets a PodMonitor check %s", (_whose, tlsConfig, expected) => {
-    const values = `prometheus: {serviceAccount: p, namespace: m, podMonitor: {enabled: true, ${tlsConfig}}}`;
+    const podMonitor = `{enabled: true, ${tlsConfig}}`;
+    const values = `prometheus: {serviceAccount: p, namespace: m, podMonitor: ${podMonitor}}`;
     const { spec } = find(renderedObjects({ values }), "PodMonitor", "herald-speaker");
     expect(spec?.["podMetricsEndpoints"]).toMatchObject([{ tlsConfig: expected }]);
   });
@@ -158,7 +160,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     expect(["eth0", "ens3", "bond0", "br0", "vlan.10", "lo0"].filter(excluded)).toEqual([]);
   });
 
-  it("makes a new version of the speakers' pods when the list of interfaces changes, for it is read once", () => {
+  it("restarts the speakers when the interface list changes, which they read once", () => {
     const template = (values: string): unknown =>
       find(renderedObjects({ values }), "DaemonSet", "herald-speaker").spec?.template;
     expect(template("speaker: {excludeInterfaces: {interfaces: [^eth9$]}}")).not.toEqual(

@@ -31,7 +31,8 @@ describe("the dashboard", () => {
       const map = find(
         renderedObjects({
           values:
-            "prometheus: {grafanaDashboard: {enabled: true, annotations: {grafana_folder: Network}}}",
+            "prometheus: {grafanaDashboard: " +
+            "{enabled: true, annotations: {grafana_folder: Network}}}",
         }),
         "ConfigMap",
         "herald-dashboard",

@@ -13,7 +13,8 @@ const MONITORED = "serviceAccount: p, namespace: m";
 const REFUSED: readonly (readonly [values: string, answer: string])[] = [
   [
     "configInline: {address-pools: []}",
-    "configInline is no longer supported. Convert it to custom resources: kubectl herald convert --source VALUES-FILE",
+    "configInline is no longer supported. " +
+      "Convert it to custom resources: kubectl herald convert --source VALUES-FILE",
   ],
   [
     "existingConfigMap: config",
@@ -21,7 +22,8 @@ const REFUSED: readonly (readonly [values: string, answer: string])[] = [
   ],
   [
     "controller: {image: {repository: example.com/herald}}",
-    "controller.image isn't supported, because one image contains both the controller and the speaker. Remove it, and set image.repository",
+    "controller.image isn't supported, because one image contains both the controller " +
+      "and the speaker. Remove it, and set image.repository",
   ],
   ["image: {repository: quay.io/metallb/speaker}", "image.repository refers to a MetalLB image"],
   [
@@ -69,10 +71,15 @@ const REFUSED: readonly (readonly [values: string, answer: string])[] = [
 /** Values for missing features that are in MetalLB's own values file, but have no effect there. */
 const TAKEN: readonly string[] = [
   "frrk8s: {enabled: true, external: false, namespace: ''}\nfrr-k8s: {prometheus: {}}",
-  "speaker: {frr: {enabled: true, image: {repository: quay.io/frrouting/frr, tag: '10'}, metricsPort: 9121, resources: {}}, reloader: {resources: {}}, frrMetrics: {resources: {}}, initContainers: {cpFrrFiles: {resources: {}}}}",
+  "speaker: {frr: {enabled: true, image: {repository: quay.io/frrouting/frr, tag: '10'}, " +
+    "metricsPort: 9121, resources: {}}, " +
+    "reloader: {resources: {}}, frrMetrics: {resources: {}}, " +
+    "initContainers: {cpFrrFiles: {resources: {}}}}",
   "speaker: {bgpDebounceTimeout: null, runtimeClassName: '', securityContext: {}}",
-  "controller: {image: null, affinity: null, strategy: null, podAnnotations: null, resources: null}",
-  "controller: {image: {repository: quay.io/metallb/controller}}\nspeaker: {image: {repository: example.com/mirrored-metallb-speaker, tag: v0.16}}",
+  "controller: {image: null, affinity: null, strategy: null, " +
+    "podAnnotations: null, resources: null}",
+  "controller: {image: {repository: quay.io/metallb/controller}}\n" +
+    "speaker: {image: {repository: example.com/mirrored-metallb-speaker, tag: v0.16}}",
   "global: {imageRegistry: example.org}",
   "frr-k8s: null\nfrrk8s: null\ncontroller: {tlsMinVersion: null, tlsCipherSuites: ''}",
   "prometheus: {prometheusRule: {enabled: true, extraAlerts: null}}",

@@ -72,7 +72,7 @@ const REQUESTS: readonly AuditedRequest[] = [
   { ...STATES, verb: "create", subresource: "status", code: 201 },
 ];
 
-function judge(
+function compare(
   requests: readonly AuditedRequest[],
   objects: readonly Rendered[] = OBJECTS,
   more: object = {},
@@ -81,7 +81,7 @@ function judge(
 }
 
 describe("rights that objects give", () => {
-  it("are those of the ServiceAccounts that workloads run as, one verb on one resource each", () => {
+  it("belong to the workloads' ServiceAccounts, each one verb on one resource", () => {
     assert.deepEqual(rightsOf(OBJECTS).map(describeRight), [
       "c: list services",
       "c: list nodes",
@@ -113,7 +113,7 @@ describe("rights that objects give", () => {
 
 describe("rights against requests", () => {
   it("meet when each right was needed and each need was met", () => {
-    assert.deepEqual(judge(REQUESTS), { missing: [], surplus: [], idleExcuses: [] });
+    assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], idleExcuses: [] });
   });
 
   it.each(
@@ -121,13 +121,13 @@ describe("rights against requests", () => {
       (request, index) => [`${request.verb} ${request.resource ?? request.url}`, index] as const,
     ),
   )("show what is left over without a request: %s", (_, index) => {
-    const { missing, surplus } = judge(REQUESTS.toSpliced(index, 1));
+    const { missing, surplus } = compare(REQUESTS.toSpliced(index, 1));
     assert.deepEqual(missing, []);
     assert.ok(surplus.length > 0);
   });
 
   it("show a verb that was added for nothing", () => {
-    const { surplus } = judge(REQUESTS, [
+    const { surplus } = compare(REQUESTS, [
       ...OBJECTS,
       ...bound("c", "kube-system", [
         { apiGroups: [""], resources: ["secrets"], verbs: ["list"] },
@@ -144,14 +144,14 @@ describe("rights against requests", () => {
     const requests = REQUESTS.map((request) =>
       request.resource === "services" ? { ...request, namespace: HOME } : request,
     );
-    assert.deepEqual(judge(requests).surplus, ["c: list services", "c: watch services"]);
+    assert.deepEqual(compare(requests).surplus, ["c: list services", "c: watch services"]);
   });
 
   it("don't count a right for another object's name, another namespace or another user", () => {
     const secret = REQUESTS.find(({ resource }) => resource === "secrets");
     assert.ok(secret);
     for (const change of [{ name: "other" }, { namespace: "default" }]) {
-      const { missing, surplus } = judge(
+      const { missing, surplus } = compare(
         REQUESTS.map((request) => (request === secret ? { ...secret, ...change } : request)),
       );
       assert.equal(missing.length, 1);
@@ -159,7 +159,7 @@ describe("rights against requests", () => {
       assert.deepEqual(surplus, [`c: get secrets in ${HOME} named key`]);
     }
     assert.deepEqual(
-      judge(
+      compare(
         REQUESTS.map((request) =>
           request === secret ? { ...secret, user: "prometheus" } : request,
         ),
@@ -172,7 +172,7 @@ describe("rights against requests", () => {
     const refused = REQUESTS.map((request) =>
       request.url === "/version" ? { ...request, code: 403 } : request,
     );
-    assert.deepEqual(judge(refused), {
+    assert.deepEqual(compare(refused), {
       missing: ["c: get /version, refused"],
       surplus: ["c: get /version"],
       idleExcuses: [],
@@ -182,14 +182,14 @@ describe("rights against requests", () => {
   it("let a right go unused that is excused, and no longer than that", () => {
     const excuses = [{ right: "c: get /version", why: "for this test" }];
     assert.deepEqual(
-      judge(
+      compare(
         REQUESTS.filter(({ url }) => url === undefined),
         OBJECTS,
         { excuses },
       ),
       { missing: [], surplus: [], idleExcuses: [] },
     );
-    assert.deepEqual(judge(REQUESTS, OBJECTS, { excuses }).idleExcuses, ["c: get /version"]);
+    assert.deepEqual(compare(REQUESTS, OBJECTS, { excuses }).idleExcuses, ["c: get /version"]);
   });
 });
 
@@ -221,7 +221,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
         code: 200,
       };
     });
-    assert.deepEqual(judge(requests, objects), { missing: [], surplus: [], idleExcuses: [] });
+    assert.deepEqual(compare(requests, objects), { missing: [], surplus: [], idleExcuses: [] });
     const wider = objects.map((object) =>
       object.kind === "Role" && object.metadata.name === "herald-speaker"
         ? {
@@ -235,7 +235,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
           }
         : object,
     );
-    assert.deepEqual(judge(requests, wider), {
+    assert.deepEqual(compare(requests, wider), {
       missing: [],
       surplus: [`herald-speaker: delete pods in ${HOME}`],
       idleExcuses: [],
@@ -246,7 +246,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
         : object,
     );
     assert.ok(
-      judge(requests, narrower).missing.includes(
+      compare(requests, narrower).missing.includes(
         `herald-speaker: list pods in ${HOME}, by a right that is not the chart's`,
       ),
     );
@@ -272,12 +272,10 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
       ["list", "watch"].map((verb) => `herald-speaker: ${verb} secrets in ${HOME} named router`),
     );
     assert.deepEqual(ofSecrets([]), []);
+    const sensitive = /^(pods|nodes|services$|(cluster)?role(s|bindings)|serviceaccounts)/;
     const changing = all.filter(
       ({ verb, resource = "" }) =>
-        !["get", "list", "watch"].includes(verb) &&
-        /^(pods|nodes|services$|roles|clusterroles|rolebindings|clusterrolebindings|serviceaccounts)/.test(
-          resource,
-        ),
+        !["get", "list", "watch"].includes(verb) && sensitive.test(resource),
     );
     assert.deepEqual(changing.map(describeRight), []);
   });

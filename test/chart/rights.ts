@@ -108,11 +108,13 @@ export function describeRight({
   url,
 }: Right): string {
   const what = url ?? (group === "" ? resource : `${resource}.${group}`);
-  return `${user}: ${verb} ${what}${namespace === undefined ? "" : ` in ${namespace}`}${name === undefined ? "" : ` named ${name}`}`;
+  const inNamespace = namespace === undefined ? "" : ` in ${namespace}`;
+  const named = name === undefined ? "" : ` named ${name}`;
+  return `${user}: ${verb} ${what}${inNamespace}${named}`;
 }
 
 /** The problems, one per line. Empty if permissions and requests match. */
-export interface Judgement {
+export interface RightsComparison {
   /** Requests that were denied, or that only the permissions of others allow. */
   readonly missing: readonly string[];
   /**
@@ -140,7 +142,7 @@ export function compareRights({
   readonly requests: readonly AuditedRequest[];
   readonly home: string;
   readonly excuses?: readonly Excuse[];
-}): Judgement {
+}): RightsComparison {
   const users = new Set(rights.map(({ user }) => user));
   const needs = requests.filter(({ user }) => users.has(user)).flatMap(needsOf);
   const missing = needs.filter(
@@ -198,5 +200,6 @@ function allows(right: Right, need: Need): boolean {
 }
 
 function describeNeed(need: Need): string {
-  return `${describeRight(need)}${need.code === HTTP_FORBIDDEN ? ", refused" : ", by a right that is not the chart's"}`;
+  const outcome = need.code === HTTP_FORBIDDEN ? "refused" : "by a right that is not the chart's";
+  return `${describeRight(need)}, ${outcome}`;
 }

@@ -1,4 +1,4 @@
-/** Configurations as people keep them for MetalLB, or write them for Flux, ArgoCD, and kustomize. */
+/** Real-world configurations: values for MetalLB, and files for Flux, ArgoCD, and kustomize. */
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -447,7 +447,7 @@ describe.skipIf(found.kind === "missing")(
         });
       });
 
-      it("lose nothing when a peer that only v1beta2 can describe is written back through v1beta1", async () => {
+      it("keep fields of v1beta2 when a peer is written back through v1beta1", async () => {
         const spec = {
           myASN: 1,
           dynamicASN: "external",

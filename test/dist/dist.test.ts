@@ -10,7 +10,7 @@ import { heraldVersion } from "../../lib/runtime/version.ts";
 const run = promisify(execFile);
 const root = resolve(import.meta.dirname, "../..");
 
-/** An empty directory outside of the repository, without node_modules. It contains only the bundle. */
+/** A directory outside the repository, with only the bundle and no node_modules. */
 let dist = "";
 
 interface Ended {
@@ -174,7 +174,8 @@ test.skipIf(process.getuid?.() !== 0)(
 
 test("the plugin says which version of Node.js it needs", async () => {
   const older =
-    'data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.19.0" } })';
+    'data:text/javascript,Object.defineProperty(process, "versions", ' +
+    '{ value: { ...process.versions, node: "20.19.0" } })';
   const { code, stderr } = await run(process.execPath, [
     "--import",
     older,
@@ -186,6 +187,9 @@ test("the plugin says which version of Node.js it needs", async () => {
   );
   expect(code).toBe(2);
   expect(stderr).toMatch(
-    /^kubectl herald needs Node\.js 22 or later, but this is \S+ Install a newer version from nodejs\.org\.\n$/,
+    new RegExp(
+      String.raw`^kubectl herald needs Node\.js 22 or later, but this is \S+ ` +
+        String.raw`Install a newer version from nodejs\.org\.\n$`,
+    ),
   );
 });

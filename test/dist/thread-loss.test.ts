@@ -78,7 +78,7 @@ async function start(program: string): Promise<{
   };
 }
 
-/** The part of a fake that shows signs of life until it receives a command. */
+/** The part of a fake that sends heartbeats until it receives a command. */
 const alive = `
 import { workerData } from "node:worker_threads";
 const time = new BigInt64Array(workerData.heartbeat, 0, 1);
@@ -101,10 +101,11 @@ test.each([
   60_000,
 );
 
-test("a packet thread that hangs fails /healthz, which was well before, and the process can still be stopped", async () => {
+test("a hung packet thread fails /healthz, and the process can still be stopped", async () => {
   const hang = join(folder, "hang");
   const { ended, health } = await start(
-    `${alive} const { existsSync } = await import("node:fs"); setInterval(() => { if (existsSync(${JSON.stringify(hang)})) for (;;); }, 50);`,
+    `${alive} const { existsSync } = await import("node:fs"); ` +
+      `setInterval(() => { if (existsSync(${JSON.stringify(hang)})) for (;;); }, 50);`,
   );
   await vi.waitFor(async () => expect(await health()).toBe("200 ok\n"), {
     timeout: 30_000,

@@ -16,11 +16,13 @@ const { values, positionals } = parseArgs({
   },
   allowPositionals: true,
 });
-const [seconds, seed] = [Number(values.seconds), Number(values.seed)];
+const seconds = Number(values.seconds);
+const seed = Number(values.seed);
 const unknown = positionals.filter((name) => !targets.some((target) => target.name === name));
 if (!(seconds > 0) || !Number.isInteger(seed) || unknown.length > 0) {
   process.stderr.write(
-    `fuzz: unknown target or bad number; targets are ${targets.map(({ name }) => name).join(", ")}\n`,
+    "fuzz: unknown target or bad number; " +
+      `targets are ${targets.map(({ name }) => name).join(", ")}\n`,
   );
   process.exit(2);
 }
@@ -33,21 +35,18 @@ for (const target of targets) {
   const { runs, accepted, finding } = fuzz(target, { seed, budgetMs: seconds * 1000 });
   const isGood = (finding !== undefined) === (target.isCanary === true);
   failed ||= !isGood;
-  const verdict =
+  const verdicts =
     target.isCanary === true
-      ? isGood
-        ? "found out, as it must be"
-        : "NOT FOUND OUT"
-      : isGood
-        ? "ok"
-        : "FAILED";
+      ? { good: "detected, as expected", bad: "NOT DETECTED" }
+      : { good: "ok", bad: "FAILED" };
+  const verdict = isGood ? verdicts.good : verdicts.bad;
   process.stdout.write(
     `${target.name}: ${verdict}, ${runs} inputs, ${accepted} accepted, seed ${seed}\n`,
   );
   if (finding !== undefined && target.isCanary !== true) {
-    process.stdout.write(
-      `  hex: ${Buffer.from(finding.bytes).toString("hex")}\n  ${finding.error instanceof Error ? (finding.error.stack ?? "") : String(finding.error)}\n`,
-    );
+    const { bytes, error } = finding;
+    const details = error instanceof Error ? (error.stack ?? "") : String(error);
+    process.stdout.write(`  hex: ${Buffer.from(bytes).toString("hex")}\n  ${details}\n`);
   }
 }
 process.exitCode = failed ? 1 : 0;

@@ -89,8 +89,12 @@ const netlink: FuzzTarget = {
 
 const zeros = "0".repeat(32);
 const IPV4_TABLE =
-  "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\neth1\t00000000\t0200090A\t0003\t0\t0\t200\t00000000\t0\t0\t0\neth0\t0000090A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n";
-const IPV6_TABLE = `${zeros} 00 ${zeros} 00 fe80000000000000000000000000abcd 00000400 00000001 00000000 00000003     eth0\n`;
+  "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n" +
+  "eth1\t00000000\t0200090A\t0003\t0\t0\t200\t00000000\t0\t0\t0\n" +
+  "eth0\t0000090A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n";
+const IPV6_TABLE =
+  `${zeros} 00 ${zeros} 00 fe80000000000000000000000000abcd ` +
+  "00000400 00000001 00000000 00000003     eth0\n";
 
 function checkGateways(found: readonly DefaultGateway[], family: IpFamily, table: string): void {
   check(found.length <= table.split("\n").length, "more gateways than lines");

@@ -101,7 +101,8 @@ test("both programs and koffi start without root, and there is no other program"
   assert.equal(
     inside(
       "--print",
-      `require("/opt/herald/koffi-linux-${process.arch}/linux_${process.arch}/koffi.node"); process.getuid()`,
+      `require("/opt/herald/koffi-linux-${process.arch}/linux_${process.arch}/koffi.node"); ` +
+        "process.getuid()",
     ),
     "65534\n",
   );

@@ -32,7 +32,8 @@ const PORTS = { tcpPort: 80, udpPort: 81 } as const;
  */
 export async function setScene(lab: KindLab): Promise<Leaders> {
   await lab.apply(
-    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n${deployment({ name: "shared", nodeName: CONTROL_PLANE, udp: true })}`,
+    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n` +
+      deployment({ name: "shared", nodeName: CONTROL_PLANE, udp: true }),
   );
   await lab.apply(
     NAMES.map((name) => service({ name, backend: "shared", udp: true })).join("---\n"),
@@ -118,7 +119,7 @@ export class Clients {
     this.heartbeats = heartbeats;
   }
 
-  /** Returns when each Service has answered for a second, and its leader is the one that answers. */
+  /** Resolves when each Service has been answered by its leader for a second. */
   static async start(lab: KindLab, leaders: Leaders): Promise<Clients> {
     const heartbeats = await Heartbeats.start(lab);
     const users = await Promise.all(
@@ -170,9 +171,14 @@ export class Clients {
 function describeUse({ name, attempts, answers, turns }: ServiceUse): string {
   const gap = (protocol: "udp" | "tcp"): string =>
     `${Math.round(attempts.longestGapMs(protocol, 0))} ms`;
+  const lost = (protocol: "udp" | "tcp"): string =>
+    `${attempts.failed(protocol)} of ${attempts.count(protocol)}`;
   return (
-    `${name} by ${turns.join(" -> ")}; lost ${attempts.failed("udp")} of ${attempts.count("udp")} UDP requests and ${attempts.failed("tcp")} of ${attempts.count("tcp")} new connections; ` +
-    `longest gap between answers: UDP ${gap("udp")}, TCP ${gap("tcp")}, ARP ${Math.round(answers.longestGapMs)} ms (asked every 100 ms); the client itself stood still for ${Math.round(attempts.longestStallMs(0))} ms at most`
+    `${name} by ${turns.join(" -> ")}; ` +
+    `lost ${lost("udp")} UDP requests and ${lost("tcp")} new connections; ` +
+    `longest gap between answers: UDP ${gap("udp")}, TCP ${gap("tcp")}, ` +
+    `ARP ${Math.round(answers.longestGapMs)} ms (asked every 100 ms); ` +
+    `the client itself was paused for at most ${Math.round(attempts.longestStallMs(0))} ms`
   );
 }
 

@@ -20,7 +20,7 @@ describeOnKind(
   `the leading controller lost with ${PENDING} Services pending`,
   { name: "controllers" },
   (lab) => {
-    test("its node loses its power: another one finishes, nothing is doubled, none is lost", async () => {
+    test("its node loses power: the standby assigns each pending IP exactly once", async () => {
       await lab.kubectl(["delete", "services", "--field-selector=metadata.name!=kubernetes"]);
       const history = new AddressHistory(lab);
       onTestFinished(() => history.stop());
@@ -47,7 +47,8 @@ describeOnKind(
       });
       const pending = [...before.values()].filter((address) => address === undefined).length;
       console.log(
-        `${pending} pending when the node of ${old.pod} lost its power; the standby finished ${Date.now() - lostAt} ms later`,
+        `${pending} pending when the node of ${old.pod} lost its power; ` +
+          `the standby finished ${Date.now() - lostAt} ms later`,
       );
       const after = await addressesOfAll(lab);
       assert.equal(

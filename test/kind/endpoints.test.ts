@@ -23,7 +23,7 @@ import { backends } from "./workloads.ts";
 const BUDGET = { timeoutMs: 180_000 } as const;
 /** The client's address, as pods see it without source NAT. */
 const CLIENT_ADDRESS = "172.20.0.100";
-/** Long enough for all nodes to notice that a pod is ending, and to send new connections elsewhere. */
+/** Time for all nodes to notice a terminating pod, and to send new connections elsewhere. */
 const DRAIN_SECONDS = 4;
 
 interface PodView {
@@ -165,7 +165,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     await applyAll(lab, `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}`);
   });
 
-  describe("externalTrafficPolicy Local: the address follows the pod, and only nodes with one lead", () => {
+  describe("externalTrafficPolicy Local: the VIP follows the pod", () => {
     test("a node is drained", async () => {
       await applyAll(
         lab,
@@ -238,7 +238,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     });
   });
 
-  test("the last endpoint is announced while it ends and serves, and withdrawn when it is gone", async () => {
+  test("the last endpoint is announced while it terminates, then withdrawn", async () => {
     const policies = ["Cluster", "Local"] as const;
     const nameOf = (policy: string): string => `last-${policy.toLowerCase()}`;
     // Longer than the whole test, which ends the pod's program itself.
@@ -302,7 +302,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     );
   });
 
-  test("externalTrafficPolicy Cluster: the address stays and is served while every pod is replaced", async () => {
+  test("externalTrafficPolicy Cluster: the VIP stays while all pods are replaced", async () => {
     await applyAll(
       lab,
       backends("rolled", { replicas: 2, drainSeconds: DRAIN_SECONDS }),

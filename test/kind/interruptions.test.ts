@@ -92,7 +92,7 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     assert.deepEqual(nodesOf(after), nodesOf(before));
   });
 
-  test("reach another node when theirs loses its power, and stay there when it returns", async () => {
+  test("reach another node when theirs loses power, and stay after it returns", async () => {
     await expectMembers(lab);
     const leaders = await expectAnswersMatchStatus(lab, NAMES);
     const { name, address, node } = leadershipOf(leaders, NAMES[0]);
@@ -182,10 +182,8 @@ async function tagImage(lab: KindLab, tag: string): Promise<void> {
     "-o",
     "jsonpath={.items[0].spec.template.spec.containers[0].image}",
   ]);
-  const [from, to] = [
-    `docker.io/library/${image}`,
-    `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`,
-  ];
+  const from = `docker.io/library/${image}`;
+  const to = `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`;
   for (const node of lab.allNodes) {
     await lab.onNode(node, ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", from, to]);
   }

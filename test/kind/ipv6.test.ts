@@ -31,11 +31,13 @@ const SERVICES = [
 describeOnKind("IPv6", { name: "ipv6" }, (lab) => {
   beforeEach(() =>
     lab.apply(
-      `${pool("both", ["172.20.250.10-172.20.250.60", "fd00:20::2000-fd00:20::20ff"])}${advertisement("all")}${deployment({ name: "shared", nodeName: CONTROL_PLANE })}`,
+      pool("both", ["172.20.250.10-172.20.250.60", "fd00:20::2000-fd00:20::20ff"]) +
+        advertisement("all") +
+        deployment({ name: "shared", nodeName: CONTROL_PLANE }),
     ),
   );
 
-  test("one node answers for all addresses of a Service, and pods are reached over both families", async () => {
+  test("one node answers for all IPs of a Service, and both families reach pods", async () => {
     for (const { name, spec, gets } of SERVICES) {
       await lab.apply(service({ name, backend: "shared", serviceSpec: spec }));
       await expectAddresses(lab, name, gets);
@@ -54,7 +56,7 @@ describeOnKind("IPv6", { name: "ipv6" }, (lab) => {
     }
   });
 
-  test("externalTrafficPolicy Local: the node with the pod leads, and the pod sees the client's address of either family", async () => {
+  test("externalTrafficPolicy Local: the pod's node leads, and keeps client IPs", async () => {
     await lab.apply(
       app({
         name: "local",

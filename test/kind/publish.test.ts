@@ -34,7 +34,8 @@ describeOnKind("Herald from a registry", { name: "registry", herald: false }, (l
     process.env["SSL_CERT_FILE"] = join(folder, "tls.crt");
     registry = await startRegistry(lab, folder);
     const trust =
-      'echo "$0" >/usr/local/share/ca-certificates/registry.crt && update-ca-certificates && systemctl restart containerd';
+      'echo "$0" >/usr/local/share/ca-certificates/registry.crt && ' +
+      "update-ca-certificates && systemctl restart containerd";
     for (const node of lab.allNodes) {
       await lab.onNode(node, ["sh", "-c", trust, readFileSync(join(folder, "tls.crt"), "utf8")]);
     }
@@ -71,7 +72,7 @@ describeOnKind("Herald from a registry", { name: "registry", herald: false }, (l
     ]);
   });
 
-  test("helm installs the chart without any values, and a Service gets its address and answers", async () => {
+  test("the chart installs without values, and a Service gets an IP and answers", async () => {
     // `upgrade`, because the first try can have installed it.
     await lab.helm([
       "upgrade",
@@ -98,7 +99,7 @@ describeOnKind("Herald from a registry", { name: "registry", herald: false }, (l
       [`${REGISTRY}/herald-image:${heraldVersion}`],
     );
     await lab.apply(
-      `${pool("lan", ["172.20.255.200-172.20.255.250"])}${advertisement("lan")}${app({ name: "web" })}`,
+      pool("lan", ["172.20.255.200-172.20.255.250"]) + advertisement("lan") + app({ name: "web" }),
     );
     const address = await expectAddress(lab, "web");
     await eventually(() => lab.curl(CLIENT, `http://${address}/`), {

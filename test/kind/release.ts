@@ -45,7 +45,11 @@ export async function waitForRelease(kubectl: Kubectl): Promise<void> {
 
 /** Name, generations and counts of a workload. */
 const ROLLOUT =
-  '{range .items[*]}{.metadata.name} {.metadata.generation} {.status.observedGeneration} {.spec.replicas}{.status.desiredNumberScheduled} {.status.readyReplicas}{.status.numberReady} {.status.updatedReplicas}{.status.updatedNumberScheduled} {.status.replicas}{.status.currentNumberScheduled}{"\\n"}{end}';
+  "{range .items[*]}{.metadata.name} {.metadata.generation} {.status.observedGeneration} " +
+  "{.spec.replicas}{.status.desiredNumberScheduled} " +
+  "{.status.readyReplicas}{.status.numberReady} " +
+  "{.status.updatedReplicas}{.status.updatedNumberScheduled} " +
+  '{.status.replicas}{.status.currentNumberScheduled}{"\\n"}{end}';
 
 function isRolledOut(line: string): boolean {
   const [, generation, observed, wanted, ready, updated, current] = line.split(" ");

@@ -1,7 +1,3 @@
-/**
- * BGP sessions with GoBGP, OpenBGPD, and odd routers at the same time. None of them may concern the
- * others. The lab has FRR and BIRD.
- */
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -19,11 +15,18 @@ import { encodeMessage, MessageType } from "../../speaker/bgp/message-stream.ts"
 import { encodeNotification } from "../../speaker/bgp/notification-message.ts";
 import { BgpSessions, type SessionPlan } from "../../speaker/io/bgp/bgp-sessions.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
+/**
+ * BGP sessions with GoBGP, OpenBGPD, and odd routers at the same time. None of them may concern the
+ * others. The lab has FRR and BIRD.
+ */
+import { withSkipReason } from "../skip-reason.ts";
 import { inNetworkNamespace } from "./network-namespace.ts";
 import { GREETING, OddRouter } from "./odd-router.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
 
-const [NODE, GOBGP, OPENBGPD] = ["198.51.100.1", "198.51.100.2", "198.51.100.3"];
+const NODE = "198.51.100.1";
+const GOBGP = "198.51.100.2";
+const OPENBGPD = "198.51.100.3";
 const WITHIN = { timeout: 60_000, interval: 100 };
 const ROUTE: Route = {
   family: "IPv4",
@@ -133,13 +136,14 @@ const ODD: Readonly<
     /something that isn't BGP/,
   ],
   "sends one byte at a time": [
-    (socket) =>
+    (socket) => {
       void (async () => {
         for (const byte of GREETING) {
           socket.write(Uint8Array.of(byte));
           await sleep(1);
         }
-      })(),
+      })();
+    },
     undefined,
   ],
   "closes after each OPEN": [
@@ -177,7 +181,7 @@ const ODD: Readonly<
 };
 
 test.skipIf(reason !== undefined)(
-  `GoBGP and OpenBGPD get the routes, whatever odd routers do${reason === undefined ? "" : ` (${reason})`}`,
+  withSkipReason("GoBGP and OpenBGPD get the routes, even if other routers misbehave", reason),
   async () => {
     const pair = makeVethPair("bgp");
     onTestFinished(() => pair.remove());

@@ -43,7 +43,8 @@ describe.skipIf(whyNoNamespaces() !== undefined).each(FAMILIES)(
       };
     }
 
-    const serviceRule = `-t nat -A OUTPUT -d ${address} -p tcp --dport 80 -j DNAT --to-destination ${pod}`;
+    const match = `-d ${address} -p tcp --dport 80`;
+    const serviceRule = `-t nat -A OUTPUT ${match} -j DNAT --to-destination ${pod}`;
 
     test("succeeds only after the Service has its rule", () => {
       const node = makeNode();

@@ -108,7 +108,8 @@ function createService(
  * pair gives the same hash.
  */
 const COLLIDING =
-  "k2vcde/f4zkmc rl8dmm/rpe9xd lfkti3/wrru98 lrrjpi/7g337n y92jlk/brred6 sy4dr2/vknxd7 ad2gf9/i6s9ek lh4zcw/bhuw1q fo8inf/75lixq aomkl7/yy9vrr";
+  "k2vcde/f4zkmc rl8dmm/rpe9xd lfkti3/wrru98 lrrjpi/7g337n y92jlk/brred6 " +
+  "sy4dr2/vknxd7 ad2gf9/i6s9ek lh4zcw/bhuw1q fo8inf/75lixq aomkl7/yy9vrr";
 
 function collidingName(number: number): string {
   return `s${COLLIDING.split(" ")
@@ -130,7 +131,11 @@ const review = JSON.stringify({
 
 /** A body of `size` bytes with as many values as fit. */
 function hugeReview(size: number): string {
-  return `{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview","request":{"uid":"x","desiredAPIVersion":"metallb.io/v1beta1","objects":[${"{},".repeat(size / 3 - 100)}{}]}}`;
+  return (
+    '{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview",' +
+    '"request":{"uid":"x","desiredAPIVersion":"metallb.io/v1beta1",' +
+    `"objects":[${"{},".repeat(size / 3 - 100)}{}]}}`
+  );
 }
 
 export const ATTACKS: readonly Attack[] = [
@@ -216,7 +221,9 @@ export const ATTACKS: readonly Attack[] = [
 
 /** 3,000 requests a second. */
 async function pipelined({ attackMs }: Target): Promise<void> {
-  const one = `POST /validate-metallb-io-v1beta1-l2advertisement HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: ${review.length}\r\n\r\n${review}`;
+  const one =
+    "POST /validate-metallb-io-v1beta1-l2advertisement HTTP/1.1\r\nhost: x\r\n" +
+    `content-type: application/json\r\ncontent-length: ${review.length}\r\n\r\n${review}`;
   const end = performance.now() + attackMs;
   while (performance.now() < end) {
     const socket = connect({ host: "127.0.0.1", port: WEBHOOKS, rejectUnauthorized: false });
@@ -233,7 +240,8 @@ async function pipelined({ attackMs }: Target): Promise<void> {
 /** 600 connections to each port that send a byte now and then. */
 async function slow({ attackMs }: Target): Promise<void> {
   const head =
-    "POST /convert HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 1000000\r\n\r\n";
+    "POST /convert HTTP/1.1\r\nhost: x\r\n" +
+    "content-type: application/json\r\ncontent-length: 1000000\r\n\r\n";
   const sockets = Array.from({ length: 1_200 }, (_, index) =>
     connect({
       host: "127.0.0.1",

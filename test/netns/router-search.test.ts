@@ -1,12 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
+import { withSkipReason } from "../skip-reason.ts";
 import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const reason = whyNoNamespaces();
 
 test.skipIf(reason !== undefined)(
-  `two nodes that look for a router don't take each other for it${reason === undefined ? "" : ` (${reason})`}`,
+  withSkipReason("two nodes that search for a router don't mistake each other for it", reason),
   async () => {
     const pair = makeVethPair("router");
     onTestFinished(() => pair.remove());

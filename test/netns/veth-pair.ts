@@ -37,7 +37,8 @@ export function whyNoNamespaces(): string | undefined {
 /** Creates a pair. `label` distinguishes it from others in this process. */
 export function makeVethPair(label: string): VethPair {
   const stem = `hrld-${process.pid}-${label}`;
-  const [speaker, client] = [`${stem}-s`, `${stem}-c`];
+  const speaker = `${stem}-s`;
+  const client = `${stem}-c`;
   const ip = (namespace: string, ...args: readonly string[]): void => {
     execFileSync("ip", ["-n", namespace, ...args], { stdio: ["ignore", "ignore", "pipe"] });
   };

@@ -37,7 +37,8 @@ function imageOf(program: "controller" | "speaker"): MetalLbImage {
   const file = join(cacheFolder(), "bin", `metallb-${version}`, program);
   if (!existsSync(file)) {
     throw new LabUnavailable(
-      `This needs MetalLB's ${program}, which isn't built on this machine: run 'scripts/setup peers'.`,
+      `This needs MetalLB's ${program}, which isn't built on this machine: ` +
+        "run 'scripts/setup peers'.",
     );
   }
   return { reference: `herald.invalid/lab/metallb-${program}:${version}`, file };

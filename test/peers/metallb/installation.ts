@@ -59,7 +59,8 @@ function installFile(name: string): string {
   const path = join(cacheFolder(), "bin", `metallb-${metalLbVersion()}`, "install", name);
   if (!existsSync(path)) {
     throw new LabUnavailable(
-      "This needs MetalLB's chart and manifests, which are not on this machine: run 'scripts/setup peers'.",
+      "This needs MetalLB's chart and manifests, which are not on this machine: " +
+        "run 'scripts/setup peers'.",
     );
   }
   return path;
