@@ -10,9 +10,12 @@ const common = {
   logLevel: "warning",
 } as const;
 
-/** The beginning of the script, for users' older versions. */
+/** The first statement of the script. Its syntax must work in old versions of Node.js. */
 const NEEDS_NODE_22 =
-  'if (parseInt(process.versions.node) < 22) { console.error("kubectl herald needs Node.js 22 or later, but this is " + process.version + ". Install a newer version from nodejs.org."); process.exit(2); }';
+  "if (parseInt(process.versions.node) < 22) { " +
+  'console.error("kubectl herald needs Node.js 22 or later, but this is " + process.version + ' +
+  '". Install a newer version from nodejs.org."); ' +
+  "process.exit(2); }";
 
 /** Writes the script, which needs Node.js 22 or later. */
 export async function buildPlugin(outfile: string): Promise<void> {
@@ -38,7 +41,9 @@ export async function buildPlugin(outfile: string): Promise<void> {
     // it. This works both ways.
     target: "node22",
     banner: {
-      js: `#!/usr/bin/env node\n${NEEDS_NODE_22}\nvar require = process.getBuiltinModule("node:module").createRequire(process.execPath);`,
+      js:
+        `#!/usr/bin/env node\n${NEEDS_NODE_22}\n` +
+        `var require = process.getBuiltinModule("node:module").createRequire(process.execPath);`,
     },
   });
   chmodSync(outfile, 0o755);

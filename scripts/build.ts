@@ -2,7 +2,8 @@
  * Bundles Herald into `dist/`. You can copy this directory anywhere and start the programs with
  * Node 24.
  *
- *     dist/controller.mjs  dist/webhooks.mjs  dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs  dist/helm-test.mjs  dist/certificate-program.mjs
+ *     dist/controller.mjs  dist/webhooks.mjs  dist/certificate-program.mjs  dist/helm-test.mjs
+ *     dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs
  *     dist/koffi-linux-ARCH/
  *     dist/licenses/  licenses of Herald and of all packages in the bundles
  *
@@ -46,7 +47,8 @@ const koffiBesideTheBundle: Plugin = {
         const source = readFileSync(path, "utf8");
         if (!source.includes(KOFFI_SOURCE_PATH)) {
           throw new Error(
-            `${path}: koffi finds its binary in another way than this build knows; update scripts/build.ts`,
+            `${path}: koffi finds its binary in another way than this build knows; ` +
+              "update scripts/build.ts",
           );
         }
         return {
@@ -110,7 +112,9 @@ async function bundle(outdir: string): Promise<void> {
     legalComments: "linked",
     // Dependencies in CommonJS call require() for Node's own modules.
     banner: {
-      js: 'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url);',
+      js:
+        'import { createRequire as __createRequire } from "node:module"; ' +
+        "const require = __createRequire(import.meta.url);",
     },
     plugins: [koffiBesideTheBundle, clientNodeSlim, slimHttp],
     logLevel: "warning",

@@ -24,9 +24,14 @@ metadata:
     pod-security.kubernetes.io/warn: privileged
 `;
 
-/** Annotations that only Helm understands. */
-const HELMS_OWN =
-  /^ *(?:helm\.sh\/chart: .*|app\.kubernetes\.io\/managed-by: Helm|helm\.sh\/resource-policy: keep|# Source: .*)\n/gm;
+/** Labels, annotations, and comments that only Helm uses. */
+const HELM_ONLY = [
+  /helm\.sh\/chart: .*/,
+  /app\.kubernetes\.io\/managed-by: Helm/,
+  /helm\.sh\/resource-policy: keep/,
+  /# Source: .*/,
+].map(({ source }) => source);
+const HELM_ONLY_LINES = new RegExp(`^ *(?:${HELM_ONLY.join("|")})\\n`, "gm");
 
 /**
  * The text of the manifests.
@@ -41,9 +46,12 @@ export function manifests(image?: string): string {
   });
   if (rendering.kind === "refused") throw new Error(rendering.message);
   const documents = rendering.text
-    .replaceAll(HELMS_OWN, "")
+    .replaceAll(HELM_ONLY_LINES, "")
     .replaceAll(/^ {2}annotations:\n(?! {4})/gm, "");
-  return `# Herald ${packageVersion()}, made from charts/herald by scripts/manifests.ts.\n# kubectl apply --server-side -f herald.yaml\n---\n${NAMESPACE_DOCUMENT}${documents}`;
+  return (
+    `# Herald ${packageVersion()}, made from charts/herald by scripts/manifests.ts.\n` +
+    `# kubectl apply --server-side -f herald.yaml\n---\n${NAMESPACE_DOCUMENT}${documents}`
+  );
 }
 
 function main(): void {

@@ -11,7 +11,9 @@ import { buildPlugin } from "./build-plugin.ts";
 
 const root = resolve(import.meta.dirname, "..");
 const isWindows = process.platform === "win32";
-const name = `kubectl-herald_${isWindows ? "windows" : process.platform}_${process.arch === "x64" ? "amd64" : process.arch}.tar.gz`;
+const system = isWindows ? "windows" : process.platform;
+const architecture = process.arch === "x64" ? "amd64" : process.arch;
+const name = `kubectl-herald_${system}_${architecture}.tar.gz`;
 const program = isWindows ? "kubectl-herald.exe" : "kubectl-herald";
 
 const folder = mkdtempSync(join(tmpdir(), "herald-plugin-"));

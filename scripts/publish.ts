@@ -17,7 +17,8 @@ const root = resolve(import.meta.dirname, "..");
 const [registry = "", ...archives] = process.argv.slice(2);
 if (!/^[\w.-]+(:\d+)?(\/[a-z\d._-]+)*$/.test(registry)) {
   console.error(
-    "publish: name a registry without https:// and without a tag, for example: make publish REGISTRY=ghcr.io/your-name",
+    "publish: name a registry without https:// and without a tag, for example: " +
+      "make publish REGISTRY=ghcr.io/your-name",
   );
   process.exit(2);
 }
@@ -40,7 +41,8 @@ try {
     `oci://${registry}`,
   );
   console.log(
-    `publish: done; install it with: helm install herald oci://${registry}/herald --version ${heraldVersion} --namespace metallb-system --create-namespace`,
+    `publish: done; install it with: helm install herald oci://${registry}/herald ` +
+      `--version ${heraldVersion} --namespace metallb-system --create-namespace`,
   );
 } catch (error) {
   console.error(`publish: ${error instanceof Error ? error.message : String(error)}`);
@@ -61,7 +63,8 @@ function push(program: string, ...args: string[]): void {
     run(program, ...args);
   } catch {
     throw new Error(
-      `${basename(program)} failed, and its message is above. If the registry denied access, run 'docker login ${registry.split("/")[0]}', and then this command again.`,
+      `${basename(program)} failed with the message above. If the registry denied access, ` +
+        `run 'docker login ${registry.split("/")[0]}' and try again.`,
     );
   }
 }

@@ -12,7 +12,7 @@ test("releases a clean tree whose version is in the changelog", () => {
   assert.deepEqual(releaseRefusals(clean), []);
 });
 
-test("a changed tree is refused with the first file, a version without an entry with the heading that it wants", () => {
+test("uncommitted changes and a missing changelog entry each prevent a release", () => {
   assert.match(
     releaseRefusals({ ...clean, changedFiles: [" M README.md", "?? x"] }).join(),
     /2 files .* " M README.md"/,

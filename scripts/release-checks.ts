@@ -13,17 +13,16 @@ export function releaseRefusals({ version, changelog, changedFiles }: ReleaseSta
   const refusals: string[] = [];
   if (changedFiles.length > 0) {
     refusals.push(
-      `${changedFiles.length} files differ from the commit that is checked out: commit or remove them, the first is "${changedFiles[0]}"`,
+      `${changedFiles.length} files have uncommitted changes. Commit or remove them. ` +
+        `The first is "${changedFiles[0]}"`,
     );
   }
   const headings = changelog.split("\n").filter((line) => line.startsWith("## "));
-  const isTold = headings.some(
+  const hasEntry = headings.some(
     (line) => line === `## ${version}` || line.startsWith(`## ${version} `),
   );
-  if (!isTold) {
-    refusals.push(
-      `CHANGELOG.md has no heading "## ${version}": give what is under "## Unreleased" the version's name`,
-    );
+  if (!hasEntry) {
+    refusals.push(`CHANGELOG.md has no heading "## ${version}". Rename "## Unreleased" to it`);
   }
   return refusals;
 }

@@ -6,7 +6,7 @@
  *
  * `node scripts/release.ts [--image REPOSITORY] [--draft]`
  *
- *     --image  where the chart and the manifests take the image from; without it, nodes need an imported image
+ *     --image  the image repository for chart and manifests; without it, you import the image
  *     --draft  ignore these errors, to look at the result
  */
 import { execFileSync } from "node:child_process";

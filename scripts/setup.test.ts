@@ -96,7 +96,7 @@ test("a download that breaks off once is tried again", async () => {
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map((name) => `published ${name}`));
 });
 
-test("without a connection all come from conda-forge, and the second publisher isn't tried", async () => {
+test("offline, all programs come from conda-forge, and no other source is tried", async () => {
   await new Promise((closed) => publisher.close(closed));
   const { code, said } = await setup("kubernetes", "helm");
   expect(said).toContain(`port ${port}`);

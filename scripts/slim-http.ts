@@ -24,8 +24,13 @@ export const slimHttp: Plugin = {
     );
     build.onLoad({ filter: /.*/, namespace: "slim-http" }, () => {
       const names = Object.keys(http).filter((name) => !LOADERS.includes(name));
+      const lines = [
+        'const http = process.getBuiltinModule("node:http");',
+        "export default http;",
+        ...names.map((name) => `export const ${name} = http.${name};`),
+      ];
       return {
-        contents: `const http = process.getBuiltinModule("node:http");\nexport default http;\n${names.map((name) => `export const ${name} = http.${name};`).join("\n")}\n`,
+        contents: `${lines.join("\n")}\n`,
         loader: "js",
       };
     });

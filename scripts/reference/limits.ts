@@ -48,9 +48,9 @@ const LIMITS: readonly {
 ];
 
 export function limitTable(): string {
-  const rows = LIMITS.map(
-    ({ what, limit, unit, effect }) =>
-      `| ${what} | ${limit.toLocaleString("en-US")}${unit === undefined ? "" : ` ${unit}`} | ${effect} |`,
-  );
+  const rows = LIMITS.map(({ what, limit, unit, effect }) => {
+    const suffix = unit === undefined ? "" : ` ${unit}`;
+    return `| ${what} | ${limit.toLocaleString("en-US")}${suffix} | ${effect} |`;
+  });
   return ["| Limit | Value | What happens at the limit |", "|---|---|---|", ...rows].join("\n");
 }

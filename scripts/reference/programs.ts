@@ -19,8 +19,13 @@ export function flagTable(flags: FlagTable): string {
       flag.kind === "enum"
         ? ` One of ${flag.choices.map((choice) => `\`${choice}\``).join(", ")}.`
         : "";
-    const notes = `${flag.required === true ? " Required." : ""}${flag.notInEffect === true ? " No effect; accepted for compatibility with MetalLB." : ""}`;
-    return `| \`--${name}\` | ${flag.default === "" ? "" : `\`${flag.default}\``} | ${flag.env === undefined ? "" : `\`${flag.env}\``} | ${flag.help}.${choices}${notes} |`;
+    const required = flag.required === true ? " Required." : "";
+    const ignored =
+      flag.notInEffect === true ? " No effect; accepted for compatibility with MetalLB." : "";
+    const value = flag.default === "" ? "" : `\`${flag.default}\``;
+    const variable = flag.env === undefined ? "" : `\`${flag.env}\``;
+    const meaning = `${flag.help}.${choices}${required}${ignored}`;
+    return `| \`--${name}\` | ${value} | ${variable} | ${meaning} |`;
   });
   return ["| Flag | Default | Environment variable | Meaning |", "|---|---|---|---|", ...rows].join(
     "\n",
@@ -32,7 +37,8 @@ export function metricTable(registry: Registry): string {
   const rows = registry.getMetricsAsArray().map((metric) => {
     // prom-client's own type leaves out the labels.
     const { labelNames = [] } = metric as { readonly labelNames?: readonly string[] };
-    return `| \`${metric.name}\` | ${String(metric.type)} | ${labelNames.map((label) => `\`${label}\``).join(", ")} | ${metric.help} |`;
+    const labels = labelNames.map((label) => `\`${label}\``).join(", ");
+    return `| \`${metric.name}\` | ${String(metric.type)} | ${labels} | ${metric.help} |`;
   });
   return ["| Metric | Type | Labels | Meaning |", "|---|---|---|---|", ...rows].join("\n");
 }

@@ -167,7 +167,8 @@ describe("the Helm values", () => {
 
   it("have the comment above them as their description", () => {
     const text =
-      "# Of the file.\n\n# About a.\na: 1\n# About b.\nb:\n  # And c.\n  c: {}\n  d:\n    - e: 1\n      f: 2\n";
+      "# Of the file.\n\n# About a.\na: 1\n# About b.\nb:\n" +
+      "  # And c.\n  c: {}\n  d:\n    - e: 1\n      f: 2\n";
     expect(valueRows(text)).toEqual([
       { path: "a", default: "1", text: "About a." },
       { path: "b.c", default: "{}", text: "About b. And c." },

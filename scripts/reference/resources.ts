@@ -112,12 +112,14 @@ function row(path: string, schema: Schema, required: boolean): string {
     .join(" ")
     .replaceAll("|", "\\|");
   const value = schema.default === undefined ? "" : `\`${JSON.stringify(schema.default)}\``;
-  return `| \`${path}\`${required ? " \\*" : ""}${isAddition ? " **+**" : ""} | ${typeText(schema)} | ${value} | ${meaning} |`;
+  const marks = (required ? " \\*" : "") + (isAddition ? " **+**" : "");
+  return `| \`${path}\`${marks} | ${typeText(schema)} | ${value} | ${meaning} |`;
 }
 
 function typeText(schema: Schema): string {
   if (schema.items !== undefined) {
-    return `list of ${typeText(schema.items)}${schema.minItems === undefined ? "" : `, at least ${schema.minItems}`}`;
+    const minimum = schema.minItems === undefined ? "" : `, at least ${schema.minItems}`;
+    return `list of ${typeText(schema.items)}${minimum}`;
   }
   if (isSelector(schema)) return "LabelSelector";
   if (isCondition(schema)) return "Condition";

@@ -80,10 +80,11 @@ export function valueTables(): string {
         "",
         "| Value | Default | Meaning |",
         "|---|---|---|",
-        ...rows.map(
-          ({ path, default: value, text }) =>
-            `| \`${path}\` | \`${value}\` | ${text.replaceAll("|", "\\|").replace(/\bdocs\/(\S+\.md)/g, "[$&](../$1)")} |`,
-        ),
+        ...rows.map(({ path, default: value, text }) => {
+          const escaped = text.replaceAll("|", "\\|");
+          const linked = escaped.replace(/\bdocs\/(\S+\.md)/g, "[$&](../$1)");
+          return `| \`${path}\` | \`${value}\` | ${linked} |`;
+        }),
       ].join("\n"),
     )
     .join("\n\n");
