@@ -168,7 +168,7 @@ describe("Speaker", () => {
     cluster.api.outage(true);
     await cluster.start("node1");
     expect(cluster.threads.get("node1")?.tables).toEqual([]);
-    expect(cluster.speakers.get("node1")?.readiness()).toMatch(/table/);
+    expect(cluster.speakers.get("node1")?.readiness()).toMatch(/initial sync/);
     cluster.api.outage(false);
     await cluster.clock.advance(15_000);
     expect(cluster.threads.get("node1")?.tables[0]).toMatchObject({

@@ -1,0 +1,384 @@
+/**
+ * Creates the components of the speaker's main thread, and connects them. Data flows from the
+ * informers through the reconcilers to the packet thread and the BGP announcer. What the packet
+ * thread reports flows back to status objects, events, logs, and metrics.
+ */
+import { ApiFreshness } from "../lib/kube/api-freshness.ts";
+import { ConfigurationStateWriter } from "../lib/kube/configuration-state.ts";
+import { EventRecorder } from "../lib/kube/event-recorder.ts";
+import { Informer } from "../lib/kube/informer.ts";
+import {
+  type CustomResource,
+  type EndpointSlice,
+  endpointSlices,
+  ipAddressPools,
+  type KubeObject,
+  l2Advertisements,
+  type Node,
+  nodes,
+  type OwnerReference,
+  type Service,
+  serviceL2Statuses,
+  services,
+} from "../lib/kube/objects.ts";
+import { stripServiceForSpeaker } from "../lib/kube/strip.ts";
+import { AddressTable } from "../lib/placement/address-table.ts";
+import { countResults, registerFreshness } from "../lib/server/metrics.ts";
+import { BgpAnnouncer } from "./io/bgp/bgp-announcer.ts";
+import { GatewayReader } from "./io/packet/gateway-reader.ts";
+import type { PacketThreadHandle } from "./io/packet/thread-handle.ts";
+import type { SpeakerOptions, ThreadListener } from "./speaker-options.ts";
+import { AnnouncedServices } from "./status/announced-services.ts";
+import { ConnectionTester } from "./status/connection-tester.ts";
+import { CountersRequest } from "./status/counters-request.ts";
+import { EventLog } from "./status/event-log.ts";
+import { LeaderStatuses, serviceOf } from "./status/leader-statuses.ts";
+import { registerSpeakerMetrics } from "./status/metrics.ts";
+import { NetworkEvents } from "./status/network-events.ts";
+import { nodeLabelValue } from "./status/node-label.ts";
+import { PoolWarnings } from "./status/pool-warnings.ts";
+import { ServiceEvents } from "./status/service-events.ts";
+import { StatusObjects, type StatusObjectsOptions } from "./status/status-objects.ts";
+import { ConfigReconciler } from "./table/config-reconciler.ts";
+import { FrozenNodes } from "./table/frozen-nodes.ts";
+import { SpeakerPods } from "./table/speaker-pods.ts";
+import { TableReconciler } from "./table/table-reconciler.ts";
+
+/** A component that watches something from `start` to `stop`. */
+export interface Watcher {
+  start(): void;
+  stop(): unknown;
+}
+
+/** The informers that must be in sync before the first table is sent. */
+interface Informers {
+  readonly services: Informer<Service>;
+  readonly slices: Informer<EndpointSlice>;
+  readonly nodes: Informer<Node>;
+  readonly pools: Informer<CustomResource>;
+  readonly advertisements: Informer<CustomResource>;
+}
+
+/** What most components need. */
+interface Context {
+  readonly options: SpeakerOptions;
+  readonly thread: PacketThreadHandle;
+  readonly informers: Informers;
+  /** The ServiceL2Statuses of all nodes. */
+  readonly leaders: Informer<CustomResource>;
+  readonly table: AddressTable;
+  /** Undefined without membership. */
+  readonly speakerPods: SpeakerPods | undefined;
+  readonly statusOptions: StatusObjectsOptions;
+}
+
+/** The components that write status objects and Kubernetes events. */
+interface Reporters {
+  readonly configurationState: ConfigurationStateWriter;
+  /** Reports the configuration errors of one protocol. */
+  readonly reportProblems: (problems: readonly string[], part: "layer2" | "bgp") => void;
+  readonly serviceEvents: ServiceEvents;
+  readonly statuses: StatusObjects;
+  readonly leaderStatuses: LeaderStatuses;
+  readonly announced: AnnouncedServices;
+  readonly networkEvents: NetworkEvents;
+  readonly poolWarnings: PoolWarnings;
+}
+
+interface Reconcilers {
+  readonly tableReconciler: TableReconciler;
+  readonly configReconciler: ConfigReconciler;
+}
+
+/** The components that `Speaker` starts, stops, and queries. */
+export interface Components
+  extends
+    Reconcilers,
+    Pick<Context, "thread" | "leaders" | "speakerPods">,
+    Pick<Reporters, "configurationState" | "statuses"> {
+  readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
+  readonly bgp: BgpAnnouncer;
+  /** What the leader election needs to watch. Empty without membership. */
+  readonly watchers: readonly Watcher[];
+  /** Components that need no start, but have timers to cancel. */
+  readonly stoppables: readonly { stop(): void }[];
+}
+
+/** How the components call back into `Speaker`. */
+export interface SpeakerHooks extends ThreadListener {
+  /** This speaker's Pod, once it is known. */
+  readonly owner: () => OwnerReference | undefined;
+}
+
+/** Starts the packet thread, and creates the other components without starting them. */
+export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): Components {
+  const { clock, log, metrics } = options;
+  const listeners: ThreadListener[] = [];
+  const thread = options.startPacketThread((message) => {
+    for (const listener of listeners) listener.take(message);
+  });
+  const context = createContext(options, thread, hooks);
+  const reporters = createReporters(context);
+  const { announced, networkEvents, poolWarnings } = reporters;
+  const bgp = createBgpAnnouncer(context, reporters);
+  const tester = createConnectionTester(context);
+  const reconcilers = createReconcilers(context, reporters, bgp, tester);
+  const frozenNodes = new FrozenNodes({
+    clock,
+    log,
+    probeKubelet: options.probeKubelet,
+    nodeOf: (name) => context.informers.nodes.get(name),
+    onChange: (frozen) => reconcilers.tableReconciler.setFrozen(frozen),
+  });
+  const counters = registerMetrics(context, announced, bgp);
+
+  routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
+  const eventLog = new EventLog(log, metrics.registry);
+  listeners.push(eventLog, networkEvents, announced, tester, counters, bgp, frozenNodes);
+  listeners.push(hooks, ...options.listeners);
+
+  return {
+    ...reconcilers,
+    thread,
+    informers: Object.values(context.informers),
+    leaders: context.leaders,
+    speakerPods: context.speakerPods,
+    configurationState: reporters.configurationState,
+    statuses: reporters.statuses,
+    bgp,
+    watchers: createElectionWatchers(context),
+    stoppables: [
+      reconcilers.configReconciler,
+      poolWarnings,
+      networkEvents,
+      announced,
+      tester,
+      frozenNodes,
+    ],
+  };
+}
+
+function createContext(
+  options: SpeakerOptions,
+  thread: PacketThreadHandle,
+  { owner }: SpeakerHooks,
+): Context {
+  const { node, namespace, client, clock, random, log, metrics, membership } = options;
+  const clusterWide = { client, clock, random, log };
+  const namespaced = { ...clusterWide, namespace };
+  const speakerPods =
+    membership === undefined
+      ? undefined
+      : new SpeakerPods({
+          ...namespaced,
+          ...membership,
+          node,
+          onPeers: (peers) => thread.send({ kind: "peers", peers }),
+        });
+  return {
+    options,
+    thread,
+    informers: {
+      services: new Informer({ ...clusterWide, type: services, transform: stripServiceForSpeaker }),
+      slices: new Informer({ ...clusterWide, type: endpointSlices }),
+      nodes: new Informer({ ...clusterWide, type: nodes }),
+      pools: new Informer({ ...namespaced, type: ipAddressPools }),
+      advertisements: new Informer({ ...namespaced, type: l2Advertisements }),
+    },
+    leaders: new Informer({ ...namespaced, type: serviceL2Statuses }),
+    table: new AddressTable(),
+    speakerPods,
+    statusOptions: { ...namespaced, node, owner, onResult: countResults(metrics) },
+  };
+}
+
+function createReporters(context: Context): Reporters {
+  const { options, informers, table, speakerPods, statusOptions } = context;
+  const { node, namespace, client, clock, random, log, metrics } = options;
+  const common = { client, clock, random, log };
+  const configurationState = new ConfigurationStateWriter({
+    ...common,
+    namespace,
+    name: `speaker-${node}`,
+    labels: {
+      "metallb.io/component-type": "speaker",
+      "metallb.io/node-name": nodeLabelValue(node),
+    },
+    fieldManager: "configReconciler",
+    owner: async () => statusOptions.owner(),
+  });
+  const recorder = new EventRecorder({ ...common, component: "metallb-speaker", host: node });
+  const serviceEvents = new ServiceEvents(recorder, node, informers.services);
+  const statuses = new StatusObjects(serviceL2Statuses, statusOptions);
+  const leaderStatuses = new LeaderStatuses(node, statuses);
+  return {
+    configurationState,
+    reportProblems(problems, part) {
+      const result = configurationState.report(problems, part);
+      metrics.configStale.set(result === "Valid" ? 0 : 1);
+    },
+    serviceEvents,
+    statuses,
+    leaderStatuses,
+    announced: new AnnouncedServices({
+      clock,
+      log,
+      table,
+      events: serviceEvents,
+      statuses: leaderStatuses,
+    }),
+    networkEvents: new NetworkEvents({
+      clock,
+      recorder,
+      node,
+      mayRun: (name) => speakerPods?.mayRun(name) === true,
+      servicesOf: (address) =>
+        table.servicesOf(address).flatMap((key) => informers.services.get(key) ?? []),
+    }),
+    poolWarnings: new PoolWarnings({
+      clock,
+      log,
+      recorder,
+      defaultGateways: options.defaultGateways,
+      pools: () => informers.pools.list(),
+      ownNode: () => informers.nodes.get(node),
+      networks: options.ownNetworks,
+    }),
+  };
+}
+
+function createBgpAnnouncer(context: Context, reporters: Reporters): BgpAnnouncer {
+  const { options, thread, informers, statusOptions } = context;
+  return new BgpAnnouncer({
+    ...statusOptions,
+    connect: options.connectToRouter,
+    forwarding: options.forwarding,
+    registry: options.metrics.registry,
+    pools: informers.pools,
+    nodes: informers.nodes,
+    watch: (peers) => thread.send({ kind: "bfdPeers", peers }),
+    onProblems: (problems) => reporters.reportProblems(problems, "bgp"),
+    onAnnounced: (key) => reporters.serviceEvents.nodeAssigned(key, "bgp"),
+  });
+}
+
+function createConnectionTester({ options, table, leaders }: Context): ConnectionTester {
+  return new ConnectionTester({
+    ...options,
+    hasMembership: options.membership !== undefined,
+    registry: options.metrics.registry,
+    table,
+    statuses: leaders,
+  });
+}
+
+function createReconcilers(
+  { options, thread, informers, table }: Context,
+  reporters: Reporters,
+  bgp: BgpAnnouncer,
+  tester: ConnectionTester,
+): Reconcilers {
+  const { node, ignoreExcludeLb, loadBalancerClass, clock, log, metrics } = options;
+  const tableReconciler = new TableReconciler({
+    eligibility: { node, ignoreExcludeLb, loadBalancerClass },
+    clock,
+    log,
+    table,
+    services: informers.services,
+    nodeOfMetalLb: (service) => reporters.leaderStatuses.nodeOfMetalLb(service),
+    send: (message) => thread.send(message),
+    onReconciled(keys) {
+      reporters.announced.review(keys);
+      bgp.changed();
+    },
+  });
+  const configReconciler = new ConfigReconciler({
+    clock,
+    log,
+    metrics,
+    resources: () => ({
+      pools: informers.pools.list(),
+      l2Advertisements: informers.advertisements.list(),
+    }),
+    servicesOutside(config) {
+      const overBgp = bgp.announcedAddresses().map(({ service }) => service);
+      return tableReconciler.servicesOutside(config, overBgp);
+    },
+    onConfig(config) {
+      tableReconciler.setConfig(config);
+      reporters.poolWarnings.review(config);
+      tester.config = config;
+    },
+    onProblems: (problems) => reporters.reportProblems(problems, "layer2"),
+  });
+  return { tableReconciler, configReconciler };
+}
+
+/** Registers the speaker's metrics. Returns the listener for the packet thread's counters. */
+function registerMetrics(
+  { options, thread, table }: Context,
+  announced: AnnouncedServices,
+  bgp: BgpAnnouncer,
+): ThreadListener {
+  const counters = new CountersRequest(options.clock, () => thread.send({ kind: "collect" }));
+  registerSpeakerMetrics({
+    registry: options.metrics.registry,
+    node: options.node,
+    announced: () => [
+      ...announced.announced().map((each) => ({ ...each, protocol: "layer2" })),
+      ...bgp.announcedAddresses(),
+    ],
+    layer2Addresses: () => table.rows().length,
+    counters: () => counters.fetch(),
+    lastTurnAgoMs: () => thread.lastTurnAgoMs(),
+  });
+  return counters;
+}
+
+/** Passes the changes of the informers to the components that need them. */
+function routeChanges(
+  { informers, leaders }: Context,
+  { tableReconciler, configReconciler }: Reconcilers,
+  leaderStatuses: LeaderStatuses,
+  tester: ConnectionTester,
+): void {
+  informers.services.listen({ onChange: (change) => tableReconciler.serviceChanged(change) });
+  informers.slices.listen({ onChange: (change) => tableReconciler.endpointsChanged(change) });
+  informers.nodes.listen({ onChange: (change) => tableReconciler.nodeChanged(change) });
+  leaders.listen({ onChange: (change) => leaderStatuses.changed(change) });
+  leaders.listen({
+    onChange: ({ object }) => tableReconciler.metalLbChanged(serviceOf(object) ?? ""),
+  });
+
+  informers.services.listen({ onChange: (change) => tester.serviceChanged(change) });
+  informers.slices.listen({ onChange: (change) => tester.endpointsChanged(change) });
+  leaders.listen({ onChange: (change) => tester.statusChanged(change) });
+
+  const onConfigChange = (): void => {
+    // `Speaker.start` reconciles for the first time, when all resources are known.
+    if (tableReconciler.started) configReconciler.changed();
+  };
+  informers.pools.listen({ onChange: onConfigChange });
+  informers.advertisements.listen({ onChange: onConfigChange });
+}
+
+/**
+ * The watchers that tell the leader election about the other speakers, the default gateways, and
+ * whether the informers are up to date.
+ */
+function createElectionWatchers({ options, thread, informers, speakerPods }: Context): Watcher[] {
+  const { clock, membership, metrics, defaultGateways } = options;
+  if (membership === undefined || speakerPods === undefined) return [];
+  const gateways = new GatewayReader(
+    clock,
+    () => defaultGateways(membership.family),
+    (gateways) => thread.send({ kind: "gateways", gateways }),
+  );
+  const freshness = new ApiFreshness({
+    ...options,
+    followed: Object.values(informers),
+    onChange: (fresh) => thread.send({ kind: "fresh", fresh }),
+  });
+  registerFreshness(metrics.registry, () => freshness.fresh);
+  return [speakerPods, gateways, freshness];
+}

@@ -1,0 +1,57 @@
+/** The settings of a speaker, and the parts of the system that it uses. Tests pass fakes. */
+import type { KubeClient } from "../lib/kube/client.ts";
+import type { IpFamily } from "../lib/net/ip-address.ts";
+import type { Clock } from "../lib/runtime/clock.ts";
+import type { Logger } from "../lib/runtime/log.ts";
+import type { Random } from "../lib/runtime/random.ts";
+import type { SharedMetrics } from "../lib/server/metrics.ts";
+import type { PacketThreadHandle } from "./io/packet/thread-handle.ts";
+import type { FromPacketThread } from "./io/packet/thread-protocol.ts";
+import type { DefaultGateway } from "./linux/network/routes.ts";
+import type { ConnectToRouter } from "./linux/sockets/router-connection.ts";
+import type { TestSystem } from "./probes/connection-test/run-test.ts";
+import type { ForwardingWait } from "./probes/forwarding-wait.ts";
+import type { FrozenNodesOptions } from "./table/frozen-nodes.ts";
+
+export interface SpeakerOptions {
+  readonly node: string;
+  /** Namespace of Herald. */
+  readonly namespace: string;
+  /**
+   * This speaker's Pod, which owns the objects that the speaker creates. Undefined outside a
+   * cluster.
+   */
+  readonly podName: string | undefined;
+  readonly loadBalancerClass: string | undefined;
+  readonly ignoreExcludeLb: boolean;
+  /** How to find the pods of the other speakers. Undefined without membership. */
+  readonly membership: { readonly labels: string; readonly family: IpFamily } | undefined;
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly metrics: SharedMetrics;
+  /**
+   * Default gateways of the node, best first.
+   *
+   * @throws SysError
+   */
+  readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
+  /** See `PoolWarnings`. */
+  readonly ownNetworks: () => readonly string[];
+  readonly connectToRouter: ConnectToRouter;
+  readonly probeKubelet: FrozenNodesOptions["probeKubelet"];
+  /** For BGP. The packet thread has its own. */
+  readonly forwarding: ForwardingWait;
+  readonly openTestSockets: TestSystem["openTestSockets"];
+  readonly startPacketThread: (
+    onMessage: (message: FromPacketThread) => void,
+  ) => PacketThreadHandle;
+  /** Other components that need the messages of the packet thread. */
+  readonly listeners: readonly ThreadListener[];
+}
+
+/** A component that receives all messages of the packet thread, and picks those that it needs. */
+export interface ThreadListener {
+  take(message: FromPacketThread): void;
+}
