@@ -52,7 +52,7 @@ describe("announcer", () => {
     expect(announcer.nextTimeout()).toBeUndefined();
   });
 
-  test("says it for IPv6 as an unsolicited advertisement with Override, from the address itself to all nodes", () => {
+  test("sends unsolicited advertisements with Override from the VIP to all nodes", () => {
     announcer = new Announcer(unsolicitedAdvertisement);
     handle({ kind: "interfaceUp", interfaceIndex: ETH0, mac: MAC }, 0);
     const [output] = announcer.handle(
@@ -149,7 +149,7 @@ describe("announcer", () => {
     expect(sent).toEqual([]);
   });
 
-  test("stays below the limit in any second, makes use of it, and sends everything in the end", () => {
+  test("sends everything at the rate limit, and never exceeds it", () => {
     const many = Array.from({ length: 2000 }, (_, index) => `10.0.${index >> 8}.${index & 0xff}`);
     for (const address of many) handle({ kind: "gained", address, interfaceIndexes: [ETH0] }, 0);
     expect(sent).toHaveLength(ANNOUNCEMENT_LIMIT.burst);

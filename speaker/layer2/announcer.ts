@@ -1,9 +1,10 @@
 /**
- * Announces the MAC of an address to the whole network. For IPv4, it sends gratuitous ARP (RFC 5227
- * §3, "ARP announcement"), with the address as both sender and target. Requests and replies
- * alternate, because some devices accept only one of them. For IPv6, it sends unsolicited neighbor
- * advertisements with Override (RFC 4861 §7.2.6) to all nodes. There is one machine per family, and
- * only the frames differ.
+ * Gratuitous ARP and unsolicited neighbor advertisements, which update the caches of clients when a
+ * VIP moves. There is one machine per family, and only the frames differ:
+ *
+ * - IPv4: gratuitous ARP (RFC 5227 §3, "ARP announcement"), with the VIP as both sender and target.
+ *   Requests and replies alternate, because some devices accept only one of them.
+ * - IPv6: unsolicited neighbor advertisements with Override (RFC 4861 §7.2.6) to all nodes.
  *
  * Each interface has a schedule for each of its addresses, which ends after 30 s. If a switch
  * wasn't ready when the address moved, it receives one of the later announcements. Each interface
@@ -13,7 +14,7 @@
 
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { Deadlines } from "../deadlines.ts";
-import type { Instant, Machine } from "../machine.ts";
+import { type Instant, isDue, type Machine } from "../machine.ts";
 import { ALL_NODES, multicastMac } from "../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
@@ -141,21 +142,22 @@ function forget(sender: Sender, address: string): void {
   sender.deadlines.clear(address);
 }
 
-/** The addresses to announce now. Those above the limit stay due. */
-function takeDue(
-  sender: Sender,
-  now: Instant,
-): { readonly address: string; readonly step: number }[] {
-  const due: { readonly address: string; readonly step: number }[] = [];
-  while ((sender.deadlines.next() ?? Infinity) <= now && sender.budget.take(now)) {
+interface DueAnnouncement {
+  readonly address: string;
+  readonly step: number;
+}
+
+/** The addresses to announce now. Those above the rate limit stay due. */
+function takeDue(sender: Sender, now: Instant): DueAnnouncement[] {
+  const due: DueAnnouncement[] = [];
+  while (isDue(sender.deadlines.next(), now) && sender.budget.take(now)) {
     const address = sender.deadlines.takeDue(now) ?? "";
     const announced = sender.announced.get(address);
     if (announced === undefined) continue;
     due.push({ address, step: announced.step });
     announced.step += 1;
     const offset = ANNOUNCE_SCHEDULE_MS[announced.step];
-    // After a late wake-up, missed steps become one, because the next one is at least a millisecond
-    // away.
+    // After a late wake-up, missed steps are spaced at least a millisecond apart.
     if (offset !== undefined) {
       sender.deadlines.set(address, Math.max(announced.gainedAt + offset, now + 1));
     }

@@ -1,4 +1,4 @@
-/** Limits the frames of an interface: at most `perSecond` in any second, and `burst` at once. */
+/** A token bucket for an interface: at most `perSecond` frames in any second, `burst` at once. */
 
 import type { Instant } from "../machine.ts";
 

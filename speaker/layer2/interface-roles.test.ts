@@ -14,7 +14,8 @@ function nic(index: number, texts: readonly string[], usable = true): NetworkInt
 }
 
 test("marks the interface with the node's address", () => {
-  const [other, own] = [nic(1, ["10.8.0.1/24"]), nic(2, [`${NODE}/20`])];
+  const other = nic(1, ["10.8.0.1/24"]);
+  const own = nic(2, [`${NODE}/20`]);
   expect(withInterfaceRoles([other, own], NODE)).toEqual([
     other,
     { ...own, isNodeInterface: true },

@@ -1,19 +1,17 @@
 /**
- * Which of this node's interfaces has the node's address, and which ones lead to the same segment
- * as another one.
+ * Marks the interface that has the node's address, and the secondary interfaces, which are in the
+ * same subnet as another one.
  *
- * The kernel expects a neighbor's packets on the interface that its own route to the neighbor
- * takes, and may drop what comes in on another one (`rp_filter`). So an address that is meant for
- * all interfaces is announced on one interface of each segment: the node's own, else the one with
- * the lowest index.
+ * Reverse path filtering (`rp_filter`) can drop packets that arrive on another interface than the
+ * one that the route to their sender uses. So a VIP that is meant for all interfaces is announced
+ * on one interface per subnet: the node's own, or else the one with the lowest index.
  */
 
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../wire/ipv6-multicast.ts";
-import { ownAddressFor, type Subnet, subnetOf } from "./neighbor-frames.ts";
+import { ownAddressFor, type Subnet, subnetsOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
-/** The interfaces with `isNodeInterface` and `isSecondary`, as the addresses of the interfaces say. */
+/** Sets `isNodeInterface` and `isSecondary`, based on the addresses of the interfaces. */
 export function withInterfaceRoles(
   interfaces: readonly NetworkInterface[],
   nodeAddress: string,
@@ -32,12 +30,9 @@ export function withInterfaceRoles(
 function secondaryAmong(interfaces: readonly NetworkInterface[]): Set<number> {
   const secondary = new Set<number>();
   const taken: Subnet[] = [];
-  for (const { index, addresses = [] } of interfaces
-    .filter(({ usable }) => usable)
-    .toSorted(nodeInterfaceFirst)) {
-    const subnets = addresses
-      .map(({ address, prefixLength }) => subnetOf(parseIpAddress(address), prefixLength))
-      .filter(({ own }) => !isLinkLocal(own));
+  const preferredFirst = interfaces.filter(({ usable }) => usable).toSorted(nodeInterfaceFirst);
+  for (const { index, addresses = [] } of preferredFirst) {
+    const subnets = subnetsOf(addresses).filter(({ own }) => !isLinkLocal(own));
     if (subnets.some(({ own }) => ownAddressFor(taken, own) !== undefined)) secondary.add(index);
     else taken.push(...subnets);
   }

@@ -19,7 +19,7 @@ import {
 interface NeighborHeaders {
   readonly ethernetDestination: MacAddress;
   readonly ethernetSource: MacAddress;
-  /** Addresses of the packet. The source of a probe for duplicates is the unspecified address. */
+  /** IPv6 addresses. A probe for duplicate address detection has the unspecified source. */
   readonly source: IpAddress;
   readonly destination: IpAddress;
   /** The requested or announced address. */
@@ -121,14 +121,13 @@ type Message =
       "kind" | "target" | "linkLayerAddress" | "fromRouter" | "solicited" | "override"
     >;
 
-function decodeMessage(
-  reader: ByteReader,
-  packet: {
-    readonly source: IpAddress;
-    readonly destination: IpAddress;
-    readonly hopLimit: number;
-  },
-): Message {
+interface Ipv6Header {
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+  readonly hopLimit: number;
+}
+
+function decodeMessage(reader: ByteReader, packet: Ipv6Header): Message {
   const type = reader.u8();
   if (type !== ICMP_SOLICITATION && type !== ICMP_ADVERTISEMENT) {
     throw reader.error(`ICMP type ${type} is neither solicitation nor advertisement`, "RFC 4861 4");
@@ -153,7 +152,7 @@ function decodeMessage(
   if (type === ICMP_ADVERTISEMENT) {
     const solicited = (flags & SOLICITED_FLAG) !== 0;
     if (solicited && isMulticast(packet.destination)) {
-      throw reader.error("says to all that it was solicited", clause);
+      throw reader.error("multicast advertisement has the Solicited flag", clause);
     }
     return {
       kind: "advertisement",
@@ -176,8 +175,8 @@ function decodeMessage(
 }
 
 /**
- * Reads all options, and returns the address in those of the type. One of another length isn't for
- * Ethernet.
+ * Reads all options, and returns the MAC address in the last one of this type. Options with another
+ * length aren't for Ethernet, and are skipped.
  */
 function readLinkLayerAddress(
   reader: ByteReader,

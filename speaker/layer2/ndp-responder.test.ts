@@ -50,7 +50,7 @@ function answerTo(
 }
 
 describe("NDP responder", () => {
-  test("answers from the address itself, with the interface's own MAC, to the requester alone", () => {
+  test("answers by unicast, from the VIP and with the interface's MAC", () => {
     expect(handle(plain)).toMatchObject({ address: VIP });
     expect(answerTo({})).toEqual({
       kind: "advertisement",
@@ -163,7 +163,7 @@ describe("NDP responder", () => {
     });
   });
 
-  test("any bytes are read without an error, and an answer only ever names an address of this node and our MAC", () => {
+  test("accepts any bytes, and answers only with this node's addresses and MAC", () => {
     const address = fc.constantFrom(VIP, NEIGHBOR, "::", "fd00::1").map(parseIpAddress);
     const mac = fc.constantFrom(
       OWN,

@@ -1,10 +1,10 @@
 /**
- * Answers neighbor solicitations for the addresses that this node announces. RFC 4861 §7.2.3 and
- * §7.2.4; RFC 4862 §5.4 and RFC 7527 for probes.
+ * The NDP responder: answers neighbor solicitations for the VIPs that this node announces. RFC 4861
+ * §7.2.3 and §7.2.4; RFC 4862 §5.4 and RFC 7527 for duplicate address detection (DAD).
  *
  * The answer leaves through the same interface as the solicitation, with that interface's MAC. Its
  * source is the address itself, and its flags are S and O but not R, as if the kernel had the
- * address. It goes only to the sender. A probe for duplicates (source "::") has no sender, so the
+ * address. It goes only to the sender. A DAD probe (source "::") has no sender, so the
  * answer goes to all nodes, without S. It shows the other host that the address is in use.
  *
  * A nonce in a probe makes no difference, because this node sends no probes, and recognizes its own
@@ -58,14 +58,14 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
     target,
     fromRouter: false,
     solicited: !isProbe,
-    // An answer for another node must not replace the one of its own speaker.
+    // A proxy responder's answer must not override the leader's own (RFC 4861 §7.2.8).
     override: answered === mac,
     linkLayerAddress: answered,
   });
   return { kind: "frame", bytes: advertisement, address };
 }
 
-/** The sender's MAC from the message, or from the frame. Undefined if neither belongs to one host. */
+/** The sender's MAC from the message, or else from the frame. Undefined if neither is unicast. */
 function macOfRequester({
   linkLayerAddress,
   ethernetSource,

@@ -1,17 +1,15 @@
-/**
- * Encodes questions to neighbors, and decodes the answers: ARP for IPv4, neighbor discovery for
- * IPv6.
- */
+/** Address resolution: encodes requests and decodes replies. ARP for IPv4, NDP for IPv6. */
 
-import type { IpAddress } from "../../lib/net/ip-address.ts";
+import { type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { DecodeError } from "../wire/decode-error.ts";
 import { isLinkLocal, multicastMac, solicitedNodeGroup } from "../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "./arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "./ndp-packet.ts";
 import { isUnicastMac } from "./ndp-responder.ts";
+import type { OwnAddress } from "./network-interface.ts";
 
-/** An address of this host, with a test whether another address is in its subnet. */
+/** An address of this host, and the mask of its subnet. */
 export interface Subnet {
   readonly own: IpAddress;
   readonly mask: bigint;
@@ -19,10 +17,10 @@ export interface Subnet {
 
 export interface NeighborRequest {
   readonly target: IpAddress;
-  /** MAC and addresses of the interface that sends the question. */
+  /** MAC and addresses of the interface that sends the request. */
   readonly mac: MacAddress;
   readonly subnets: readonly Subnet[];
-  /** Destination MAC. If undefined, it's a broadcast, or for IPv6 the target's solicited-node group. */
+  /** Destination MAC. By default broadcast, or for IPv6 the target's solicited-node group. */
   readonly to: MacAddress | undefined;
 }
 
@@ -49,6 +47,13 @@ export function subnetOf(own: IpAddress, prefixLength: number): Subnet {
   return { own, mask: ((1n << BigInt(prefixLength)) - 1n) << BigInt(bits - prefixLength) };
 }
 
+/** The subnets of an interface with these addresses. */
+export function subnetsOf(addresses: readonly OwnAddress[]): Subnet[] {
+  return addresses.map(({ address, prefixLength }) =>
+    subnetOf(parseIpAddress(address), prefixLength),
+  );
+}
+
 /** This host's address in the target's subnet. */
 export function ownAddressFor(
   subnets: readonly Subnet[],
@@ -60,10 +65,12 @@ export function ownAddressFor(
 }
 
 /**
- * The question. Its sender is an address of this host, if possible in the target's subnet. Switches
- * that answer for known hosts (ARP suppression) don't pass on a probe, whose sender is 0.0.0.0.
- * Neighbor discovery uses the link-local address, because a probe could make a starting host give
- * up its address (RFC 4862 §5.4.3). Undefined if an interface has no IPv6 address.
+ * Encodes an ARP request or a neighbor solicitation. Undefined if the target is IPv6 and the
+ * interface has no IPv6 address to send from.
+ *
+ * The sender is an address of this host, if possible in the target's subnet. An ARP probe (sender
+ * 0.0.0.0) wouldn't pass switches with ARP suppression, and a DAD probe could make a starting host
+ * give up its address (RFC 4862 §5.4.3).
  */
 export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | undefined {
   const { target, mac, subnets, to } = request;
@@ -96,14 +103,11 @@ export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | un
 
 /** The answer in a frame, if it's a valid one. The frame can contain anything. */
 export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): NeighborReply | undefined {
-  // Most frames are questions, which don't need to be decoded here.
-  if (
-    isIpv6
-      ? bytes[ICMP_TYPE_OFFSET] !== NEIGHBOR_ADVERTISEMENT
-      : bytes[ARP_OPERATION_LOW_BYTE] !== ArpOperation.reply
-  ) {
-    return undefined;
-  }
+  // Most frames are requests, which don't need to be decoded here.
+  const mayBeReply = isIpv6
+    ? bytes[ICMP_TYPE_OFFSET] === NEIGHBOR_ADVERTISEMENT
+    : bytes[ARP_OPERATION_LOW_BYTE] === ArpOperation.reply;
+  if (!mayBeReply) return undefined;
   try {
     return isIpv6 ? advertisementIn(bytes) : replyIn(bytes);
   } catch (error) {
@@ -119,15 +123,14 @@ function replyIn(bytes: Uint8Array): NeighborReply | undefined {
     senderProtocolAddress: target,
     senderHardwareAddress: mac,
   } = decodeArpPacket(bytes);
-  const isSomebody = mac !== BROADCAST_MAC && mac !== ZERO_MAC;
-  return operation === ArpOperation.reply && isSomebody
-    ? { ethernetDestination, target, mac }
-    : undefined;
+  if (operation !== ArpOperation.reply) return undefined;
+  if (mac === BROADCAST_MAC || mac === ZERO_MAC) return undefined;
+  return { ethernetDestination, target, mac };
 }
 
 /**
- * Only solicited answers count. Without a MAC of its own, the answer comes from the announced
- * address (RFC 4861 §4.4).
+ * Only solicited advertisements count. Without the link-layer address option, the frame's source is
+ * the target's MAC (RFC 4861 §4.4).
  */
 function advertisementIn(bytes: Uint8Array): NeighborReply | undefined {
   const message = decodeNeighborMessage(bytes);

@@ -33,21 +33,23 @@ export interface NetworkInterface {
    */
   readonly isNodeInterface?: true;
   /**
-   * An earlier interface leads to the same segment. Addresses for all interfaces are announced only
-   * on that one.
+   * A preferred interface is in the same subnet. A VIP that is meant for all interfaces is
+   * announced only on that one.
    */
   readonly isSecondary?: true;
   /** Why it isn't usable. Absent if it is. */
-  readonly reason?:
-    | "down"
-    | "noCarrier"
-    | "enslaved"
-    | "noArp"
-    | "noBroadcast"
-    | "excluded"
-    | "noMac"
-    | "tooMany";
+  readonly reason?: UnusableReason;
 }
+
+type UnusableReason =
+  | "down"
+  | "noCarrier"
+  | "enslaved"
+  | "noArp"
+  | "noBroadcast"
+  | "excluded"
+  | "noMac"
+  | "tooMany";
 
 /** The properties of an interface, with the kernel's names. */
 export interface LinkState {
@@ -101,7 +103,7 @@ export function networkInterfaces(
 function unusableReason(
   link: LinkState,
   exclude: readonly Pick<RegExp, "test">[],
-): NetworkInterface["reason"] {
+): UnusableReason | undefined {
   if (exclude.some((pattern) => pattern.test(link.name))) return "excluded";
   if (link.master !== undefined) return "enslaved";
   if (link.noArp) return "noArp";
@@ -112,7 +114,7 @@ function unusableReason(
   return undefined;
 }
 
-/** Whether two lists say the same. */
+/** Whether two lists are equal. */
 export function sameNetworkInterfaces(
   a: readonly NetworkInterface[],
   b: readonly NetworkInterface[],

@@ -56,14 +56,16 @@ function asked(now: number): string[] {
   return watch.probeGateway(now).map(({ interfaceIndex, bytes }) => {
     const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =
       decodeArpPacket(bytes);
-    return `${interfaceIndex} ${formatIpAddress(senderProtocolAddress)} asks ${ethernetDestination} for ${formatIpAddress(targetProtocolAddress)}`;
+    const sender = formatIpAddress(senderProtocolAddress);
+    const target = formatIpAddress(targetProtocolAddress);
+    return `${interfaceIndex} ${sender} asks ${ethernetDestination} for ${target}`;
   });
 }
 
 describe("the gateway", () => {
   beforeEach(() => watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY }));
 
-  test("is asked by broadcast, then at the MAC of its answer, and by broadcast again when it's silent", () => {
+  test("is probed by broadcast, then by unicast, and by broadcast when it's silent", () => {
     const toAll = `2 10.9.0.1 asks ${BROADCAST_MAC} for ${GATEWAY}`;
     expect(asked(0)).toEqual([toAll]);
     watch.frame(ETH0, answer(GATEWAY_MAC), 1);
@@ -91,7 +93,8 @@ describe("the gateway", () => {
     const destinations = (now: number): MacAddress[] =>
       watch.probeGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);
     expect(destinations(0)).toEqual(["33:33:ff:00:00:fe"]);
-    const [source, destination] = [parseIpAddress("fe80::fe"), parseIpAddress("fe80::a")];
+    const source = parseIpAddress("fe80::fe");
+    const destination = parseIpAddress("fe80::a");
     watch.frame(
       ETH0,
       encodeNeighborMessage({
@@ -138,7 +141,9 @@ describe("a frame of another host", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY });
     watch.probeGateway(0);
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void watch.frame(ETH0, bytes, 0)),
+      fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
+        watch.frame(ETH0, bytes, 0);
+      }),
     );
   });
 });

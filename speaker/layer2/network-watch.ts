@@ -1,13 +1,13 @@
 /**
- * Shows whether the network delivers anything to this node. Reports frames of other hosts, and asks
- * the default gateway by ARP (RFC 826) or neighbor discovery (RFC 4861), because a quiet network
- * may have no other frames.
+ * Tells the failure detector whether this node still receives traffic. Reports frames from other
+ * hosts, and probes the default gateway with ARP (RFC 826) or NDP (RFC 4861), because a quiet
+ * network may have no other frames.
  */
 
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { Instant } from "../machine.ts";
 import { type MacAddress, macAddressFromBytes, parseMacAddress } from "../wire/mac-address.ts";
-import { decodeNeighborReply, encodeNeighborRequest, subnetOf } from "./neighbor-frames.ts";
+import { decodeNeighborReply, encodeNeighborRequest, subnetsOf } from "./neighbor-frames.ts";
 import type { NetworkInterface } from "./network-interface.ts";
 
 /** The next hop of the default route. `address`: canonical text. */
@@ -16,7 +16,7 @@ export interface Gateway {
   readonly address: string;
 }
 
-/** A question to send. */
+/** A frame to send. */
 export interface OutgoingFrame {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
@@ -24,17 +24,14 @@ export interface OutgoingFrame {
 
 /** Received frames are reported at this interval. */
 export const REPORT_INTERVAL_MS = 20;
-/** Time between two questions to the gateway when no node is silent. */
+/** Time between two probes of the gateway when no node is silent. */
 export const GATEWAY_INTERVAL_MS = 1_000;
 /**
- * Least time between two questions. By default, switches with ARP inspection close a port that
+ * Minimum time between two probes. By default, switches with ARP inspection close a port that
  * sends more than 15 ARP frames per second.
  */
 export const MIN_GATEWAY_INTERVAL_MS = 100;
-/**
- * A question goes to the MAC of the previous answer. After this number of questions without an
- * answer, it goes to all hosts.
- */
+/** Probes are unicast to the gateway's last known MAC. After this many failures, broadcast. */
 export const BROADCAST_AFTER = 5;
 
 /** Position of the sender's MAC in an Ethernet frame. */
@@ -48,7 +45,7 @@ export class NetworkWatch {
   #reportedAt: Instant = -Infinity;
   #gateway: Gateway | undefined;
   #gatewayMac: MacAddress | undefined;
-  /** Questions since the gateway's last answer. */
+  /** Probes since the gateway's last answer. */
   #unanswered = 0;
   #probedAt: Instant = -Infinity;
 
@@ -80,23 +77,16 @@ export class NetworkWatch {
     if (this.#unanswered > 0 && interfaceIndex === this.#gateway?.interfaceIndex) {
       this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
     }
-    if (
-      now - this.#reportedAt < REPORT_INTERVAL_MS ||
-      (this.#nodeInterface !== undefined && interfaceIndex !== this.#nodeInterface)
-    ) {
-      return false;
-    }
-    if (
-      bytes.length < SOURCE.end ||
-      this.#ownMacs.has(macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end)))
-    ) {
-      return false;
-    }
+    if (now - this.#reportedAt < REPORT_INTERVAL_MS) return false;
+    if (this.#nodeInterface !== undefined && interfaceIndex !== this.#nodeInterface) return false;
+    if (bytes.length < SOURCE.end) return false;
+    const source = macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end));
+    if (this.#ownMacs.has(source)) return false;
     this.#reportedAt = now;
     return true;
   }
 
-  /** A question to the gateway. None if there is no gateway, or if it was asked a moment ago. */
+  /** A probe for the gateway. None if there is no gateway, or if it was just probed. */
   probeGateway(now: Instant): OutgoingFrame[] {
     if (this.#gateway === undefined || now - this.#probedAt < MIN_GATEWAY_INTERVAL_MS) return [];
     this.#probedAt = now;
@@ -105,9 +95,7 @@ export class NetworkWatch {
     const bytes = encodeNeighborRequest({
       target: parseIpAddress(this.#gateway.address),
       mac: parseMacAddress(from.mac),
-      subnets: (from.addresses ?? []).map(({ address, prefixLength }) =>
-        subnetOf(parseIpAddress(address), prefixLength),
-      ),
+      subnets: subnetsOf(from.addresses ?? []),
       to: this.#unanswered < BROADCAST_AFTER ? this.#gatewayMac : undefined,
     });
     this.#unanswered += 1;

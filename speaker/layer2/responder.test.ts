@@ -42,7 +42,7 @@ describe("responder", () => {
     });
   });
 
-  test("answers a request sent to it alone, as a neighbor's kernel does to see whether it is still there", () => {
+  test("answers a unicast request, which a neighbor sends to refresh its cache", () => {
     expect(ask({ ethernetDestination: OWN })).toMatchObject({ kind: "frame" });
   });
 
@@ -96,7 +96,7 @@ describe("responder", () => {
     });
   });
 
-  test("any bytes are read without an error, and an answer only ever names an address of this node and our MAC", () => {
+  test("accepts any bytes, and answers only with this node's addresses and MAC", () => {
     const target = fc.constantFrom(VIP, "192.0.2.81").map(parseIpAddress);
     const mac = fc.constantFrom(OWN, OTHER_OWN, ASKER, BROADCAST_MAC, ZERO_MAC);
     const frame = fc

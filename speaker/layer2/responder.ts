@@ -1,13 +1,14 @@
 /**
- * Answers ARP requests for the addresses that this node announces. RFC 826 "Packet Reception", RFC 5227.
+ * The ARP responder: answers requests for the VIPs that this node announces. RFC 826 "Packet
+ * Reception", RFC 5227.
  *
  * The answer leaves through the same interface as the request, with that interface's MAC. The
  * address is never configured on an interface, so the kernel doesn't answer for it.
  *
  * It doesn't store the sender's address as in RFC 826, because the kernel has its own table, and it
- * doesn't answer by broadcast. A probe (sender protocol address 0.0.0.0, RFC 5227 §2.1.1) is
+ * doesn't answer by broadcast. An ARP probe (sender protocol address 0.0.0.0, RFC 5227 §2.1.1) is
  * answered like any request, which shows the other host that the address is in use. A request with
- * the same sender and target address is an announcement (RFC 5227 §2.3), so there is no answer.
+ * the same sender and target address is gratuitous ARP (RFC 5227 §2.3), so there is no answer.
  */
 
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
@@ -20,8 +21,8 @@ export interface Receiver {
   readonly mac: MacAddress;
   /**
    * The MAC address to answer with for an address (canonical text): that of the interface, or that
-   * of another node if this one stands in for it. "elsewhere": this node leads the address, but
-   * doesn't announce it here, or not yet. Undefined: it isn't ours.
+   * of the leader if this node is its proxy responder. "elsewhere": this node leads the address,
+   * but doesn't announce it here, or not yet. Undefined: this node doesn't answer for it.
    */
   readonly macFor: (address: string) => MacAddress | "elsewhere" | undefined;
 }
@@ -48,21 +49,28 @@ export type DropReason =
   /** This node leads the target, but doesn't announce it on this interface, or not yet. */
   | "notOnInterface";
 
-/** `address` is set if it belongs to this node. The request then counts as received. */
-export type Answer = (
-  | { readonly kind: "frame"; readonly bytes: Uint8Array; readonly address: string }
-  | {
-      readonly kind: "dropped";
-      readonly reason: DropReason;
-      readonly address?: string;
-      /** For "notOwner": the address that the sender looks for. */ readonly target?: string;
-    }
-) & {
-  /** The host that sent the packet. */ readonly sender?: {
-    readonly address: string;
-    readonly mac: MacAddress;
-  };
-};
+interface Reply {
+  readonly kind: "frame";
+  readonly bytes: Uint8Array;
+  readonly address: string;
+}
+
+interface Dropped {
+  readonly kind: "dropped";
+  readonly reason: DropReason;
+  /** Set if this node answers for the target. The request then counts as received. */
+  readonly address?: string;
+  /** For "notOwner": the address that the sender looks for. */
+  readonly target?: string;
+}
+
+/** The host that sent a packet. */
+interface Sender {
+  readonly address: string;
+  readonly mac: MacAddress;
+}
+
+export type Answer = (Reply | Dropped) & { readonly sender?: Sender };
 
 /** The answer to a received frame, which can contain anything. */
 export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
@@ -96,8 +104,7 @@ function answerTo(request: ArpPacket, { mac, macFor }: Receiver): Answer {
   if (answered === "elsewhere") return { kind: "dropped", reason: "notOnInterface", address };
   const reply = encodeArpPacket({
     ethernetDestination: request.senderHardwareAddress,
-    // Also when this node stands in for another one, so that switches don't look for the other node
-    // here.
+    // A proxy responder uses its own MAC too, or switches would learn the leader's on this port.
     ethernetSource: mac,
     operation: ArpOperation.reply,
     senderHardwareAddress: answered,

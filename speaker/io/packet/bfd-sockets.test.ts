@@ -46,7 +46,9 @@ class End {
         return {
           fd: port,
           receive: () => this.queues.get(String(port))?.shift(),
-          close: () => void this.queues.delete(String(port)),
+          close: () => {
+            this.queues.delete(String(port));
+          },
         };
       },
       openSender: ({ address: to, port }) => {
@@ -172,7 +174,7 @@ describe("the BFD sessions of a node", () => {
     expect((node.io.counters()[0]?.packetsReceived ?? 0) - before).toBeLessThan(20);
   });
 
-  it("use the port for several hops, and the lowest TTL of the profile, for a router on another network", () => {
+  it("use the multihop port and the profile's minimum TTL for a remote router", () => {
     node.io.replace(
       [watch(router.address, { hops: "byNetwork" }), watch("192.0.2.1", { hops: "byNetwork" })],
       now,

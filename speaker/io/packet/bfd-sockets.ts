@@ -51,12 +51,14 @@ const MAX_PACKETS_PER_TURN = 64;
 const RETRY_MS = 5_000;
 const LOST_INTERFACE: ReadonlySet<string> = new Set(["ENODEV", "ENETUNREACH"]);
 const DISCRIMINATORS = 2 ** 32 - 1;
-/** What the user should know about packets that are dropped. */
+/** Advice for the user, by the reason for dropping a packet. */
 const DROPPED = {
   bfdMalformed:
-    "The router's BFD packets are invalid, or have authentication. Turn off BFD authentication in the router, because Herald doesn't support it.",
+    "The router's BFD packets are invalid or use authentication. " +
+    "Turn off BFD authentication on the router, because Herald doesn't support it.",
   bfdTtl:
-    "The router's BFD packets come from too far away. If there are other routers in between, set ebgpMultiHop in the BGPPeer, and lower minimumTtl in the BFDProfile.",
+    "The router's BFD packets come from too far away. If there are other routers in between, " +
+    "set ebgpMultiHop in the BGPPeer, and lower minimumTtl in the BFDProfile.",
 } as const;
 
 export class BfdSockets {
@@ -80,17 +82,19 @@ export class BfdSockets {
       const key = JSON.stringify({ ...peer, profile: undefined });
       const session = before.get(key);
       this.#sessions.set(key, session ?? this.#create(peer));
-      if (
-        session === undefined ||
-        JSON.stringify(session.peer.profile) === JSON.stringify(peer.profile)
-      ) {
-        continue;
-      }
+      if (session === undefined) continue;
+      if (JSON.stringify(session.peer.profile) === JSON.stringify(peer.profile)) continue;
       session.peer = peer;
       this.#handle(session, { kind: "settings", settings: settingsOf(session) }, now);
     }
-    for (const [key, session] of before) if (!this.#sessions.has(key)) this.#end(session, now);
+    for (const [key, session] of before) {
+      if (!this.#sessions.has(key)) this.#end(session, now);
+    }
     this.#open(now);
+    this.#closeUnusedReceivers();
+  }
+
+  #closeUnusedReceivers(): void {
     const used = new Set([...this.#sessions.values()].map(({ listenerKey }) => listenerKey));
     for (const [key, receiver] of this.#receivers) {
       if (used.has(key)) continue;
@@ -118,8 +122,7 @@ export class BfdSockets {
   }
 
   timeout(now: Instant): [] {
-    // If this thread was late, packets have arrived in the meantime. They count before the silence
-    // does.
+    // If this thread ran late, read the queued packets first, so that no session times out wrongly.
     for (const [key, receiver] of this.#receivers) this.#receive(key, receiver, now);
     if (isDue(this.#retryAt, now)) this.#open(now);
     for (const session of this.#sessions.values()) {
@@ -131,13 +134,10 @@ export class BfdSockets {
   }
 
   nextTimeout(): Instant | undefined {
-    const deadlines = [
-      this.#retryAt,
-      ...[...this.#sessions.values()].map(({ sender, machine }) =>
-        sender === undefined ? undefined : machine.nextTimeout(),
-      ),
-    ];
-    const next = Math.min(...deadlines.map((deadline) => deadline ?? Infinity));
+    let next = this.#retryAt ?? Infinity;
+    for (const { sender, machine } of this.#sessions.values()) {
+      if (sender !== undefined) next = Math.min(next, machine.nextTimeout() ?? Infinity);
+    }
     return next === Infinity ? undefined : next;
   }
 
@@ -188,10 +188,8 @@ export class BfdSockets {
     }
   }
 
-  #openSender({
-    peer: { address, sourceAddress, vrf },
-    listener: { port },
-  }: RunningSession): BfdSender {
+  #openSender({ peer, listener: { port } }: RunningSession): BfdSender {
+    const { address, sourceAddress, vrf } = peer;
     return this.#system.openSender({ address, port, sourceAddress, device: vrf });
   }
 
@@ -220,20 +218,20 @@ export class BfdSockets {
         if (received === undefined) return;
         this.#take(listenerKey, received, now);
       } catch (error) {
-        if (error instanceof DecodeError) {
-          this.#drop(
-            "bfdMalformed",
-            [...this.#sessions.values()].find(
-              ({ peer, listenerKey: key }) =>
-                peer.address === received?.from && key === listenerKey,
-            ),
-          );
-        } else {
+        if (!(error instanceof DecodeError)) {
           this.#failures.record(error, "bfdReceive");
           return;
         }
+        const [session] = this.#sessionsWith(received?.from, listenerKey);
+        this.#drop("bfdMalformed", session);
       }
     }
+  }
+
+  #sessionsWith(address: string | undefined, listenerKey: string): RunningSession[] {
+    return [...this.#sessions.values()].filter(
+      (session) => session.peer.address === address && session.listenerKey === listenerKey,
+    );
   }
 
   /**
@@ -243,13 +241,13 @@ export class BfdSockets {
   #take(listenerKey: string, { from, ttl, bytes }: ReceivedBfdPacket, now: Instant): void {
     const packet = decodeBfdPacket(bytes);
     const { yourDiscriminator } = packet;
-    const session = [...this.#sessions.values()].find(
-      (each) =>
-        each.peer.address === from &&
-        each.listenerKey === listenerKey &&
-        (yourDiscriminator === 0 || yourDiscriminator === each.discriminator),
+    const session = this.#sessionsWith(from, listenerKey).find(
+      ({ discriminator }) => yourDiscriminator === 0 || yourDiscriminator === discriminator,
     );
-    if (session?.sender === undefined) return this.#system.dropped("bfdUnknownSession");
+    if (session?.sender === undefined) {
+      this.#system.dropped("bfdUnknownSession");
+      return;
+    }
     session.counts.packetsReceived += 1;
     this.#handle(session, { kind: "packet", packet, ttl }, now);
   }
@@ -281,13 +279,8 @@ export class BfdSockets {
 
   #drop(reason: keyof typeof DROPPED, session: RunningSession | undefined): void {
     this.#system.dropped(reason);
-    if (
-      session === undefined ||
-      session.machine.state === "Up" ||
-      session.problem === DROPPED[reason]
-    ) {
-      return;
-    }
+    if (session === undefined || session.machine.state === "Up") return;
+    if (session.problem === DROPPED[reason]) return;
     session.problem = DROPPED[reason];
     this.#system.post({ kind: "bfd", session: reportOf(session), isFailure: false });
   }
@@ -297,9 +290,8 @@ export class BfdSockets {
       session.sender?.send(bytes);
       session.counts.packetsSent += 1;
     } catch (error) {
-      if (LOST_INTERFACE.has(this.#failures.record(error, "bfdSend").code)) {
-        this.#replaceSender(session);
-      }
+      const { code } = this.#failures.record(error, "bfdSend");
+      if (LOST_INTERFACE.has(code)) this.#replaceSender(session);
     }
   }
 

@@ -1,7 +1,4 @@
-/**
- * Fakes for tests of the driver: an elector that follows a script, and membership sockets that the
- * test fills.
- */
+/** Fakes for tests of the packet loop: a scripted elector and in-memory election sockets. */
 
 import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";

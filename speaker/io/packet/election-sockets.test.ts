@@ -51,7 +51,8 @@ function arrives(sockets: ElectionSockets): ElectionInput[] {
 const needsRoot = test.skipIf(whyNoNamespaces() !== undefined);
 
 needsRoot("a datagram arrives with the address of its sender", () => {
-  const [one, two] = [socketsOn(ONE), socketsOn(TWO)];
+  const one = socketsOn(ONE);
+  const two = socketsOn(TWO);
   one.perform({ kind: "datagram", to: TWO, bytes: Uint8Array.of(1, 2) }, 0);
   expect(arrives(two)).toEqual([{ kind: "datagram", from: ONE, bytes: Uint8Array.of(1, 2) }]);
 });

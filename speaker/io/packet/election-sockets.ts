@@ -1,6 +1,6 @@
 /**
- * The sockets of the agreement: its UDP socket, and the questions to the kernels of other nodes. It
- * takes outputs of the agreement and returns what the network does as inputs.
+ * The I/O of the leader election: its UDP socket, and the failure detector's liveness probes.
+ * Performs the election's outputs, and returns what arrives from the network as its inputs.
  */
 
 import type { ElectionInput } from "../../election/election-protocol.ts";
@@ -32,7 +32,7 @@ export interface ElectionSocketsSystem {
 export interface ElectionSocketsOptions {
   /** Address and port of the UDP socket. All speakers have the same port. */
   readonly endpoint: IpEndpoint;
-  /** Tells our echo replies from those of other programs on this host. 16 bits, preferably random. */
+  /** Identifies this process's ICMP echo replies. 16 bits, preferably random. */
   readonly icmpIdentifier: number;
 }
 
@@ -63,14 +63,12 @@ export class ElectionSockets implements ElectionIo {
     this.#port = endpoint.port;
     this.#udp = opening("UDP", endpoint, () => system.openUdpSocket(endpoint));
     try {
+      const proberOptions = { endpoint, identifier: options.icmpIdentifier };
+      const proberSystem = { ...system, failures: this.#failures };
       this.#prober = opening(
         "ICMP",
         endpoint,
-        () =>
-          new LivenessProber(
-            { endpoint, identifier: options.icmpIdentifier },
-            { ...system, failures: this.#failures },
-          ),
+        () => new LivenessProber(proberOptions, proberSystem),
       );
     } catch (error) {
       this.#udp.close();
@@ -150,22 +148,24 @@ export class ElectionSockets implements ElectionIo {
   }
 }
 
-/** Adds a sentence for administrators to the system's error. */
-function opening<Socket>(
-  protocol: string,
-  { address, port }: IpEndpoint,
-  open: () => Socket,
-): Socket {
+/** Opens a socket, and adds an explanation to the system's error if that fails. */
+function opening<Socket>(protocol: string, endpoint: IpEndpoint, open: () => Socket): Socket {
   try {
     return open();
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
-    const detail =
-      error.code === "EADDRINUSE"
-        ? `${protocol} port ${port} of ${address} is taken: another speaker runs on this node, Herald's or MetalLB's`
-        : error.code === "EADDRNOTAVAIL"
-          ? `this node doesn't have the address ${address}`
-          : `${protocol} socket on ${address}, port ${port}`;
-    throw new SysError({ code: error.code, syscall: error.syscall, detail });
+    const { code, syscall } = error;
+    throw new SysError({ code, syscall, detail: explain(code, protocol, endpoint) });
   }
+}
+
+function explain(code: string, protocol: string, { address, port }: IpEndpoint): string {
+  if (code === "EADDRINUSE") {
+    return (
+      `${protocol} port ${port} of ${address} is taken: ` +
+      "another speaker runs on this node, Herald's or MetalLB's"
+    );
+  }
+  if (code === "EADDRNOTAVAIL") return `this node doesn't have the address ${address}`;
+  return `${protocol} socket on ${address}, port ${port}`;
 }

@@ -8,7 +8,7 @@
 import { type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { ElectionInput } from "../../election/election-protocol.ts";
 import { withInterfaceRoles } from "../../layer2/interface-roles.ts";
-import { encodeNeighborRequest, subnetOf } from "../../layer2/neighbor-frames.ts";
+import { encodeNeighborRequest, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import {
   type NetworkInterface,
   networkInterfaces,
@@ -29,7 +29,7 @@ import {
 } from "./layer2-driver.ts";
 import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
-import type { FromPacketThread, ToPacketThread } from "./thread-protocol.ts";
+import type { FromPacketThread, GatewayRoute } from "./thread-protocol.ts";
 
 export interface InterfaceSocketsSystem extends Omit<Layer2DriverSystem, "send"> {
   readonly poller: Poller;
@@ -46,11 +46,11 @@ export interface InterfaceSocketsSystem extends Omit<Layer2DriverSystem, "send">
 export interface InterfaceSocketsOptions {
   /** Interfaces that never announce. */
   readonly exclude: readonly Pick<RegExp, "test">[];
-  /** With membership: the address at which the other speakers reach this node, as canonical text. */
+  /** The address where other speakers reach this node, as canonical text. Only with membership. */
   readonly nodeAddress?: string | undefined;
 }
 
-/** Frames read from one socket per turn, so that a flood on one interface doesn't delay the others. */
+/** Frames read from one socket per turn, so that a flood on one interface can't starve others. */
 export const MAX_FRAMES_PER_SOCKET = 64;
 /** Bytes kept of a frame. An ARP packet has 42, a neighbor solicitation 86. */
 const FRAME_BYTES = 2048;
@@ -70,7 +70,7 @@ export class InterfaceSockets implements LoopPart {
   readonly #buffer = new Uint8Array(FRAME_BYTES);
   readonly #failures: NetworkFailures;
   #interfaces: readonly NetworkInterface[] = [];
-  #gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"] = [];
+  #gateways: readonly GatewayRoute[] = [];
 
   constructor(system: InterfaceSocketsSystem, options: InterfaceSocketsOptions) {
     this.#system = system;
@@ -105,9 +105,9 @@ export class InterfaceSockets implements LoopPart {
       try {
         length = socket.receive(this.#buffer);
       } catch (error) {
-        return isInterfaceDown(this.#failures.record(error, "receive"))
-          ? [...inputs, ...this.#reopen(at)]
-          : inputs;
+        const failure = this.#failures.record(error, "receive");
+        if (isInterfaceDown(failure)) inputs.push(...this.#reopen(at));
+        return inputs;
       }
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
@@ -139,22 +139,19 @@ export class InterfaceSockets implements LoopPart {
     this.#closeAllBut("IPv4", new Set());
   }
 
-  /** Asks the default gateway, to find out whether the network works. */
+  /** Probes the default gateway, to find out whether the network works. */
   probeGateway(now: Instant): void {
     for (const frame of this.#watch?.probeGateway(now) ?? []) this.#send(frame);
   }
 
-  /** Asks the network who has the address. */
+  /** Conflict detection: sends an ARP request or a neighbor solicitation for the address. */
   whoHas(address: string, interfaces: readonly NetworkInterface[]): void {
     this.layer2.probed(address);
     for (const { index, mac, addresses = [] } of interfaces) {
-      const subnets = addresses.map((own) =>
-        subnetOf(parseIpAddress(own.address), own.prefixLength),
-      );
       const bytes = encodeNeighborRequest({
         target: parseIpAddress(address),
         mac: parseMacAddress(mac),
-        subnets,
+        subnets: subnetsOf(addresses),
         to: undefined,
       });
       if (bytes !== undefined) this.#send({ interfaceIndex: index, bytes });
@@ -162,12 +159,12 @@ export class InterfaceSockets implements LoopPart {
   }
 
   /** The default gateways of this node, best first. */
-  setGateways(gateways: Extract<ToPacketThread, { kind: "gateways" }>["gateways"]): void {
+  setGateways(gateways: readonly GatewayRoute[]): void {
     this.#gateways = gateways;
     this.#chooseGateway();
   }
 
-  /** Opens and closes sockets to match the current interfaces, and reports them if anything changed. */
+  /** Opens and closes sockets to match the interfaces, and reports any change. */
   apply(kind: "started" | "interfaces"): ElectionInput[] {
     const { nodeAddress, exclude } = this.#options;
     const opened = networkInterfaces(this.#system.interfaces.links(), exclude).map((link) =>
@@ -175,11 +172,9 @@ export class InterfaceSockets implements LoopPart {
     );
     const current = nodeAddress === undefined ? opened : withInterfaceRoles(opened, nodeAddress);
     const usable = current.filter((link) => link.usable);
+    const withIpv6 = usable.filter((link) => link.linkLocal !== undefined);
     this.#closeAllBut("IPv4", new Set(usable.map(({ index }) => index)));
-    this.#closeAllBut(
-      "IPv6",
-      new Set(usable.flatMap(({ index, linkLocal }) => (linkLocal === undefined ? [] : [index]))),
-    );
+    this.#closeAllBut("IPv6", new Set(withIpv6.map(({ index }) => index)));
     if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
     this.#interfaces = current;
     this.#watch?.setInterfaces(usable);
@@ -230,14 +225,12 @@ export class InterfaceSockets implements LoopPart {
       // The interface was removed after the kernel reported it. The event for that is on its way.
       return { ...link, usable: false, reason: "down" };
     }
-    if (
-      link.linkLocal === undefined ||
-      this.#openFamily({ family: "IPv6", interfaceIndex: link.index }, link.mac, isSameMac)
-    ) {
+    if (link.linkLocal === undefined) return link;
+    if (this.#openFamily({ family: "IPv6", interfaceIndex: link.index }, link.mac, isSameMac)) {
       return link;
     }
-    const { linkLocal: _, ...without } = link;
-    return without;
+    const { linkLocal: _, ...withoutIpv6 } = link;
+    return withoutIpv6;
   }
 
   /**

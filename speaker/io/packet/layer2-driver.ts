@@ -1,7 +1,7 @@
 /**
- * What this node sends about the addresses that it leads: the responders and announcers of both
- * families and their counters. Also reports what other machines say about these addresses, and
- * about those that this node has asked for.
+ * Runs ARP and NDP for the VIPs that this node leads: the responders, gratuitous ARP, unsolicited
+ * neighbor advertisements, and their counters. For conflict detection, it also reports what other
+ * hosts send about these VIPs, and about addresses that this node has probed.
  */
 
 import { formatIpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
@@ -22,13 +22,10 @@ import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 
-/**
- * Time after a question in which this node follows what others say about the address. Longer than
- * the time between two questions.
- */
+/** How long to watch an address after a probe. Longer than the time between two probes. */
 const WATCH_AFTER_PROBE_MS = 10_000;
 
-/** What a frame says about an address that this node leads or has asked for. */
+/** What a frame says about an address that this node leads or has probed. */
 type Hint = Extract<ElectionInput, { kind: "holder" | "wanted" }>;
 
 export interface Layer2DriverSystem {
@@ -39,8 +36,8 @@ export interface Layer2DriverSystem {
   /** Sends a frame. False if it wasn't sent. */
   send(interfaceIndex: number, bytes: Uint8Array): boolean;
   /**
-   * The MAC address to answer with for an address of a node without a speaker. Undefined if this
-   * node doesn't answer for it.
+   * As a proxy responder: the MAC address of the leader, whose speaker is down. Undefined if this
+   * node doesn't answer for the address.
    */
   proxyMac(address: string, interfaceIndex: number): string | undefined;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
@@ -58,7 +55,7 @@ export class Layer2Driver {
   readonly #leaving = new Set<string>();
   /** How to find out whether this node forwards the traffic to an address. */
   readonly #samples = new Map<string, AddressRow["sample"]>();
-  /** When this node last asked the network for an address. */
+  /** When this node last probed each address, oldest first. */
   readonly #probedAt = new Map<string, Instant>();
   /** The MAC address of each interface that carries the family. */
   readonly #carrying: Readonly<Record<IpFamily, Map<number, MacAddress>>> = {
@@ -164,7 +161,7 @@ export class Layer2Driver {
     return this.#hintsIn(answer, family, bytes);
   }
 
-  /** This node has asked the network for the address. */
+  /** Records that this node has sent a probe for the address. */
   probed(address: string): void {
     const now = this.#system.now();
     this.#probedAt.delete(address);
@@ -176,26 +173,19 @@ export class Layer2Driver {
   }
 
   #hintsIn(answer: Answer, family: IpFamily, bytes: Uint8Array): Hint[] {
-    if (
-      answer.kind === "dropped" &&
-      answer.target !== undefined &&
-      answer.sender !== undefined &&
-      this.#probedAt.has(answer.target)
-    ) {
-      return [{ kind: "wanted", address: answer.target, mac: answer.sender.mac }];
+    const target = answer.kind === "dropped" ? answer.target : undefined;
+    const isProbedTarget = target !== undefined && this.#probedAt.has(target);
+    if (isProbedTarget && answer.sender !== undefined) {
+      return [{ kind: "wanted", address: target, mac: answer.sender.mac }];
     }
     const advertised = family === "IPv6" ? decodeNeighborReply(bytes, true) : undefined;
     const holder =
       advertised === undefined
         ? answer.sender
         : { address: formatIpAddress(advertised.target), mac: advertised.mac };
-    if (
-      holder === undefined ||
-      !(this.#announcedOn.has(holder.address) || this.#probedAt.has(holder.address))
-    ) {
-      return [];
-    }
-    return [{ kind: "holder", ...holder }];
+    if (holder === undefined) return [];
+    const isWatched = this.#announcedOn.has(holder.address) || this.#probedAt.has(holder.address);
+    return isWatched ? [{ kind: "holder", ...holder }] : [];
   }
 
   #macFor(
@@ -213,12 +203,14 @@ export class Layer2Driver {
 
   /** Sends the announcements that are due. */
   timeout(): void {
-    for (const { address, isForwarded } of this.#system.forwarding?.timeout(this.#system.now()) ??
-      []) {
+    const released = this.#system.forwarding?.timeout(this.#system.now()) ?? [];
+    for (const { address, isForwarded } of released) {
       if (!isForwarded) {
         this.#system.counters.dropped("notForwarded");
         this.#system.warn("notForwarded", {
-          msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`,
+          msg:
+            `This node doesn't forward the traffic to ${address} yet, and announces it anyway. ` +
+            "Check kube-proxy on this node",
           address,
         });
       }
@@ -287,7 +279,7 @@ const ETHER_TYPE_OFFSET = 12;
 
 /** Whether a frame carries IPv6, according to its EtherType. */
 export function isIpv6Frame(frame: Uint8Array): boolean {
-  return (
-    (frame[ETHER_TYPE_OFFSET] ?? 0) * 256 + (frame[ETHER_TYPE_OFFSET + 1] ?? 0) === ETHER_TYPE_IPV6
-  );
+  const high = frame[ETHER_TYPE_OFFSET] ?? 0;
+  const low = frame[ETHER_TYPE_OFFSET + 1] ?? 0;
+  return high * 256 + low === ETHER_TYPE_IPV6;
 }

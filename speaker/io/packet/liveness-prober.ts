@@ -1,12 +1,11 @@
 /**
- * Asks the kernel of another node whether the machine is dead or only its speaker. There are two
- * questions:
+ * The failure detector's liveness probes. The kernel of the other node answers them, so they tell
+ * a dead node from a node whose speaker is down. There are two probes:
  *
  * - **A TCP connection to the membership port,** which is reset at once. The port must be open
- *   anyway. If the connection is refused, the kernel is alive too, and no speaker has the port.
- * - **An ICMP echo request.** It shows that the machine is alive when the port is closed, so that the
- *   user gets the right warning. A kernel also answers it when a speaker that hangs has no room for
- *   more connections.
+ *   anyway. A refused connection also proves that the kernel is alive.
+ * - **An ICMP echo request.** It shows that the node is alive when a firewall blocks the port, so
+ *   that the user gets the right warning. It also works when a hung speaker's backlog is full.
  */
 
 import type { ElectionInput } from "../../election/election-protocol.ts";
@@ -27,18 +26,18 @@ export interface LivenessProberSystem {
 }
 
 export interface LivenessProberOptions {
-  /** Source address of the questions, and the port to ask. */
+  /** Source address of the probes, and the port to probe. */
   readonly endpoint: IpEndpoint;
-  /** Tells our echo replies from those of other programs. 16 bits. */
+  /** Identifies this process's ICMP echo replies. 16 bits. */
   readonly identifier: number;
 }
 
 /**
  * How long a connection can take. The kernel repeats a lost SYN only after a second (RFC 6298 §2),
- * so the next question needs a new connection before that.
+ * so the next probe needs a new connection before that.
  */
 const CONNECT_WITHIN_MS = 300;
-/** Most addresses asked by TCP at the same time. */
+/** Maximum number of concurrent TCP probes. */
 export const MAX_CONNECTIONS = 64;
 /** Echo replies read per turn. */
 const MAX_REPLIES_PER_TURN = 256;
@@ -76,7 +75,7 @@ export class LivenessProber {
     return fd === this.#icmp.fd || this.#connections.has(fd);
   }
 
-  /** Asks both questions. Returns the answer if this host's kernel knows it at once. */
+  /** Sends both probes. Returns the answer if this host's kernel knows it at once. */
   probe(address: string, now: Instant): Answer[] {
     try {
       this.#icmp.send(address);
@@ -111,8 +110,8 @@ export class LivenessProber {
   }
 
   nextTimeout(): Instant | undefined {
-    for (const { begun } of this.#connections.values()) return begun + CONNECT_WITHIN_MS;
-    return undefined;
+    const [oldest] = this.#connections.values();
+    return oldest === undefined ? undefined : oldest.begun + CONNECT_WITHIN_MS;
   }
 
   close(): void {

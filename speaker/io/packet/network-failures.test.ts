@@ -7,7 +7,8 @@ function make(): {
   readonly dropped: string[];
   readonly warnings: unknown[];
 } {
-  const [dropped, warnings]: [string[], unknown[]] = [[], []];
+  const dropped: string[] = [];
+  const warnings: unknown[] = [];
   return {
     failures: new NetworkFailures({
       dropped: (reason) => dropped.push(reason),

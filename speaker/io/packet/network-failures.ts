@@ -1,7 +1,6 @@
 /**
- * Sorts errors of the operating system. Errors that the network or a peer can cause are counted by
- * reason. Unusual ones also cause one warning. An error that only a bug in Herald can cause is
- * thrown again.
+ * Classifies system errors. Errors that the network or a peer can cause are counted by reason, and
+ * unusual ones also log one warning. Errors that only a bug in Herald can cause are rethrown.
  */
 
 import { SysError } from "../../linux/sys-error.ts";

@@ -86,13 +86,14 @@ beforeEach(() => {
   messages = [];
   posted = [];
   poller = new FakePoller({
-    isReadable: (fd) =>
-      fd === WAKE_FD
-        ? messages.length > 0
-        : fd === interfaces.fd
-          ? interfaces.hasNews
-          : [...sockets.values()].some((socket) => socket.fd === fd && socket.waiting > 0),
-    onWait: (timeoutMs) => (now += timeoutMs),
+    isReadable(fd) {
+      if (fd === WAKE_FD) return messages.length > 0;
+      if (fd === interfaces.fd) return interfaces.hasNews;
+      return [...sockets.values()].some((socket) => socket.fd === fd && socket.waiting > 0);
+    },
+    onWait: (timeoutMs) => {
+      now += timeoutMs;
+    },
   });
 });
 
@@ -126,10 +127,12 @@ function ask(address = VIP): void {
 
 /** "target S=... to" for each received advertisement. */
 function told(): string[] {
-  return received().map(
-    (message) =>
-      `${message.kind} ${formatIpAddress(message.target)} ${message.kind === "advertisement" && message.solicited ? "solicited" : "unsolicited"} to ${message.ethernetDestination}`,
-  );
+  return received().map((message) => {
+    const isSolicited = message.kind === "advertisement" && message.solicited;
+    const subject = `${message.kind} ${formatIpAddress(message.target)}`;
+    const flag = isSolicited ? "solicited" : "unsolicited";
+    return `${subject} ${flag} to ${message.ethernetDestination}`;
+  });
 }
 
 const UNSOLICITED = `advertisement ${VIP} unsolicited to ${multicastMac(ALL_NODES)}`;
@@ -161,7 +164,7 @@ test("tells all nodes by the schedule, answers, and counts both", () => {
   });
 });
 
-test("an interface without a link-local address has no socket for NDP; when it gets one, the address is announced there", () => {
+test("an interface starts NDP and announces only when it gets a link-local address", () => {
   const loop = start(withoutIpv6);
   turns(loop, 5);
   expect(posted.filter(({ kind }) => kind === "warning")).toMatchObject([
@@ -197,7 +200,7 @@ test("an interface that loses IPv6 while its socket is being opened is as one wi
   expect(told()).toEqual([]);
 });
 
-test("an interface that gets another MAC is announced with it", () => {
+test("a new MAC of the interface is announced", () => {
   const loop = start(eth0);
   turns(loop, 10);
   received();
@@ -207,7 +210,7 @@ test("an interface that gets another MAC is announced with it", () => {
   expect(received()).toMatchObject([{ ethernetSource: other, linkLayerAddress: other }]);
 });
 
-test("an interface that goes takes the address along, and brings it back and announces it", () => {
+test("addresses leave with their interface, and are announced when it returns", () => {
   const loop = start(eth0);
   turns(loop, 10);
   received();

@@ -70,24 +70,33 @@ let loop: PacketLoop;
 let interfaces: FakeInterfaceMonitor;
 
 beforeEach(() => {
-  [now, sleepMs] = [0, 0];
-  [story, messages, posted, sockets] = [[], [], [], []];
+  now = 0;
+  sleepMs = 0;
+  story = [];
+  messages = [];
+  posted = [];
+  sockets = [];
   network = new FakeSegment();
   client = network.open();
   elector = new ScriptedElector((kind) => story.push(kind));
-  electionIo = new FakeElectionIo({ fd: PEERS_FD, spend: (ms) => (now += ms) });
+  electionIo = new FakeElectionIo({
+    fd: PEERS_FD,
+    spend: (ms) => {
+      now += ms;
+    },
+  });
   counters = new PacketCounters();
   interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
   poller = new FakePoller({
-    isReadable: (fd) =>
-      fd === WAKE_FD
-        ? messages.length > 0
-        : fd === PEERS_FD
-          ? electionIo.waiting.length > 0
-          : fd === interfaces.fd
-            ? interfaces.hasNews
-            : sockets.some((socket) => socket.fd === fd && socket.waiting > 0),
-    onWait: (timeoutMs) => (now += timeoutMs),
+    isReadable(fd) {
+      if (fd === WAKE_FD) return messages.length > 0;
+      if (fd === PEERS_FD) return electionIo.waiting.length > 0;
+      if (fd === interfaces.fd) return interfaces.hasNews;
+      return sockets.some((socket) => socket.fd === fd && socket.waiting > 0);
+    },
+    onWait: (timeoutMs) => {
+      now += timeoutMs;
+    },
   });
   poller.add(PEERS_FD);
   const wait = poller.wait.bind(poller);
@@ -166,15 +175,10 @@ function received(): ArpPacket[] {
 /** Everything that was sent, as text: answers, announcements and probes. */
 function said(): string[] {
   return received().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
-    const [sender, target] = [
-      formatIpAddress(senderProtocolAddress),
-      formatIpAddress(targetProtocolAddress),
-    ];
-    return sender === target
-      ? `announce ${sender}`
-      : operation === ArpOperation.reply
-        ? `answer ${sender}`
-        : `ask ${target}`;
+    const sender = formatIpAddress(senderProtocolAddress);
+    const target = formatIpAddress(targetProtocolAddress);
+    if (sender === target) return `announce ${sender}`;
+    return operation === ArpOperation.reply ? `answer ${sender}` : `ask ${target}`;
   });
 }
 
@@ -185,7 +189,7 @@ function slice(upsert: readonly AddressRow[], isLast = false): void {
 const dropped = (): Readonly<Record<string, number>> => counters.collect().dropped;
 
 describe("loop with membership", () => {
-  test("within a turn peers come first, then what ran out of time, then ARP, then the table", () => {
+  test("a turn handles peers, then timeouts, then ARP, then the table", () => {
     conclude(led);
     said();
     story = [];
@@ -218,11 +222,11 @@ describe("loop with membership", () => {
     expect(story).toEqual(["datagram", "answer"]);
   });
 
-  test("sockets and elector that go round in circles end the thread", () => {
+  test("an endless loop between the sockets and the elector ends the thread", () => {
     elector.handle = () => [{ kind: "ask", address: PEER.address }];
     electionIo.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
     electionIo.waiting.push(datagram());
-    expect(() => loop.turn()).toThrow("go round in circles");
+    expect(() => loop.turn()).toThrow("endless loop");
   });
 
   test("what the main thread knows of peers and of its watches reaches the elector", () => {
@@ -237,7 +241,7 @@ describe("loop with membership", () => {
     ]);
   });
 
-  test("sends ready once, when the first table is complete, and to the elector before the main thread", () => {
+  test("reports the first complete table once, to the elector before the main thread", () => {
     slice([row]);
     slice([], true);
     slice([], true);
@@ -287,7 +291,7 @@ describe("loop with membership", () => {
     expect(said()).toEqual([]);
   });
 
-  test("announcing again restarts the schedule, and does nothing for an address of another node", () => {
+  test("reannouncing restarts the schedule, but only for this node's addresses", () => {
     conclude(led);
     for (let turn = 0; turn < 100; turn++) loop.turn();
     expect(said()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
@@ -311,7 +315,7 @@ test("the elector learns which interface has the node's address, also after a ch
   expect(marks()).toEqual([undefined, true]);
 });
 
-test("the gateway is probed on the interface that leads to it, and the elector learns of the answer", () => {
+test("the gateway is probed on its interface, and the elector learns of the reply", () => {
   messages.push({
     kind: "gateways",
     gateways: [
@@ -366,7 +370,7 @@ describe("after the process was paused", () => {
     expect(story.filter((kind) => kind === "woke")).toHaveLength(1);
   });
 
-  test("a process that was paused in the middle of a turn reads what it missed before it answers", () => {
+  test("after a pause within a turn, it reads what it missed before it answers", () => {
     conclude(led);
     said();
     ask();

@@ -100,7 +100,7 @@ class Scene {
     );
   }
 
-  /** Does a step and then one or two turns. Compares every sent frame with the elector's decisions. */
+  /** Runs a step and one or two turns. Checks each sent frame against the elector's decisions. */
   take(taken: Step): void {
     if (taken.kind === "sleep") this.now += taken.ms;
     else if (taken.kind === "ask") this.#ask(taken.address);

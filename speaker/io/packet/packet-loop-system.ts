@@ -26,7 +26,7 @@ export interface LoopPart {
   close(): void;
 }
 
-/** The membership's sockets. */
+/** The sockets of the leader election. */
 export interface ElectionIo extends LoopPart {
   /**
    * The next waiting datagrams, or none when all are read. After a pause of this process, read them
@@ -71,5 +71,5 @@ export interface PacketLoopSystem {
   readonly electionIo?: ElectionIo | undefined;
 }
 
-/** The outputs that the sockets perform. The driver performs the others. */
+/** The outputs that the sockets perform. The loop performs the others. */
 export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;

@@ -63,7 +63,13 @@ function start(): PacketLoop {
   return new PacketLoop(
     { exclude: [/^docker/] },
     {
-      clock: { now: () => (now += clockStep), wallMs: () => 1_700_000_000_000 + now },
+      clock: {
+        now() {
+          now += clockStep;
+          return now;
+        },
+        wallMs: () => 1_700_000_000_000 + now,
+      },
       poller,
       interfaces,
       wake: { fd: WAKE_FD, drain: () => {} },
@@ -75,9 +81,15 @@ function start(): PacketLoop {
       },
       receive: () => messages.shift(),
       post: (message) => posted.push(message),
-      sliceTaken: () => (slicesTaken += 1),
-      beat: () => (beats += 1),
-      trimHeap: () => (trims += 1),
+      sliceTaken: () => {
+        slicesTaken += 1;
+      },
+      beat: () => {
+        beats += 1;
+      },
+      trimHeap: () => {
+        trims += 1;
+      },
       counters: new PacketCounters(),
       elector: new FirstInRank("node1"),
     },
@@ -94,15 +106,18 @@ beforeEach(() => {
   interfaces = new FakeInterfaceMonitor([eth0]);
   messages = [];
   posted = [];
-  [slicesTaken, beats, trims] = [0, 0, 0];
+  slicesTaken = 0;
+  beats = 0;
+  trims = 0;
   poller = new FakePoller({
-    isReadable: (fd) =>
-      fd === WAKE_FD
-        ? messages.length > 0
-        : fd === interfaces.fd
-          ? interfaces.hasNews
-          : [...opened.values()].some((socket) => socket.fd === fd && socket.waiting > 0),
-    onWait: (timeoutMs) => (now += timeoutMs),
+    isReadable(fd) {
+      if (fd === WAKE_FD) return messages.length > 0;
+      if (fd === interfaces.fd) return interfaces.hasNews;
+      return [...opened.values()].some((socket) => socket.fd === fd && socket.waiting > 0);
+    },
+    onWait: (timeoutMs) => {
+      now += timeoutMs;
+    },
   });
 });
 
@@ -160,7 +175,7 @@ function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters
 }
 
 describe("loop", () => {
-  test("tells its interfaces first, and takes a table that waited before anybody could wake it", () => {
+  test("reports its interfaces first, and reads a table that was queued before its start", () => {
     slice([row("192.0.2.80")], [], true);
     const loop = start();
     loop.turn();
@@ -187,7 +202,7 @@ describe("loop", () => {
     expect(poller.waits.at(-1)).toBe((ANNOUNCE_SCHEDULE_MS[1] ?? 0) - 30);
   });
 
-  test("gives memory back once after each burst of changes, when nothing else is to be done", () => {
+  test("frees memory once after each burst of changes, when it is idle", () => {
     const loop = start();
     slice([row("192.0.2.80")], [], true);
     turns(loop, 2);
@@ -247,7 +262,7 @@ describe("loop", () => {
     expect(opened.get(2)?.waiting).toBe(10);
   });
 
-  test("neither a flood of frames nor one of interface news stops the table, the heartbeat or an answer", () => {
+  test("floods of frames or netlink events don't starve the table, heartbeat, or ARP", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);
@@ -270,7 +285,7 @@ describe("loop", () => {
     expect(posted).toContainEqual({ kind: "tableApplied" });
   });
 
-  test("opens a socket again and announces the address if the socket reports that its device is gone and netlink doesn't", () => {
+  test("reopens a socket and announces if its device is gone without a netlink event", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 10);
@@ -299,7 +314,7 @@ describe("loop", () => {
     expect(posted[1]).toEqual({ kind: "blocked", address: "192.0.2.80", wanted: ["docker0"] });
   });
 
-  test("an interface that goes takes its addresses along, and brings them back and announces them", () => {
+  test("addresses leave with their interface, and are announced when it returns", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);
@@ -320,7 +335,7 @@ describe("loop", () => {
     expect(received()).toHaveLength(1);
   });
 
-  test("an interface that gets another MAC is announced with it, and the address keeps its age", () => {
+  test("a new MAC is announced, and the address keeps its age", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 3);
@@ -338,7 +353,7 @@ describe("loop", () => {
     });
   });
 
-  test("a new interface gets announcements of the address, and the others don't get them again", () => {
+  test("only a new interface gets new announcements", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 100);

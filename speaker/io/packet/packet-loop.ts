@@ -17,7 +17,7 @@ import type { PacketCounters } from "./packet-counters.ts";
 import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 import type { PacketThreadMessage, TableSlice } from "./table-queue.ts";
 
-/** Longest wait. A thread that shows no sign of life for much longer is stuck. */
+/** Longest wait. A thread whose heartbeat is much older than this is stuck. */
 export const MAX_WAIT_MS = 500;
 /** Time per turn for reading the table. The rest waits for the next turn, after the packets. */
 const TABLE_BUDGET_MS = 1;
@@ -38,6 +38,12 @@ export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
 /** Most inputs that can follow from one input. More means an endless loop. */
 const MAX_FOLLOW_UPS = 10_000;
 
+/** A slice of the table, and how many of its changes have been applied. */
+interface SliceCursor {
+  readonly slice: TableSlice;
+  position: number;
+}
+
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
@@ -46,8 +52,8 @@ export class PacketLoop {
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
   readonly #sinceUnixMs = new Map<string, number>();
-  /** The slice that is being read, and the position in it. */
-  #slice: { readonly slice: TableSlice; position: number } | undefined;
+  /** The slice that is being read. */
+  #slice: SliceCursor | undefined;
   #isReady = false;
   /**
    * Messages may wait. Earlier ones didn't wake this thread, because the main thread didn't know
@@ -93,7 +99,8 @@ export class PacketLoop {
    * @throws SysError for errors that a retry can't fix, and any error for a bug
    */
   run(): void {
-    while (this.turn());
+    let isRunning = true;
+    while (isRunning) isRunning = this.turn();
   }
 
   /** One turn: waits, works, and returns whether there is another turn. */
@@ -106,7 +113,8 @@ export class PacketLoop {
     // BFD comes first, because its deadlines are the shortest.
     this.#serve(bfd, ready);
     const begin = clock.now();
-    this.#catchUp(Math.max(begin - before - waitMs, this.#lastTurnMs), begin);
+    const oversleptMs = begin - before - waitMs;
+    this.#catchUp(Math.max(oversleptMs, this.#lastTurnMs), begin);
     this.#serve(electionIo, ready);
     if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect({ kind: "timeout" });
     // If this process was paused during this turn, frames wait for the next one.
@@ -130,17 +138,18 @@ export class PacketLoop {
   #waitMs(now: Instant): number {
     if (this.#slice !== undefined || this.#mayHaveMessages) return 0;
     const deadlines = [...this.#parts, this.#elector].map((part) => part.nextTimeout() ?? Infinity);
-    return Math.min(
-      MAX_WAIT_MS,
-      Math.max(0, Math.ceil(Math.min(...deadlines, this.#stopBy ?? Infinity) - now)),
-    );
+    const next = Math.min(...deadlines, this.#stopBy ?? Infinity);
+    const untilNextMs = Math.max(0, Math.ceil(next - now));
+    return Math.min(MAX_WAIT_MS, untilNextMs);
   }
 
   /** Lets a part read its sockets and do what is due. */
   #serve(part: LoopPart | undefined, ready: readonly number[]): void {
     if (part === undefined) return;
     const { clock } = this.#system;
-    for (const fd of ready) if (part.uses(fd)) this.#elect(...part.ready(fd, clock.now()));
+    for (const fd of ready) {
+      if (part.uses(fd)) this.#elect(...part.ready(fd, clock.now()));
+    }
     if (isDue(part.nextTimeout(), clock.now())) this.#elect(...part.timeout(clock.now()));
   }
 
@@ -209,7 +218,7 @@ export class PacketLoop {
     }
   }
 
-  #takeRow(current: { readonly slice: TableSlice; position: number }): void {
+  #takeRow(current: SliceCursor): void {
     const { upsert, remove, isLast } = current.slice;
     const at = current.position;
     current.position += 1;
@@ -237,7 +246,7 @@ export class PacketLoop {
     // The list grows during the loop: a connection that is refused at once is another input.
     for (const input of inputs) {
       if (inputs.length > MAX_FOLLOW_UPS) {
-        throw new Error("the sockets and the election go round in circles");
+        throw new Error("endless loop between the election and its sockets");
       }
       for (const output of this.#elector.handle(input, this.#system.clock.now())) {
         inputs.push(...this.#perform(output));
@@ -293,12 +302,11 @@ export class PacketLoop {
 
   #own({ address, reason, interfaces, taken }: Extract<ElectionOutput, { kind: "leads" }>): void {
     const { clock, post } = this.#system;
-    const sinceUnixMs = (taken ? undefined : this.#sinceUnixMs.get(address)) ?? clock.wallMs();
+    const earlier = taken ? undefined : this.#sinceUnixMs.get(address);
+    const sinceUnixMs = earlier ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);
-    this.#layer2.own(
-      address,
-      interfaces.map(({ index }) => index),
-    );
+    const indexes = interfaces.map(({ index }) => index);
+    this.#layer2.own(address, indexes);
     post({ kind: "leads", address, sinceUnixMs, reason, interfaces });
   }
 }

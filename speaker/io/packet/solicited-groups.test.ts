@@ -62,7 +62,7 @@ async function members(): Promise<string[]> {
   return kernel.members();
 }
 
-test("joins the group of an address on its interfaces, and leaves it with the address", async () => {
+test("joins an address's group on its interfaces, and leaves it with the address", async () => {
   want("fd00::1:2345", [eth0, eth1]);
   want("192.0.2.80");
   expect(await members()).toEqual(["2 ff02::1:ff01:2345", "3 ff02::1:ff01:2345"]);

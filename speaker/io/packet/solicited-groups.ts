@@ -29,7 +29,7 @@ export interface SolicitedGroupsOptions {
 export const GROUPS_PER_BATCH = 64;
 /**
  * Most memberships of this node, counted for each interface. Further addresses are still announced
- * and answered if the network delivers the questions.
+ * and answered if the network delivers the solicitations.
  */
 export const MAX_MEMBERSHIPS = 32_768;
 /** Time before failed attempts are repeated. */
@@ -40,17 +40,18 @@ interface Membership extends GroupMembership {
   readonly key: string;
 }
 
+/** The group of an address, and the interfaces that may announce the address. */
+interface NeededGroup {
+  readonly group: IpAddress;
+  /** The group as canonical text. */
+  readonly text: string;
+  readonly interfaces: AddressRow["interfaces"];
+}
+
 export class SolicitedGroups {
   readonly #options: SolicitedGroupsOptions;
-  /** By address: its group, also as text, and the interfaces that may announce it. */
-  readonly #needed = new Map<
-    string,
-    {
-      readonly group: IpAddress;
-      readonly text: string;
-      readonly interfaces: AddressRow["interfaces"];
-    }
-  >();
+  /** By address. */
+  readonly #needed = new Map<string, NeededGroup>();
   /** Interfaces that carry IPv6. The others can't join. */
   #carrying: readonly NetworkInterface[] = [];
   readonly #joined = new Map<string, Membership>();
@@ -107,7 +108,8 @@ export class SolicitedGroups {
   /** Leaves and joins one batch of groups. */
   #work(): void {
     this.#isPlanned = false;
-    const toJoin = (this.#toJoin ??= this.#compare());
+    this.#toJoin ??= this.#compare();
+    const toJoin = this.#toJoin;
     const leaving = this.#toLeave.splice(0, GROUPS_PER_BATCH);
     for (const membership of leaving) this.#options.groups.leave(membership);
     for (const membership of toJoin.splice(0, GROUPS_PER_BATCH - leaving.length)) {
@@ -134,7 +136,10 @@ export class SolicitedGroups {
   }
 
   #join(membership: Membership): void {
-    if (this.#joined.size >= MAX_MEMBERSHIPS) return this.#fail(membership, "tooMany");
+    if (this.#joined.size >= MAX_MEMBERSHIPS) {
+      this.#fail(membership, "tooMany");
+      return;
+    }
     try {
       this.#options.groups.join(membership);
       this.#joined.set(membership.key, membership);
@@ -149,7 +154,9 @@ export class SolicitedGroups {
     if (!this.#warnedOf.has(reason)) {
       this.#warnedOf.add(reason);
       this.#options.log.warn("groupNotJoined", {
-        msg: "Couldn't join a multicast group, so an IPv6 address can be unreachable on this interface; trying again",
+        msg:
+          "Couldn't join a multicast group, " +
+          "so an IPv6 address can be unreachable on this interface; trying again",
         group: formatIpAddress(group),
         interfaceIndex,
         reason,

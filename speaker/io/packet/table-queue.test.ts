@@ -35,7 +35,7 @@ describe("table queue", () => {
     expect(slice?.isLast).toBe(true);
   });
 
-  test("whatever the changes and the pace, the thread ends with main's table, in small slices", () => {
+  test("the thread ends up with the whole table, in small slices, at any pace", () => {
     const address = fc.integer({ min: 0, max: 400 }).map(String);
     const change = fc.record({
       upsert: fc.uniqueArray(address, { maxLength: 300 }),

@@ -1,6 +1,6 @@
 /**
- * The main thread's side of the packet thread. Starts it, sends it the table, receives its facts,
- * and checks that it is alive.
+ * The main thread's side of the packet thread. Starts it, sends it the table, receives its
+ * messages, and checks that it is alive.
  */
 
 import {
@@ -23,11 +23,13 @@ export interface PacketThreadData {
   readonly membership: MembershipSettings | undefined;
   readonly excludeInterfaces: readonly string[];
   readonly heartbeat: SharedArrayBuffer;
+  /** Messages to the packet thread. */
   readonly inbox: MessagePort;
+  /** Messages to the main thread. */
   readonly outbox: MessagePort;
 }
 
-/** What the thread sends back: facts, and requests for the next slice of the table. */
+/** What the thread sends back: messages, and requests for the next slice of the table. */
 export type PacketThreadOutput = FromPacketThread | { readonly kind: "sliceTaken" };
 
 export interface PacketThreadOptions {
@@ -41,7 +43,7 @@ export interface PacketThreadOptions {
   readonly entry: URL;
   /** Called for each message, in order. */
   readonly onMessage: (message: FromPacketThread) => void;
-  /** The thread ended unexpectedly. `error` has the reason if it threw. The process must end too. */
+  /** The thread ended unexpectedly, with `error` if it threw. The process must end too. */
   readonly onExit: (error: Error | undefined) => void;
 }
 
@@ -56,10 +58,7 @@ export interface PacketThreadHandle {
    * it is stuck.
    */
   lastTurnAgoMs(): number;
-  /**
-   * Stops the thread, by force if it hasn't ended after STOP_TIMEOUT_MS. Facts still arrive until
-   * it ended.
-   */
+  /** Stops the thread, by force after STOP_TIMEOUT_MS. Messages still arrive until it has ended. */
   stop(options: { readonly handsOver: boolean }): Promise<void>;
 }
 
@@ -74,81 +73,103 @@ const YOUNG_GENERATION_MB = 4;
 
 /** Starts the thread in the network namespace of the caller. */
 export function startPacketThread(options: PacketThreadOptions): PacketThreadHandle {
-  const heartbeat = new Heartbeat();
-  const inbox = new MessageChannel();
-  const outbox = new MessageChannel();
-  const queue = new TableQueue();
-  const data: PacketThreadData = {
-    node: options.node,
-    membership: options.membership,
-    excludeInterfaces: options.excludeInterfaces,
-    heartbeat: heartbeat.buffer,
-    inbox: inbox.port2,
-    outbox: outbox.port2,
-  };
-  const worker = new Worker(options.entry, {
-    name: "packet",
-    workerData: data,
-    transferList: [inbox.port2, outbox.port2],
-    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
-  });
-  let stopping = false;
-  let over = false;
-  let failure: Error | undefined;
+  return new PacketThread(options);
+}
 
-  const post = (message: PacketThreadMessage): void => {
-    // The number of the closed eventfd may already belong to another file.
-    if (over) return;
-    inbox.port1.postMessage(message);
-    // If there is no eventfd yet, the thread is starting and reads the port before its first wait.
-    const fd = heartbeat.wakeFd;
-    if (fd !== undefined) wake(fd);
-  };
-  const pump = (): void => {
-    for (let slice = queue.take(); slice !== undefined; slice = queue.take()) post(slice);
-  };
-  const hear = (answer: PacketThreadOutput): void => {
-    if (answer.kind !== "sliceTaken") return options.onMessage(answer);
-    queue.taken();
-    if (!stopping) pump();
-  };
-  outbox.port1.on("message", hear);
-  worker.on("error", (error) => {
-    failure = error instanceof Error ? error : new Error(String(error));
-  });
-  const ended = new Promise<void>((resolve) => {
-    worker.on("exit", () => {
-      over = true;
-      const fd = heartbeat.wakeFd;
-      if (fd !== undefined) closeWakeFd(fd);
-      inbox.port1.close();
-      // Facts that are still on their way come first.
-      for (
-        let left = receiveMessageOnPort(outbox.port1);
-        left !== undefined;
-        left = receiveMessageOnPort(outbox.port1)
-      ) {
-        hear(left.message as PacketThreadOutput);
-      }
-      outbox.port1.close();
-      if (!stopping || failure !== undefined) options.onExit(failure);
-      resolve();
+class PacketThread implements PacketThreadHandle {
+  readonly #options: PacketThreadOptions;
+  readonly #heartbeat = new Heartbeat();
+  readonly #toThread = new MessageChannel();
+  readonly #fromThread = new MessageChannel();
+  readonly #queue = new TableQueue();
+  readonly #worker: Worker;
+  readonly #ended = Promise.withResolvers<void>();
+  #isStopping = false;
+  #hasEnded = false;
+  #failure: Error | undefined;
+
+  constructor(options: PacketThreadOptions) {
+    this.#options = options;
+    const data: PacketThreadData = {
+      node: options.node,
+      membership: options.membership,
+      excludeInterfaces: options.excludeInterfaces,
+      heartbeat: this.#heartbeat.buffer,
+      inbox: this.#toThread.port2,
+      outbox: this.#fromThread.port2,
+    };
+    this.#worker = new Worker(options.entry, {
+      name: "packet",
+      workerData: data,
+      transferList: [data.inbox, data.outbox],
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
     });
-  });
+    this.#fromThread.port1.on("message", (output: PacketThreadOutput) => this.#receive(output));
+    this.#worker.on("error", (error) => {
+      this.#failure = error instanceof Error ? error : new Error(String(error));
+    });
+    this.#worker.on("exit", () => this.#onExit());
+  }
 
-  return {
-    send(message) {
-      if (message.kind !== "table") return post(message);
-      queue.push(message);
-      pump();
-    },
-    lastTurnAgoMs: () => heartbeat.lastBeatAgoMs(),
-    async stop({ handsOver }) {
-      if (!stopping) post({ kind: "stop", handsOver });
-      stopping = true;
-      const timer = systemClock.after(STOP_TIMEOUT_MS, () => void worker.terminate());
-      await ended;
-      timer.cancel();
-    },
-  };
+  send(message: ToPacketThread): void {
+    if (message.kind === "table") {
+      this.#queue.push(message);
+      this.#postSlices();
+    } else {
+      this.#post(message);
+    }
+  }
+
+  lastTurnAgoMs(): number {
+    return this.#heartbeat.lastBeatAgoMs();
+  }
+
+  async stop({ handsOver }: { readonly handsOver: boolean }): Promise<void> {
+    if (!this.#isStopping) this.#post({ kind: "stop", handsOver });
+    this.#isStopping = true;
+    const timer = systemClock.after(STOP_TIMEOUT_MS, () => void this.#worker.terminate());
+    await this.#ended.promise;
+    timer.cancel();
+  }
+
+  #post(message: PacketThreadMessage): void {
+    // The number of the closed eventfd may already belong to another file.
+    if (this.#hasEnded) return;
+    this.#toThread.port1.postMessage(message);
+    // If there is no eventfd yet, the thread is starting and reads the port before its first wait.
+    const fd = this.#heartbeat.wakeFd;
+    if (fd !== undefined) wake(fd);
+  }
+
+  #postSlices(): void {
+    for (let slice = this.#queue.take(); slice !== undefined; slice = this.#queue.take()) {
+      this.#post(slice);
+    }
+  }
+
+  #receive(output: PacketThreadOutput): void {
+    if (output.kind === "sliceTaken") {
+      this.#queue.taken();
+      if (!this.#isStopping) this.#postSlices();
+    } else {
+      this.#options.onMessage(output);
+    }
+  }
+
+  #onExit(): void {
+    this.#hasEnded = true;
+    const fd = this.#heartbeat.wakeFd;
+    if (fd !== undefined) closeWakeFd(fd);
+    this.#toThread.port1.close();
+    // Deliver the messages that are still queued before reporting the exit.
+    const port = this.#fromThread.port1;
+    for (;;) {
+      const queued = receiveMessageOnPort(port);
+      if (queued === undefined) break;
+      this.#receive(queued.message as PacketThreadOutput);
+    }
+    port.close();
+    if (!this.#isStopping || this.#failure !== undefined) this.#options.onExit(this.#failure);
+    this.#ended.resolve();
+  }
 }

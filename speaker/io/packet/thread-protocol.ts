@@ -1,12 +1,29 @@
-import type { BfdCounters, BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
-import type { AddressRow, LeadReason } from "../../election/claims/claims-protocol.ts";
 /**
  * The messages between the main thread and the packet thread. The packet thread doesn't know
- * Kubernetes. It gets tables (an address, its candidates with scores, its interfaces) and answers
- * with facts (this node has had this address since a time, for a reason).
+ * Kubernetes. It receives a table (each VIP with its candidates and interfaces), and reports
+ * results, such as that this node became the leader of a VIP.
  */
+import type { BfdCounters, BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
+import type { AddressRow, LeadReason } from "../../election/claims/claims-protocol.ts";
 import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+
+/** A default gateway, and the interface that leads to it. */
+export interface GatewayRoute {
+  readonly address: string;
+  readonly interfaceName: string;
+}
+
+/** The outputs of the election that the main thread receives unchanged. */
+type ForwardedKind =
+  | "blocked"
+  | "lost"
+  | "inUse"
+  | "handingOver"
+  | "settled"
+  | "unreachable"
+  | "nodeDead"
+  | "member";
 
 export type ToPacketThread =
   /** A change of the table. */
@@ -21,13 +38,10 @@ export type ToPacketThread =
    */
   | Extract<ElectionInput, { kind: "peers" | "fresh" | "notReady" | "stop" }>
   /** The default gateways of this node, best first. They show whether the network works. */
-  | {
-      readonly kind: "gateways";
-      readonly gateways: readonly { readonly address: string; readonly interfaceName: string }[];
-    }
+  | { readonly kind: "gateways"; readonly gateways: readonly GatewayRoute[] }
   /** All routers to watch with BFD from now on. */
   | { readonly kind: "bfdPeers"; readonly peers: readonly BfdPeer[] }
-  /** Asks for a `counters` message. */
+  /** Requests a `counters` message. */
   | { readonly kind: "collect" };
 
 /** Counters of an address since the thread started. */
@@ -48,24 +62,7 @@ export type FromPacketThread =
       readonly reason: LeadReason;
       readonly interfaces: readonly NetworkInterface[];
     }
-  /**
-   * `blocked`: this node would announce the address, but none of the wanted interfaces is usable
-   * here.
-   */
-  | Extract<
-      ElectionOutput,
-      {
-        kind:
-          | "blocked"
-          | "lost"
-          | "inUse"
-          | "handingOver"
-          | "settled"
-          | "unreachable"
-          | "nodeDead"
-          | "member";
-      }
-    >
+  | Extract<ElectionOutput, { kind: ForwardedKind }>
   /**
    * A BFD session has changed. `isFailure`: it was up, and the path to the router or the router
    * itself failed.
