@@ -40,7 +40,7 @@ export class AnnouncedServices {
     this.#options = options;
   }
 
-  /** While the process stops, the addresses belong to no node. The next leader writes their status. */
+  /** Leaves the statuses alone from now on. The next leader replaces them. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -59,12 +59,14 @@ export class AnnouncedServices {
           reason: before?.reason ?? message.reason,
           interfaces: message.interfaces,
         });
-        return this.review(table.servicesOf(message.address));
+        this.review(table.servicesOf(message.address));
+        return;
       }
       case "lost":
         if (this.#isStopped) return;
         this.#led.delete(message.address);
-        return this.review(table.servicesOf(message.address));
+        this.review(table.servicesOf(message.address));
+        return;
       case "blocked":
         this.#led.delete(message.address);
         for (const key of table.servicesOf(message.address)) {
@@ -77,7 +79,8 @@ export class AnnouncedServices {
           });
           events.announceFailed(key, message.wanted);
         }
-        return this.review(table.servicesOf(message.address));
+        this.review(table.servicesOf(message.address));
+        return;
     }
   }
 
@@ -109,11 +112,8 @@ export class AnnouncedServices {
         ips: table.addressesOf(key),
         protocol: "layer2",
       });
-      events.nodeAssigned(
-        key,
-        "layer2",
-        causeOfMove(address.reason, clock.now() - this.#silentSince),
-      );
+      const cause = causeOfMove(address.reason, clock.now() - this.#silentSince);
+      events.nodeAssigned(key, "layer2", cause);
     }
   }
 

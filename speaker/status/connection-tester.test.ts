@@ -76,10 +76,10 @@ class Scene {
         statuses,
         registry: createSharedMetrics().registry,
         defaultGateways: () => [],
-        openTestSockets: () => (
-          this.tests.push(node),
-          [new FakeSegment().open(), new FakeSegment().open()]
-        ),
+        openTestSockets: () => {
+          this.tests.push(node);
+          return [new FakeSegment().open(), new FakeSegment().open()];
+        },
       });
       tester.take({
         kind: "started",
@@ -132,7 +132,7 @@ it.each([true, false])(
   },
 );
 
-it("tests again soon after a failure, because many applications listen only some time after their pods are ready", async () => {
+it("retests soon after a failure, because applications can start to listen late", async () => {
   const scene = new Scene(true);
   await scene.pass(60_000);
   expect(scene.tests.length).toBeGreaterThanOrEqual(3);
@@ -164,7 +164,9 @@ it("doesn't take an unused address of a pool for a next hop without a node", asy
 });
 
 it("tests a new Service soon, however many others fail", async () => {
-  const [clock, table, tested] = [new FakeClock(), new AddressTable(), [] as string[]];
+  const clock = new FakeClock();
+  const table = new AddressTable();
+  const tested: string[] = [];
   const objects = new Map<string, CustomResource>();
   const common = {
     client: new FakeKubeClient(),
@@ -181,10 +183,10 @@ it("tests a new Service soon, however many others fail", async () => {
     statuses: { get: (key) => objects.get(key) },
     registry: createSharedMetrics().registry,
     defaultGateways: () => [],
-    openTestSockets: (_index, target) => (
-      tested.push(formatIpAddress(target)),
-      [new FakeSegment().open(), new FakeSegment().open()]
-    ),
+    openTestSockets: (_index, target) => {
+      tested.push(formatIpAddress(target));
+      return [new FakeSegment().open(), new FakeSegment().open()];
+    },
   });
   tester.take({
     kind: "started",

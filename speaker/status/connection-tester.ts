@@ -3,8 +3,8 @@
  * ServiceL2Status. All speakers choose the same tester for a Service, so they need no messages for
  * this. The result is a diagnosis, and never moves an address.
  *
- * A Service is tested soon after a change, and otherwise rarely. A status without a result asks for
- * a test.
+ * A Service is tested soon after a change, and otherwise rarely. A status without a result
+ * triggers a test.
  */
 import type { Histogram, Registry } from "prom-client";
 import type { Config } from "../../lib/config/config.ts";
@@ -43,8 +43,8 @@ const CHANGED_MS = 2_500;
 /** Time between two tests without a change. */
 const INTERVAL_MS = 600_000;
 /**
- * The same after a failure that can end without a change: an application begins to listen, or
- * kube-proxy was slow.
+ * Time to the next test after a transient failure, for example when an application doesn't listen
+ * yet, or kube-proxy is slow.
  */
 const FAILED_MS = 30_000;
 const TRANSIENT: readonly TestResult[] = [
@@ -65,9 +65,9 @@ const NEEDS_CONFIRMATION: readonly TestResult[] = ["Refused", "NoHost", "OtherHo
 /** Most tests of all speakers together. */
 const TESTS_PER_SECOND = 20;
 /**
- * The router forwards such a packet to a node, unless it has a rule against circles, because no
- * client sends it. The node may not forward it any more, and says so. Later in a circle, Linux
- * sends no such message, because it has just sent a redirect.
+ * TTL of the probe for routing loops. Unless the router has a rule against loops, it forwards the
+ * probe to a node, where the TTL expires and ICMP "time exceeded" reports that. With a higher TTL,
+ * Linux would send a redirect first, and its rate limit would suppress the report.
  */
 const LOOP_PROBE_TTL = 2;
 /** Services rarely have this port ("discard"). */
@@ -122,8 +122,9 @@ export class ConnectionTester {
   }
 
   take(message: FromPacketThread): void {
-    if (message.kind === "started" || message.kind === "interfaces")
+    if (message.kind === "started" || message.kind === "interfaces") {
       this.#interfaces = message.interfaces;
+    }
     if (message.kind !== "member") return;
     if (message.state === "alive") this.#others.add(message.node);
     else this.#others.delete(message.node);
@@ -149,13 +150,10 @@ export class ConnectionTester {
   }
 
   serviceChanged({ object, previous }: Change<Service>): void {
-    if (
-      previous !== undefined &&
-      JSON.stringify([object.spec, object.status]) !==
-        JSON.stringify([previous.spec, previous.status])
-    ) {
-      this.#retest(keyOf(object));
-    }
+    if (previous === undefined) return;
+    const before = JSON.stringify([previous.spec, previous.status]);
+    const after = JSON.stringify([object.spec, object.status]);
+    if (before !== after) this.#retest(keyOf(object));
   }
 
   endpointsChanged({ object, previous }: Change<EndpointSlice>): void {
@@ -182,30 +180,18 @@ export class ConnectionTester {
   }
 
   #work(): void {
-    const { clock, node, statuses } = this.#options;
+    const { clock, statuses } = this.#options;
     const now = clock.now();
-    for (
-      let service = this.#due.takeDue(now);
-      service !== undefined;
-      service = this.#due.takeDue(now)
-    ) {
-      // What has changed since this test began can have made its result wrong.
+    for (;;) {
+      const service = this.#due.takeDue(now);
+      if (service === undefined) break;
+      // A change during a running test can invalidate its result, so test again soon.
       const isRunning = this.#running.has(service);
       this.#due.set(service, now + (isRunning ? CHANGED_MS : INTERVAL_MS));
       const object = statuses.get(this.#statuses.get(service) ?? "");
-      const leader = object === undefined ? undefined : statusOf(object).node;
+      if (object === undefined || isRunning) continue;
       const speakers = this.#speakersFor(service);
-      const others = speakers.filter((other) => other !== leader);
-      if (
-        object === undefined ||
-        isRunning ||
-        rank(
-          service,
-          others.map((other) => ({ node: other, score: 0 })),
-        )[0] !== node
-      ) {
-        continue;
-      }
+      if (testerOf(service, speakers, statusOf(object).node) !== this.#options.node) continue;
       this.#nextAt = now + (speakers.length * 1000) / TESTS_PER_SECOND;
       void this.#run(service, object);
       break;
@@ -230,16 +216,7 @@ export class ConnectionTester {
         await sleep(clock, CONFIRM_MS);
         outcome = await this.#connect(service, statusOf(object));
       }
-      const isHop = isNextHop(service);
-      if (outcome !== undefined && !isHop) {
-        this.#durations.observe({ result: outcome.result }, (outcome.durationMs ?? 0) / 1000);
-      }
-      // If all Services fail, their tests take half of the time. New ones mustn't wait for them.
-      const againMs = Math.max(FAILED_MS, (2 * this.#statuses.size * 1000) / TESTS_PER_SECOND);
-      // Nothing says when the configuration of a router changes.
-      if (outcome !== undefined && (isHop || TRANSIENT.includes(outcome.result))) {
-        this.#retest(service, isHop ? FAILED_MS : againMs);
-      }
+      if (outcome !== undefined) this.#followUp(service, outcome);
       await this.#write(object, outcome);
     } catch (error) {
       // A diagnosis must never end the speaker.
@@ -252,6 +229,20 @@ export class ConnectionTester {
     } finally {
       this.#running.delete(service);
     }
+  }
+
+  /** Records the duration of a test, and schedules an early retest if the result can change. */
+  #followUp(service: string, { result, durationMs = 0 }: TestOutcome): void {
+    if (isNextHop(service)) {
+      // Herald isn't notified when the configuration of a router changes.
+      this.#retest(service, FAILED_MS);
+      return;
+    }
+    this.#durations.observe({ result }, durationMs / 1000);
+    if (!TRANSIENT.includes(result)) return;
+    // If all Services fail, retests use at most half of the rate, so that new Services don't wait.
+    const allRetestsMs = (this.#statuses.size * 1000) / TESTS_PER_SECOND;
+    this.#retest(service, Math.max(FAILED_MS, 2 * allRetestsMs));
   }
 
   /** The first failure of the Service's addresses. Undefined if a test can't prove anything. */
@@ -270,12 +261,12 @@ export class ConnectionTester {
     if (sample?.protocol !== "TCP" || sample.clients.length > 0) return undefined;
     let outcome: TestOutcome | undefined;
     for (const [index, address] of addresses.entries()) {
-      outcome =
-        (await runTest(
-          { target: parseIpAddress(address), port: sample.port, leader: leaderOf(index) },
-          this.#interfaces,
-          this.#options,
-        )) ?? outcome;
+      const tested = {
+        target: parseIpAddress(address),
+        port: sample.port,
+        leader: leaderOf(index),
+      };
+      outcome = (await runTest(tested, this.#interfaces, this.#options)) ?? outcome;
       if (outcome !== undefined && outcome.result !== "Connected") return outcome;
     }
     // This node has no address of the family.
@@ -283,9 +274,9 @@ export class ConnectionTester {
   }
 
   /**
-   * Whether another machine answers for the next hop, or none. For one next hop of each router,
-   * also whether packets without a Service can circle. This node doesn't accept its own packet from
-   * the router, so a second one takes another way.
+   * Tests whether the wrong host answers for the next hop, or none. For one next hop of each
+   * router, also tests for a routing loop. That takes two probes, because ECMP can send the first
+   * one back to this node, which drops its own packets.
    */
   async #testNextHop(hop: string, leader: string | undefined): Promise<TestOutcome | undefined> {
     let outcome = await runTest(
@@ -295,10 +286,8 @@ export class ConnectionTester {
     );
     if (outcome?.result === "NoHost" || outcome?.result === "OtherHost") return outcome;
     for (let packet = 0; packet < 2 && outcome?.result !== "Circle"; packet += 1) {
-      const target =
-        this.config === undefined
-          ? undefined
-          : routedTo(hop, this.config, this.#options.random.next());
+      if (this.config === undefined) return undefined;
+      const target = routedTo(hop, this.config, this.#options.random.next());
       if (target === undefined) return undefined;
       outcome = await runTest(
         { target, port: UNUSED_PORT, leader: undefined, hops: LOOP_PROBE_TTL },
@@ -316,9 +305,8 @@ export class ConnectionTester {
     const { client, node, statuses } = this.#options;
     const { name, namespace = "" } = tested.metadata;
     const object = statuses.get(`${namespace}/${name}`);
-    if (object === undefined || object.metadata.uid !== tested.metadata.uid || this.#isStopped) {
-      return;
-    }
+    if (this.#isStopped) return;
+    if (object === undefined || object.metadata.uid !== tested.metadata.uid) return;
     const { test } = statusOf(object);
     if (test?.result === outcome?.result && (test?.mac ?? undefined) === outcome?.mac) return;
     const result =
@@ -332,6 +320,16 @@ export class ConnectionTester {
       { subresource: "status" },
     );
   }
+}
+
+/** The speaker that tests the Service. All speakers compute the same one, and never the leader. */
+function testerOf(
+  service: string,
+  speakers: readonly string[],
+  leader: string | undefined,
+): string | undefined {
+  const candidates = speakers.filter((node) => node !== leader).map((node) => ({ node, score: 0 }));
+  return rank(service, candidates)[0];
 }
 
 function statusOf({ status }: CustomResource): LeaderStatus {

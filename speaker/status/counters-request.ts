@@ -1,7 +1,4 @@
-/**
- * Asks the packet thread for its counters, one question at a time. Callers that ask in the meantime
- * get the same answer.
- */
+/** Fetches the counters of the packet thread. Concurrent callers share one request. */
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { PacketCounters } from "./metrics.ts";
@@ -9,7 +6,7 @@ import type { PacketCounters } from "./metrics.ts";
 /** How long to wait before the last known counters are used (milliseconds). */
 const TIMEOUT_MS = 1_000;
 
-/** Asks with `send` and receives the answer with `take`. */
+/** Sends the request with `send`, and receives the response in `take`. */
 export class CountersRequest {
   readonly #clock: Clock;
   readonly #send: () => void;

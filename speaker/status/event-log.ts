@@ -6,6 +6,7 @@ import { Counter, Gauge, type Registry } from "prom-client";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
 
 type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
 type MemberState = MemberMessage["state"];
@@ -40,63 +41,33 @@ export class EventLog {
 
   constructor(log: Logger, registry: Registry) {
     this.#log = log;
-    const states = this.#states;
-    registry.registerMetric(
-      new Gauge({
-        name: "herald_members",
-        help: "Number of other speakers, by state: alive, away (not running or not reachable), or dead (its node doesn't answer).",
-        labelNames: ["state"],
-        registers: [],
-        collect() {
-          for (const state of STATES) {
-            this.set({ state }, [...states.values()].filter((each) => each === state).length);
-          }
-        },
-      }),
-    );
-    const unreachable = this.#unreachable;
-    registry.registerMetric(
-      new Gauge({
-        name: "herald_speakers_unreachable",
-        help: "Number of speakers that this one receives nothing from, although their nodes are running. Port 7947 may be closed.",
-        registers: [],
-        collect() {
-          this.set(unreachable.size);
-        },
-      }),
-    );
-    const counter = <Label extends string>(
-      name: string,
-      help: string,
-      label: Label,
-    ): Counter<Label> => {
-      const made = new Counter({ name, help, labelNames: [label], registers: [] });
-      registry.registerMetric(made);
-      return made;
-    };
-    this.#changes = counter(
-      "herald_member_changes_total",
-      "Number of times that the state of another speaker changed, by new state.",
-      "state",
-    );
+    registerMemberGauges(registry, this.#states, this.#unreachable);
+    const registers = [registry];
+    this.#changes = new Counter({
+      name: "herald_member_changes_total",
+      help: "Number of times that the state of another speaker changed, by new state.",
+      labelNames: ["state"],
+      registers,
+    });
     this.#deaths = new Counter({
       name: "herald_node_deaths_total",
-      help: "Number of times that this speaker found another node dead: its kernel did not answer.",
-      registers: [],
+      help: "Number of times that this speaker's failure detector declared another node dead.",
+      registers,
     });
-    registry.registerMetric(this.#deaths);
-    this.#taken = counter(
-      "herald_addresses_taken_total",
-      "Number of times that this node started to announce an address, by reason.",
-      "reason",
-    );
+    this.#taken = new Counter({
+      name: "herald_addresses_taken_total",
+      help: "Number of times that this node started to announce an address, by reason.",
+      labelNames: ["reason"],
+      registers,
+    });
     // Prometheus sees no increase when a series begins with 1.
     for (const reason of LEAD_REASONS) this.#taken.inc({ reason }, 0);
-    this.#lost = counter(
-      "herald_addresses_lost_total",
-      "Number of times that this node stopped announcing an address, by reason.",
-      "reason",
-    );
+    this.#lost = new Counter({
+      name: "herald_addresses_lost_total",
+      help: "Number of times that this node stopped announcing an address, by reason.",
+      labelNames: ["reason"],
+      registers,
+    });
   }
 
   take(message: FromPacketThread): void {
@@ -104,7 +75,7 @@ export class EventLog {
     switch (message.kind) {
       case "leads":
         log.info("addressOwned", {
-          msg: `This node answers for ${message.address}`,
+          msg: `This node is now the leader of ${message.address}`,
           address: message.address,
           reason: message.reason,
           interfaces: message.interfaces.map(({ name }) => name),
@@ -113,7 +84,7 @@ export class EventLog {
         return;
       case "lost":
         log.info("addressLost", {
-          msg: `This node no longer answers for ${message.address}`,
+          msg: `This node is no longer the leader of ${message.address}`,
           address: message.address,
           reason: message.reason,
         });
@@ -127,13 +98,15 @@ export class EventLog {
         });
         return;
       case "member":
-        return this.#member(message);
+        this.#member(message);
+        return;
       case "unreachable":
-        return this.#reachability(message);
+        this.#reachability(message);
+        return;
       case "nodeDead":
         this.#deaths.inc();
         log.warn("nodeDead", {
-          msg: `Node ${message.node} doesn't answer. Its addresses move to other nodes`,
+          msg: `Node ${message.node} doesn't respond. Its VIPs fail over to other nodes`,
           node: message.node,
           silentForMs: Math.round(message.silentForMs),
         });
@@ -142,23 +115,9 @@ export class EventLog {
         log.info("settled", { msg: "This speaker has found its peers and is ready" });
         return;
       case "started":
-      case "interfaces": {
-        const usable = message.interfaces
-          .filter((each) => each.usable)
-          .map(({ name, mac }) => `${name} ${mac}`)
-          .join("\n");
-        const interfaces = message.interfaces.map((each) =>
-          each.usable ? each.name : `${each.name} (${each.reason ?? "not usable"})`,
-        );
-        // The interfaces of pods come and go all the time, so only a change of those that announce
-        // has level info.
-        log[usable === this.#usable ? "debug" : "info"]("interfaces", {
-          msg: "The network interfaces of this node, with the reason for those that can't announce",
-          interfaces,
-        });
-        this.#usable = usable;
+      case "interfaces":
+        this.#interfaces(message.interfaces);
         return;
-      }
       case "warning":
         log.warn(message.event, {
           msg: "Sending or receiving packets failed on this node",
@@ -171,17 +130,35 @@ export class EventLog {
     }
   }
 
+  #interfaces(interfaces: readonly NetworkInterface[]): void {
+    const usable = interfaces
+      .filter((each) => each.usable)
+      .map(({ name, mac }) => `${name} ${mac}`)
+      .join("\n");
+    // Pod interfaces come and go all the time. Only changes of usable ones deserve level info.
+    const level = usable === this.#usable ? "debug" : "info";
+    this.#usable = usable;
+    this.#log[level]("interfaces", {
+      msg: "The network interfaces of this node, with the reason for those that can't announce",
+      interfaces: interfaces.map((each) =>
+        each.usable ? each.name : `${each.name} (${each.reason ?? "not usable"})`,
+      ),
+    });
+  }
+
   #reachability({ node, isUnreachable }: Extract<FromPacketThread, { kind: "unreachable" }>): void {
     if (isUnreachable) {
       this.#unreachable.add(node);
       this.#log.warn("speakerUnreachable", {
-        msg: `Nothing arrives from the speaker of node ${node}. If its pod is running, open port 7947 for UDP and TCP between all nodes`,
+        msg:
+          `The speaker on node ${node} is unreachable. ` +
+          "If its pod is running, open port 7947 for UDP and TCP between all nodes",
         node,
       });
     } else {
       this.#unreachable.delete(node);
       this.#log.info("speakerReachable", {
-        msg: `The speaker of node ${node} can be reached again`,
+        msg: `The speaker on node ${node} is reachable again`,
         node,
       });
     }
@@ -191,11 +168,43 @@ export class EventLog {
     if (this.#states.has(node) || this.#states.size < MAX_MEMBERS) this.#states.set(node, state);
     this.#changes.inc({ state });
     const fields = {
-      msg: `The speaker of node ${node} is now ${state}`,
+      msg: `The speaker on node ${node} is now ${state}`,
       node,
       before: before ?? "unknown",
     };
     if (state === "alive") this.#log.info(EVENTS[state], fields);
     else this.#log.warn(EVENTS[state], fields);
   }
+}
+
+function registerMemberGauges(
+  registry: Registry,
+  states: ReadonlyMap<string, MemberState>,
+  unreachable: ReadonlySet<string>,
+): void {
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_members",
+      help:
+        "Number of other speakers, by state: alive, away (not running or not reachable), " +
+        "or dead (its node doesn't answer).",
+      labelNames: ["state"],
+      registers: [],
+      collect() {
+        for (const state of STATES) {
+          this.set({ state }, [...states.values()].filter((each) => each === state).length);
+        }
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_speakers_unreachable",
+      help: "Number of unreachable speakers whose nodes are running. Port 7947 may be blocked.",
+      registers: [],
+      collect() {
+        this.set(unreachable.size);
+      },
+    }),
+  );
 }

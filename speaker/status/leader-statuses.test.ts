@@ -78,7 +78,7 @@ const writes = (): number =>
   api.calls.filter(({ verb }) => verb !== "list" && verb !== "watch").length;
 
 describe("LeaderStatuses", () => {
-  it("writes one object with labels, owner and status, and lists interfaces only while they are restricted", async () => {
+  it("writes labels, owner, and status, with interfaces only if they're restricted", async () => {
     const speaker = start("node1");
     speaker.lead(SERVICE, true);
     await clock.advance(5_000);
@@ -149,7 +149,7 @@ describe("LeaderStatuses", () => {
     },
   );
 
-  it("knows the node that MetalLB has chosen, and doesn't take Herald's objects for MetalLB's if its definitions cut their fields", async () => {
+  it("knows MetalLB's leader, even if old CRDs prune Herald's own objects", async () => {
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
     const status = { node: "node3", serviceName: "svc1", serviceNamespace: "default" };
     const speaker = start("node1", SERVICE);
@@ -164,7 +164,7 @@ describe("LeaderStatuses", () => {
     expect(speaker.nodeOfMetalLb(SERVICE)).toBe("node3");
   });
 
-  it("deletes what an earlier process left about a Service that this node no longer leads", async () => {
+  it("deletes an earlier process's status of a Service that it no longer leads", async () => {
     start("node1", SERVICE, "default/svc2");
     await clock.advance(5_000);
     await stop();
@@ -173,7 +173,7 @@ describe("LeaderStatuses", () => {
     expect(statuses()).toEqual([expect.objectContaining({ serviceName: "svc1" })]);
   });
 
-  it("two speakers that both think they lead don't fight at full speed, and one object is left when one gives in", async () => {
+  it("limits writes during a split brain, and leaves one object afterwards", async () => {
     const one = start("node1", SERVICE);
     start("node2", SERVICE);
     await clock.advance(5_000);

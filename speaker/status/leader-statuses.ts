@@ -1,8 +1,8 @@
-import { compareText } from "../../lib/compare-text.ts";
 /**
  * Writes a ServiceL2Status for each Service that this node leads. The leader deletes those of other
  * nodes, because a node that has failed can't delete its own.
  */
+import { compareText } from "../../lib/compare-text.ts";
 import type { Change } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
@@ -56,10 +56,8 @@ export class LeaderStatuses {
       leading === undefined ? undefined : statusOf(this.#node, service, leading),
     );
     if (leading === undefined) return;
-    for (const {
-      metadata: { name },
-    } of this.#found.of(service)) {
-      if (name !== own) this.#statuses.correct(name, 0);
+    for (const { metadata } of this.#found.of(service)) {
+      if (metadata.name !== own) this.#statuses.correct(metadata.name, 0);
     }
   }
 
@@ -68,12 +66,9 @@ export class LeaderStatuses {
    * other names than Herald's.
    */
   nodeOfMetalLb(service: string): string | undefined {
-    for (const {
-      metadata: { name },
-      status,
-    } of this.#found.of(service)) {
+    for (const { metadata, status } of this.#found.of(service)) {
       const { node } = (status ?? {}) as { readonly node?: string };
-      if (node !== undefined && !isObjectName(name)) return node;
+      if (node !== undefined && !isObjectName(metadata.name)) return node;
     }
     return undefined;
   }
@@ -85,9 +80,9 @@ export class LeaderStatuses {
     if (service === undefined) return;
     const { name } = change.object.metadata;
     const own = objectName("l2", this.#node, service);
-    // For a moment, two speakers can think that they lead. They would overwrite each other
-    // repeatedly.
-    if (name !== own && change.kind !== "deleted" && this.#statuses.has(own)) {
+    // During a split brain, two leaders delete each other's objects. The delay limits the rate.
+    const isOtherLeader = name !== own && change.kind !== "deleted";
+    if (isOtherLeader && this.#statuses.has(own)) {
       this.#statuses.correct(name, GATHER_MS);
     }
   }

@@ -27,11 +27,13 @@ export interface SpeakerMetricsOptions {
 
 /** Registers the speaker's metrics. See docs/reference/metrics.md. */
 export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
-  const { registry, node, announced, lastTurnAgoMs } = options;
+  const { registry, node, announced } = options;
   registry.registerMetric(
     new Gauge({
       name: "metallb_speaker_announced",
-      help: "1 for each address that this node announces, per Service. Other nodes don't have the series.",
+      help:
+        "1 for each address that this node announces, per Service. " +
+        "Other nodes don't have the series.",
       labelNames: ["service", "protocol", "node", "ip"],
       registers: [],
       collect() {
@@ -45,7 +47,9 @@ export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
   registry.registerMetric(
     new Gauge({
       name: "herald_layer2_addresses",
-      help: "Number of addresses that some node should announce with ARP or NDP. All speakers report the same number.",
+      help:
+        "Number of addresses that some node should announce with ARP or NDP. " +
+        "All speakers report the same number.",
       registers: [],
       collect() {
         this.set(options.layer2Addresses());
@@ -54,6 +58,11 @@ export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
   );
   registerAddressCounters(options);
   registerBfdMetrics(registry, async () => (await options.counters())?.bfd ?? []);
+  registerPacketThreadMetrics(options);
+}
+
+function registerPacketThreadMetrics(options: SpeakerMetricsOptions): void {
+  const { registry, lastTurnAgoMs } = options;
   registry.registerMetric(
     new Counter({
       name: "herald_packets_dropped_total",
@@ -72,7 +81,9 @@ export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
   registry.registerMetric(
     new Gauge({
       name: "herald_packet_thread_lag_max_seconds",
-      help: "Longest delay in the packet thread since the last scrape. Answers can be late by this time.",
+      help:
+        "Longest delay in the packet thread since the last scrape. " +
+        "Answers can be late by this time.",
       registers: [],
       async collect() {
         this.set(((await options.counters())?.loopLagMaxMs ?? 0) / 1000);
@@ -94,7 +105,9 @@ export function registerSpeakerMetrics(options: SpeakerMetricsOptions): void {
 export function registerTestDurations(registry: Registry): Histogram<"result"> {
   return new Histogram({
     name: "herald_connection_test_seconds",
-    help: "Time until a Service that another node leads answered a test, by result. 0 if there was no connection.",
+    help:
+      "Time until a Service that another node leads answered a test, by result. " +
+      "0 if there was no connection.",
     labelNames: ["result"],
     buckets: [0.001, 0.005, 0.02, 0.1, 0.5, 2],
     registers: [registry],
@@ -115,7 +128,7 @@ function registerAddressCounters(options: SpeakerMetricsOptions): void {
     },
     {
       name: "metallb_layer2_gratuitous_sent",
-      help: "Number of packets that announced the address without a request.",
+      help: "Number of gratuitous ARP packets and unsolicited neighbor advertisements sent.",
       field: "gratuitousSent",
     },
   ] as const;

@@ -11,8 +11,9 @@ function subject(): {
   const seen: string[] = [];
   const clock = new FakeClock();
   const recorder = {
-    event: ({ kind, name }: { kind: string; name: string }, { reason, message }: EventBody) =>
-      void seen.push(`${kind}/${name} ${reason}: ${message}`),
+    event: ({ kind, name }: { kind: string; name: string }, { reason, message }: EventBody) => {
+      seen.push(`${kind}/${name} ${reason}: ${message}`);
+    },
   };
   const servicesOf = (address: string): { metadata: { name: string }; spec: object }[] =>
     address === "10.0.0.1" ? [{ metadata: { name: "web" }, spec: {} }] : [];
@@ -29,14 +30,16 @@ function subject(): {
   };
 }
 
-test("one event names all running speakers that can't be reached, again while it lasts, and another one says that it's over", async () => {
+test("one event names all unreachable speakers, and repeats until they're back", async () => {
   const { clock, events, seen } = subject();
   for (const node of ["node3", "node2", "broken"]) {
     events.take({ kind: "unreachable", node, isUnreachable: true });
   }
   await clock.advance(10_000);
   const warning =
-    "Node/node1 SpeakersUnreachable: The speaker of node1 can't reach those of these nodes: node2, node3. Open port 7947 for UDP and TCP between all nodes.";
+    "Node/node1 SpeakersUnreachable: " +
+    "The speaker on node1 can't reach the speakers on these nodes: node2, node3. " +
+    "Open port 7947 for UDP and TCP between all nodes.";
   expect(seen).toEqual([warning]);
   await clock.advance(RECORD_AGAIN_MS);
   expect(seen).toEqual([warning, warning]);
@@ -45,7 +48,7 @@ test("one event names all running speakers that can't be reached, again while it
   }
   await clock.advance(2 * RECORD_AGAIN_MS);
   expect(seen.slice(2)).toEqual([
-    "Node/node1 SpeakersReachable: The speaker of node1 can reach all running speakers again.",
+    "Node/node1 SpeakersReachable: The speaker on node1 can reach all running speakers again.",
   ]);
 });
 
@@ -58,7 +61,7 @@ test("a short interruption makes no event", async () => {
   expect(seen).toEqual([]);
 });
 
-test("names another machine with the address of a Service, but never a node of the cluster, or one whose speaker may run", async () => {
+test("reports an address conflict, unless the other host may be a node", async () => {
   const { clock, events, seen } = subject();
   for (let time = 0; time < 3; time++) {
     events.take({ kind: "inUse", address: "10.0.0.1", mac: "02:00:00:00:00:09" });
@@ -72,7 +75,8 @@ test("names another machine with the address of a Service, but never a node of t
   });
   events.take({ kind: "inUse", address: "10.0.0.1", mac: undefined });
   const warning = (mac: string): string =>
-    `Service/web AddressConflict: Another machine uses 10.0.0.1. Its MAC address is ${mac}. Remove the address from that machine, or from the pool.`;
+    `Service/web AddressConflict: Another machine uses 10.0.0.1. Its MAC address is ${mac}. ` +
+    "Remove the address from that machine, or from the pool.";
   expect(seen).toEqual([warning("02:00:00:00:00:09")]);
   // After a power failure, the pods of all nodes are old, and not ready yet.
   events.take({

@@ -1,9 +1,9 @@
+/**
+ * Records Kubernetes events about network faults that only speakers can detect: blocked ports, and
+ * IP address conflicts.
+ */
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { nodes, type Service, services } from "../../lib/kube/objects.ts";
-/**
- * Events about faults of the network that only the speakers notice: closed ports, and other
- * machines with a Service's address.
- */
 import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
@@ -39,10 +39,16 @@ export interface NetworkEventsOptions {
   readonly mayRun: (node: string) => boolean;
 }
 
+/** Lists the first few names, and counts the rest. */
+function abbreviate(names: readonly string[]): string {
+  const listed = names.slice(0, MAX_NAMES).join(", ");
+  return names.length > MAX_NAMES ? `${listed}, and ${names.length - MAX_NAMES} more` : listed;
+}
+
 export class NetworkEvents {
   readonly #options: NetworkEventsOptions;
   readonly #unreachable = new Set<string>();
-  /** When another machine with an address was last recorded, by both. */
+  /** When each conflict was last recorded, by "address mac". */
   readonly #recordedAt = new Map<string, number>();
   readonly #startedAt: number;
   #hasWarned = false;
@@ -78,42 +84,35 @@ export class NetworkEvents {
     const names = [...this.#unreachable].filter(mayRun).sort();
     const about = referenceTo(nodes, { metadata: { name: node } });
     if (names.length > 0) {
-      const listed = `${names.slice(0, MAX_NAMES).join(", ")}${names.length > MAX_NAMES ? `, and ${names.length - MAX_NAMES} more` : ""}`;
       recorder.event(about, {
         type: "Warning",
         reason: "SpeakersUnreachable",
-        message: `The speaker of ${node} can't reach those of these nodes: ${listed}. Open port 7947 for UDP and TCP between all nodes.`,
+        message:
+          `The speaker on ${node} can't reach the speakers on these nodes: ${abbreviate(names)}. ` +
+          "Open port 7947 for UDP and TCP between all nodes.",
       });
     } else if (this.#hasWarned) {
       recorder.event(about, {
         type: "Normal",
         reason: "SpeakersReachable",
-        message: `The speaker of ${node} can reach all running speakers again.`,
+        message: `The speaker on ${node} can reach all running speakers again.`,
       });
     }
     this.#hasWarned = names.length > 0;
     if (this.#unreachable.size > 0) this.#recordIn(RECORD_AGAIN_MS);
   }
 
-  #inUse({
-    address,
-    mac,
-    node,
-    strangers = [],
-  }: Extract<FromPacketThread, { kind: "inUse" }>): void {
+  #inUse(conflict: Extract<FromPacketThread, { kind: "inUse" }>): void {
     const { clock, recorder, servicesOf, mayRun } = this.#options;
+    const { address, mac, node, strangers: unknownPeers = [] } = conflict;
+    if (mac === undefined) return;
+    // The host may be a node that can't be reached. Then "SpeakersUnreachable" says what to do.
+    if (node !== undefined) return;
+    const isStarting = clock.now() < this.#startedAt + STARTS_MS;
+    if (unknownPeers.some((peer) => isStarting || mayRun(peer))) return;
     const key = `${address} ${mac}`;
-    const mayBeNode =
-      node !== undefined ||
-      strangers.some((each) => mayRun(each) || clock.now() < this.#startedAt + STARTS_MS);
-    // For a node that can't be reached, "SpeakersUnreachable" says what to do.
-    if (
-      mac === undefined ||
-      mayBeNode ||
-      clock.now() < (this.#recordedAt.get(key) ?? -Infinity) + RECORD_AGAIN_MS
-    ) {
-      return;
-    }
+    const recordedAt = this.#recordedAt.get(key) ?? -Infinity;
+    if (clock.now() < recordedAt + RECORD_AGAIN_MS) return;
     if (this.#recordedAt.size >= MAX_CONFLICTS) this.#recordedAt.clear();
     this.#recordedAt.set(key, clock.now());
     const message = describeConflict({ address, mac });

@@ -23,8 +23,9 @@ function warnings({
 }): string[] {
   const seen: string[] = [];
   const recorder = {
-    event: ({ name }: { name: string }, { reason, message }: EventBody) =>
-      void seen.push(`${name} ${reason}: ${message}`),
+    event: ({ name }: { name: string }, { reason, message }: EventBody) => {
+      seen.push(`${name} ${reason}: ${message}`);
+    },
   };
   const config = parseConfig({
     pools: POOLS,
@@ -63,8 +64,10 @@ test("names the address and says what to do, on the pool that contains it", () =
     { address: family === "IPv4" ? "10.1.0.1" : "fe80::1", interfaceName: "eth0", metric: 0 },
   ];
   expect(warnings({ addresses, defaultGateways })).toEqual([
-    "a NodeAddressInPool: The pool contains 10.0.0.7, an address of this node. Remove it from the pool: a Service that gets this address cuts the node off",
-    "b GatewayInPool: The pool contains 10.1.0.1, the default gateway of this node. Remove it from the pool: a Service that gets this address cuts the node off",
+    "a NodeAddressInPool: The pool contains 10.0.0.7, an address of this node. " +
+      "Remove it from the pool: a Service that gets this address cuts the node off",
+    "b GatewayInPool: The pool contains 10.1.0.1, the default gateway of this node. " +
+      "Remove it from the pool: a Service that gets this address cuts the node off",
   ]);
 });
 
@@ -77,9 +80,11 @@ test("routes that can't be read leave the node's addresses to warn of", () => {
   ).toHaveLength(1);
 });
 
-test("warns of a pool that this node announces on the local network, although it's in another one", () => {
+test("warns of a layer 2 pool outside of this node's subnets", () => {
   const outside = (address: string): string =>
-    `b PoolOutsideNetwork: The pool contains ${address}, which doesn't belong to a network of the node that can answer for it. Use addresses from the network of your nodes, or announce the pool over BGP`;
+    `b PoolOutsideNetwork: The pool contains ${address}, ` +
+    "which isn't in a subnet of a node that can announce it. " +
+    "Use addresses from the subnet of your nodes, or announce the pool over BGP";
   expect(warnings({ networks: ["192.0.2.5/24"] })).toEqual([outside("10.1.0.0")]);
   expect(warnings({ networks: ["10.1.0.5/16", "2001:db8::5/64", "fe80::1/64"] })).toEqual([
     outside("fd00::"),

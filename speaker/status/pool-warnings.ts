@@ -14,6 +14,7 @@ import {
   AddressError,
   formatIpAddress,
   type IpFamily,
+  type IpRange,
   parseCidr,
   parseIpAddress,
   rangeContains,
@@ -47,6 +48,15 @@ export interface PoolWarningsOptions {
    * @throws SysError
    */
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
+}
+
+/** An address that no pool should contain. */
+interface ReservedAddress {
+  readonly address: string;
+  /** The reason of the event. */
+  readonly reason: string;
+  /** What the address is, for the message. */
+  readonly what: string;
 }
 
 export class PoolWarnings {
@@ -86,14 +96,7 @@ export class PoolWarnings {
     this.#timer?.cancel();
   }
 
-  #compare(
-    pools: ReadonlyMap<string, Pool>,
-    {
-      address,
-      reason,
-      what,
-    }: { readonly address: string; readonly reason: string; readonly what: string },
-  ): void {
+  #compare(pools: ReadonlyMap<string, Pool>, { address, reason, what }: ReservedAddress): void {
     const pool = [...pools.values()].find(({ ranges }) =>
       ranges.some((range) => contains(range, address)),
     );
@@ -101,7 +104,8 @@ export class PoolWarnings {
       this.#warn(
         pool,
         reason,
-        `The pool contains ${address}, ${what}. Remove it from the pool: a Service that gets this address cuts the node off`,
+        `The pool contains ${address}, ${what}. ` +
+          "Remove it from the pool: a Service that gets this address cuts the node off",
       );
     }
   }
@@ -124,17 +128,14 @@ export class PoolWarnings {
         .flatMap((advertisement) => advertisement.pools),
     );
     for (const pool of pools.values()) {
-      const outside = pool.ranges.find(
-        (range) =>
-          networks.some(({ family }) => family === range.family) &&
-          !networks.some((network) => rangesOverlap(network, range)),
-      );
+      const outside = pool.ranges.find((range) => isOutside(range, networks));
       if (outside === undefined || !announced.has(pool.name)) continue;
       const address = formatIpAddress({ family: outside.family, value: outside.first });
       this.#warn(
         pool,
         "PoolOutsideNetwork",
-        `The pool contains ${address}, which doesn't belong to a network of the node that can answer for it. Use addresses from the network of your nodes, or announce the pool over BGP`,
+        `The pool contains ${address}, which isn't in a subnet of a node that can announce it. ` +
+          "Use addresses from the subnet of your nodes, or announce the pool over BGP",
       );
     }
   }
@@ -158,7 +159,7 @@ export class PoolWarnings {
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       this.#options.log.warn("gatewaysUnreadable", {
-        msg: "Couldn't read the routes, so Herald can't warn of a pool that contains the default gateway",
+        msg: "Couldn't read the routes, so Herald can't check pools for the default gateway",
         reason: error,
       });
       return [];
@@ -166,7 +167,13 @@ export class PoolWarnings {
   }
 }
 
-function contains(range: Parameters<typeof rangeContains>[0], address: string): boolean {
+/** Whether the node has networks of the range's family, and none of them overlaps the range. */
+function isOutside(range: IpRange, networks: readonly IpRange[]): boolean {
+  const sameFamily = networks.filter(({ family }) => family === range.family);
+  return sameFamily.length > 0 && !sameFamily.some((network) => rangesOverlap(network, range));
+}
+
+function contains(range: IpRange, address: string): boolean {
   try {
     return rangeContains(range, parseIpAddress(address));
   } catch (error) {

@@ -8,7 +8,7 @@ it("explains why an address moved, and how long the interruption was", () => {
   expect(causeOfMove("HandedOver", 1312)).toBe("Handed over from another node.");
 });
 
-it("says nothing about an address that was on no other node, because scripts expect MetalLB's event", () => {
+it("gives no cause for an initial election, because scripts expect MetalLB's event", () => {
   expect([
     causeOfMove("FirstInRank", 1312),
     causeOfMove("Resumed", 1312),

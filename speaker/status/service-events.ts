@@ -1,10 +1,10 @@
-import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
-import type { Informer } from "../../lib/kube/informer.ts";
-import { type EventBody, type Service, services } from "../../lib/kube/objects.ts";
 /**
  * The speaker's events on Services. They have MetalLB's texts, because scripts read the leader from
  * them.
  */
+import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
+import type { Informer } from "../../lib/kube/informer.ts";
+import { type EventBody, type Service, services } from "../../lib/kube/objects.ts";
 import { describeLeaderReason } from "../../lib/placement/leader-reasons.ts";
 import type { LeadReason } from "../election/claims/claims-protocol.ts";
 
@@ -15,8 +15,10 @@ import type { LeadReason } from "../election/claims/claims-protocol.ts";
  */
 export function causeOfMove(reason: LeadReason | undefined, silentMs: number): string {
   switch (reason) {
-    case "LeaderDead":
-      return `${describeLeaderReason(reason)} Interruption: at most ${(silentMs / 1000).toFixed(1)} seconds.`;
+    case "LeaderDead": {
+      const seconds = (silentMs / 1000).toFixed(1);
+      return `${describeLeaderReason(reason)} Interruption: at most ${seconds} seconds.`;
+    }
     case "HandedOver":
     case "LeaderNotFresh":
     case "GroupMerged":
@@ -44,10 +46,12 @@ export class ServiceEvents {
 
   /** The node started to announce the Service. `cause`: see `causeOfMove`. */
   nodeAssigned(key: string, protocol: "layer2" | "bgp", cause = ""): void {
+    const node = JSON.stringify(this.#node);
+    const announcing = `announcing from node ${node} with protocol "${protocol}"`;
     this.#record(key, {
       type: "Normal",
       reason: "nodeAssigned",
-      message: `announcing from node ${JSON.stringify(this.#node)} with protocol "${protocol}"${cause === "" ? "" : `. ${cause}`}`,
+      message: cause === "" ? announcing : `${announcing}. ${cause}`,
     });
   }
 
@@ -60,7 +64,9 @@ export class ServiceEvents {
     this.#record(key, {
       type: "Warning",
       reason: "announceFailed",
-      message: `cannot announce from node ${JSON.stringify(this.#node)} with protocol "layer2": ${which} there`,
+      message:
+        `cannot announce from node ${JSON.stringify(this.#node)} with protocol "layer2": ` +
+        `${which} there`,
     });
   }
 

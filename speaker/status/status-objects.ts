@@ -1,7 +1,7 @@
 /**
- * Keeps the status objects of one kind that this speaker writes, one for each thing that it
- * reports. The name of an object follows from the node and the thing, so a speaker that starts
- * again finds it. Kubernetes deletes the objects together with the speaker's Pod.
+ * The reconciler for this speaker's status objects of one kind. An object's name is a hash of the
+ * node and the subject, such as a Service, so a restarted speaker finds it again. The speaker's Pod
+ * owns the objects, so Kubernetes deletes them with it.
  */
 import { createHash } from "node:crypto";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
@@ -75,13 +75,10 @@ export class StatusObjects {
       namespace,
       type,
       labelSelector: `${NODE_LABEL}=${nodeLabelValue(node)}`,
-      onChange: ({
-        kind,
-        object: {
-          metadata: { name },
-        },
-      }) => {
-        if (this.#wanted.has(name) === (kind === "deleted")) this.correct(name, GATHER_MS);
+      onChange: ({ kind, object }) => {
+        const { name } = object.metadata;
+        const exists = kind !== "deleted";
+        if (exists !== this.#wanted.has(name)) this.correct(name, GATHER_MS);
       },
     });
   }
@@ -111,7 +108,9 @@ export class StatusObjects {
 
   /** By name: all objects that should exist from now on. */
   replace(objects: ReadonlyMap<string, StatusObject>): void {
-    for (const name of this.#wanted.keys()) if (!objects.has(name)) this.set(name, undefined);
+    for (const name of this.#wanted.keys()) {
+      if (!objects.has(name)) this.set(name, undefined);
+    }
     for (const [name, object] of objects) this.set(name, object);
   }
 
@@ -157,12 +156,10 @@ export class StatusObjects {
   }
 }
 
-/**
- * The name of the object about one thing on one node. Names of both can be too long to be part of
- * it.
- */
+/** The name of a status object. It's a hash, because node and subject can be too long together. */
 export function objectName(prefix: "bgp" | "l2", node: string, subject: string): string {
-  return `${prefix}-${createHash("sha256").update(`${node} ${subject}`).digest("hex").slice(0, 16)}`;
+  const digest = createHash("sha256").update(`${node} ${subject}`).digest("hex");
+  return `${prefix}-${digest.slice(0, 16)}`;
 }
 
 /** Whether Herald gives an object such a name, and not MetalLB. */

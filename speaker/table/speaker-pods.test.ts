@@ -50,7 +50,9 @@ function setUp(labels: string): Setup {
     namespace,
     labels,
     family: "IPv4",
-    onPeers: (list) => void told.push(list.map(({ node, address }) => `${node} ${address}`)),
+    onPeers: (list) => {
+      told.push(list.map(({ node, address }) => `${node} ${address}`));
+    },
   });
   return { client, clock, peers, told };
 }

@@ -1,12 +1,12 @@
+/**
+ * Finds the other speakers, which should be members, from the API server's list of pods. While the
+ * API server can't be reached, the last list stays.
+ */
 import { compareText } from "../../lib/compare-text.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { type Pod, pods } from "../../lib/kube/objects.ts";
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../lib/net/ip-address.ts";
-/**
- * Finds the other speakers, which should be members, from the API server's list of pods. While the
- * API server can't be reached, the last list stays.
- */
 import { isNotReady } from "../../lib/placement/object-info.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";

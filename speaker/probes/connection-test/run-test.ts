@@ -1,5 +1,5 @@
-import { type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 /** Tests an address with real packets, from the interface that a client on this node would use. */
+import { type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { type Clock, sleep } from "../../../lib/runtime/clock.ts";
 import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";

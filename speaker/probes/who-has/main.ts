@@ -1,9 +1,9 @@
-import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 /**
  * Asks the local network of this node which hosts have these addresses: `node who-has.mjs
  * ADDRESS...`. Prints a list of `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the
  * pod of a speaker.
  */
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";
 import { commandLineArguments, exit, printError, printOut } from "../../../lib/runtime/process.ts";
 import { watchInterfaces } from "../../linux/network/interfaces.ts";

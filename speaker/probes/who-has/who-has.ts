@@ -1,13 +1,13 @@
+/**
+ * Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a
+ * second.
+ */
 import {
   formatIpAddress,
   type IpAddress,
   type IpFamily,
   parseIpAddress,
 } from "../../../lib/net/ip-address.ts";
-/**
- * Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a
- * second.
- */
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import {
   decodeNeighborReply,
