@@ -21,7 +21,7 @@ import type { AddressRow } from "./election/claims/claims-protocol.ts";
 import { FakeRouter } from "./io/bgp/router-fake.ts";
 import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
 import type { DefaultGateway } from "./linux/network/routes.ts";
-import { FakeSegment } from "./linux/sockets/packet-socket-fake.ts";
+import { FakePacketNetwork } from "./linux/sockets/packet-socket-fake.ts";
 import { ForwardingWait } from "./probes/forwarding-wait.ts";
 import { Speaker } from "./speaker.ts";
 
@@ -219,7 +219,7 @@ export class Cluster {
           apiServer: { address: "10.96.0.1", port: 443 },
         }),
         // The threads report no networks, so there are no tests.
-        openTestSockets: () => [new FakeSegment().open(), new FakeSegment().open()],
+        openTestSockets: () => [new FakePacketNetwork().open(), new FakePacketNetwork().open()],
         listeners: [],
         startPacketThread: (onMessage) => {
           const thread = new FakePacketThread(node, onMessage);

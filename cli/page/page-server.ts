@@ -6,7 +6,7 @@
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { createServer, type IncomingMessage } from "node:http";
 import {
-  type Answer,
+  type HttpResponse,
   type HttpServer,
   listen,
   listenerOf,
@@ -53,14 +53,14 @@ export async function startPageServer(
   port: number,
 ): Promise<PageServer> {
   const key = randomBytes(24).toString("base64url");
-  const file = (type: string, body: string) => (): Answer => ({
+  const file = (type: string, body: string) => (): HttpResponse => ({
     code: 200,
     type: `${type}; charset=utf-8`,
     body,
     headers: HEADERS,
   });
   let latest = { etag: "", body: "" };
-  const data = ({ headers }: IncomingMessage): Answer => {
+  const data = ({ headers }: IncomingMessage): HttpResponse => {
     if (!isEqual(headers.authorization ?? "", `Bearer ${key}`)) {
       return text(401, "Open the address that 'kubectl herald ui' prints.\n");
     }

@@ -59,7 +59,7 @@ export class FakeKubeClient implements KubeClient {
   readonly #objects = new Map<string, Map<string, KubeObject>>();
   readonly #watches = new FakeWatches();
   readonly #failures: { readonly failure: Failure; left: number }[] = [];
-  readonly #answers = new Map<string, (object: KubeObject) => KubeObject>();
+  readonly #reviewers = new Map<string, (object: KubeObject) => KubeObject>();
   #version = 1;
   #serial = 0;
   #down = false;
@@ -111,10 +111,10 @@ export class FakeKubeClient implements KubeClient {
     this.#failures.push({ failure, left: failure.times ?? 1 });
   }
 
-  /** Calls `answer` when an object of this type is created, and stores nothing. For reviews. */
-  answer<T extends KubeObject>(type: ResourceType<T>, answer: (question: T) => T): void {
+  /** Calls `onReview` when an object of this type is created, and stores nothing. For reviews. */
+  onReview<T extends KubeObject>(type: ResourceType<T>, onReview: (review: T) => T): void {
     // Only objects of this type are created under its key.
-    this.#answers.set(typeKey(type), (object) => answer(object as T));
+    this.#reviewers.set(typeKey(type), (object) => onReview(object as T));
   }
 
   /** While true, every call rejects with code 0, and open watches end with that error. */
@@ -197,9 +197,9 @@ export class FakeKubeClient implements KubeClient {
       name: nameOf(object),
       body: asJson(object),
     });
-    const answer = this.#answers.get(typeKey(type));
+    const onReview = this.#reviewers.get(typeKey(type));
     // An answer to a question of this type is an object of it.
-    if (answer !== undefined) return structuredClone(answer(asJson(object))) as T;
+    if (onReview !== undefined) return structuredClone(onReview(asJson(object))) as T;
     return structuredClone(this.#create(type, asJson(object)));
   }
 
@@ -337,8 +337,8 @@ export class FakeKubeClient implements KubeClient {
     options: { existing: T; next: T; status: boolean },
   ): T {
     const { existing, next, status } = options;
-    const asked = next.metadata.resourceVersion;
-    if (asked !== undefined && asked !== existing.metadata.resourceVersion) {
+    const expectedVersion = next.metadata.resourceVersion;
+    if (expectedVersion !== undefined && expectedVersion !== existing.metadata.resourceVersion) {
       throw conflict(
         type,
         "the object has been modified; please apply your changes to the latest version and try again",

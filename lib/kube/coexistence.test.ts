@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { FakeKubeClient } from "./client-fake.ts";
-import { findMetalLb, whenAlone } from "./coexistence.ts";
+import { findMetalLb, waitForMetalLbToStop } from "./coexistence.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 import { pods } from "./objects.ts";
 
@@ -57,7 +57,7 @@ test("waits until MetalLB's controller has stopped, says so on its own pod, and 
   let isAlone = false;
   pod("controller-x");
   pod("herald-1", { labels: {} });
-  const waiting = whenAlone({
+  const waiting = waitForMetalLbToStop({
     client,
     clock,
     log: { debug() {}, info() {}, warn() {}, error() {} },

@@ -15,7 +15,7 @@ const CONTROLLER_LABELS = [
   "app=metallb,component=controller",
 ] as const;
 /** Time between two checks (milliseconds). */
-const LOOK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
 /**
  * The pod of MetalLB's controller, if there is one.
@@ -29,10 +29,10 @@ export async function findMetalLb(
   const lists = await Promise.all(
     CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { namespace, labelSelector })),
   );
-  return lists.flatMap(({ items }) => items).find((pod) => !isOver(pod) && !isHerald(pod));
+  return lists.flatMap(({ items }) => items).find((pod) => !isTerminated(pod) && !isHerald(pod));
 }
 
-function isOver({ metadata, status }: Pod): boolean {
+function isTerminated({ metadata, status }: Pod): boolean {
   return (
     metadata.deletionTimestamp !== undefined ||
     status?.phase === "Succeeded" ||
@@ -47,7 +47,7 @@ function isHerald({ spec }: Pod): boolean {
   );
 }
 
-export interface AloneOptions {
+export interface CoexistenceOptions {
   readonly client: Pick<KubeClient, "get" | "list">;
   readonly clock: Clock;
   readonly log: Logger;
@@ -58,9 +58,9 @@ export interface AloneOptions {
 }
 
 /** Returns when MetalLB's controller doesn't run. */
-export async function whenAlone(options: AloneOptions): Promise<void> {
+export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, namespace } = options;
-  for (let isReported = false; ; await sleep(clock, LOOK_MS)) {
+  for (let isReported = false; ; await sleep(clock, POLL_INTERVAL_MS)) {
     try {
       const found = await findMetalLb(client, namespace);
       if (found === undefined) return;
@@ -79,7 +79,7 @@ export async function whenAlone(options: AloneOptions): Promise<void> {
 }
 
 async function warnOnPod(
-  { client, recorder, namespace, podName: name }: AloneOptions,
+  { client, recorder, namespace, podName: name }: CoexistenceOptions,
   message: string,
 ): Promise<void> {
   if (name !== "") {

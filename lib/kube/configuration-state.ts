@@ -105,12 +105,13 @@ export class ConfigurationStateWriter {
 
   #isWritten(): boolean {
     const { namespace, name } = this.#options;
-    const shown = this.#informer.get(`${namespace}/${name}`)?.status as
+    const stored = this.#informer.get(`${namespace}/${name}`)?.status as
       | Partial<Summary>
       | undefined;
     return (
       this.#summary === undefined ||
-      (shown?.result === this.#summary.result && shown.errorSummary === this.#summary.errorSummary)
+      (stored?.result === this.#summary.result &&
+        stored.errorSummary === this.#summary.errorSummary)
     );
   }
 

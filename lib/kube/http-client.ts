@@ -13,7 +13,7 @@ import {
 } from "./client.ts";
 import {
   HttpConnection,
-  maxAnswerLength,
+  maxResponseLength,
   statusError,
   toKubeError,
   type HttpRequest,
@@ -81,7 +81,7 @@ interface WriteRequest {
   readonly body: string;
 }
 
-interface ListAnswer {
+interface ListResponse {
   readonly metadata?: { readonly resourceVersion?: string; readonly continue?: string };
   readonly items?: readonly KubeObject[];
 }
@@ -106,7 +106,7 @@ class HttpKubeClient implements KubeClient {
   }
 
   get<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<T> {
-    return this.#ask<T>({ method: "GET", path: objectPath(type, name) });
+    return this.#json<T>({ method: "GET", path: objectPath(type, name) });
   }
 
   async list<T extends KubeObject>(
@@ -130,14 +130,14 @@ class HttpKubeClient implements KubeClient {
         limit = 1;
         continue;
       }
-      const answer = this.#parse<ListAnswer>(text);
+      const page = this.#parse<ListResponse>(text);
       // A list of `type` holds objects of its shape; `transform` keeps it.
-      for (const object of answer.items ?? []) items.push(transform(object) as T);
-      next = answer.metadata?.continue || undefined;
+      for (const object of page.items ?? []) items.push(transform(object) as T);
+      next = page.metadata?.continue || undefined;
       if (next === undefined) {
-        return { items, resourceVersion: answer.metadata?.resourceVersion ?? "" };
+        return { items, resourceVersion: page.metadata?.resourceVersion ?? "" };
       }
-      if (text.length < maxAnswerLength / 4) limit = Math.min(2 * limit, pageSize);
+      if (text.length < maxResponseLength / 4) limit = Math.min(2 * limit, pageSize);
     }
   }
 
@@ -178,8 +178,8 @@ class HttpKubeClient implements KubeClient {
         const lines = chunk.split("\n");
         lines[0] = rest + lines[0];
         rest = lines.pop() ?? "";
-        if (rest.length > maxAnswerLength) {
-          throw new RangeError(`an event is longer than ${maxAnswerLength} characters`);
+        if (rest.length > maxResponseLength) {
+          throw new RangeError(`an event is longer than ${maxResponseLength} characters`);
         }
         for (const line of lines) if (line !== "") yield watchEvent<T>(line, transform);
       }
@@ -265,7 +265,7 @@ class HttpKubeClient implements KubeClient {
     contentType = "application/json",
     body,
   }: WriteRequest): Promise<R> {
-    return this.#ask<R>({
+    return this.#json<R>({
       method,
       path: path + queryOf(query),
       headers: { "content-type": contentType },
@@ -273,7 +273,7 @@ class HttpKubeClient implements KubeClient {
     });
   }
 
-  async #ask<R>(request: Omit<HttpRequest, "timeoutMs">): Promise<R> {
+  async #json<R>(request: Omit<HttpRequest, "timeoutMs">): Promise<R> {
     return this.#parse<R>(await this.#text(request));
   }
 

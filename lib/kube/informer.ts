@@ -160,7 +160,7 @@ export class Informer<T extends KubeObject> {
           onOpen,
         })) {
           if (signal.aborted) break;
-          version = this.#take(event) ?? version;
+          version = this.#apply(event) ?? version;
           // A watch that brings an event works, even if it is short.
           openedMs = -Infinity;
         }
@@ -225,7 +225,7 @@ export class Informer<T extends KubeObject> {
   }
 
   /** Gives the version from which to resume. */
-  #take(event: WatchEvent<T>): string | undefined {
+  #apply(event: WatchEvent<T>): string | undefined {
     if (event.type === "BOOKMARK") {
       return event.resourceVersion === "" ? undefined : event.resourceVersion;
     }
@@ -247,10 +247,10 @@ export class Informer<T extends KubeObject> {
   }
 
   #report(change: Change<T>): void {
-    for (const { onChange } of this.#listeners) this.#tell(change, onChange);
+    for (const { onChange } of this.#listeners) this.#notify(change, onChange);
   }
 
-  #tell(change: Change<T>, onChange: InformerListener<T>["onChange"]): void {
+  #notify(change: Change<T>, onChange: InformerListener<T>["onChange"]): void {
     try {
       onChange?.(change);
     } catch (error) {
@@ -269,9 +269,12 @@ export class Informer<T extends KubeObject> {
     // something is wrong.
     if (this.#failures > 0) this.#setFollowing(false);
     const { clock, random, log, type } = this.#options;
-    const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
-    const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
-    const waitMs = Math.max(full / 2 + (full / 2) * random.next(), Math.min(asked, maxBackoffMs));
+    const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
+    const retryAfterMs = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
+    const waitMs = Math.max(
+      backoffMs / 2 + (backoffMs / 2) * random.next(),
+      Math.min(retryAfterMs, maxBackoffMs),
+    );
     this.#failures += 1;
     const fields = {
       msg: `Not receiving changes of ${type.kind} objects; trying again`,

@@ -8,11 +8,11 @@ const DEFAULT_NAMESPACE = "metallb-system";
  * Namespace of Herald's own resources: the one asked for, else the service account's, else
  * metallb-system.
  *
- * @param asked value of --namespace; empty when it was not given.
+ * @param flag value of --namespace; empty when it was not given.
  */
 export function ownNamespace(
-  asked: string,
+  flag: string,
   readFile: (path: string) => string | undefined = readTextFileIfPresent,
 ): string {
-  return asked || readFile(NAMESPACE_FILE)?.trim() || DEFAULT_NAMESPACE;
+  return flag || readFile(NAMESPACE_FILE)?.trim() || DEFAULT_NAMESPACE;
 }

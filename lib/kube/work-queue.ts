@@ -36,7 +36,7 @@ export class WorkQueue {
   readonly #queued = new Set<string>();
   readonly #active = new Map<string, Promise<void>>();
   /** Keys that were added while a worker had them. */
-  readonly #again = new Set<string>();
+  readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, { readonly at: number; readonly timer: Timer }>();
   readonly #failures = new Map<string, number>();
   #worker: ((key: string) => Promise<WorkResult>) | undefined;
@@ -53,7 +53,7 @@ export class WorkQueue {
     if (this.#isStopped) return;
     this.#delayed.get(key)?.timer.cancel();
     this.#delayed.delete(key);
-    if (this.#active.has(key)) this.#again.add(key);
+    if (this.#active.has(key)) this.#dirty.add(key);
     else this.#queued.add(key);
     this.#pump();
   }
@@ -86,7 +86,7 @@ export class WorkQueue {
 
   /** Number of keys that wait for a worker now. */
   get depth(): number {
-    return this.#queued.size + this.#again.size;
+    return this.#queued.size + this.#dirty.size;
   }
 
   #pump(): void {
@@ -117,7 +117,7 @@ export class WorkQueue {
     const waitMs =
       result === "retry" ? this.#backoff(key, error) : result === "done" ? undefined : result.ms;
     // A key that was added again has changed, which may have removed the cause of a failure.
-    if (this.#again.delete(key)) this.add(key);
+    if (this.#dirty.delete(key)) this.add(key);
     else if (waitMs !== undefined) this.addAfter(key, waitMs);
     this.#pump();
   }
@@ -130,9 +130,9 @@ export class WorkQueue {
     const { name, log, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
-    const full = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
-    const asked = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
-    const waitMs = Math.max(full / 2 + (full / 2) * random.next(), asked);
+    const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
+    const retryAfterMs = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
+    const waitMs = Math.max(backoffMs / 2 + (backoffMs / 2) * random.next(), retryAfterMs);
     log.debug("workRetried", {
       msg: "An update failed; trying again",
       queue: name,

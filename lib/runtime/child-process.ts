@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 /** Maximum length of a child's output, and of its error messages. */
 const MAX_OUTPUT = 1024 * 1024;
-const MAX_COMPLAINT = 500;
+const MAX_STDERR = 500;
 
 /**
  * Runs the program at `entry` with `input` on its standard input, and resolves with what it wrote
@@ -28,19 +28,19 @@ export function runNodeProgram(options: {
       killSignal: "SIGKILL",
     });
     let output = "";
-    let complaint = "";
+    let stderr = "";
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
       output += text.slice(0, MAX_OUTPUT - output.length);
     });
     child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      complaint += text.slice(0, MAX_COMPLAINT - complaint.length);
+      stderr += text.slice(0, MAX_STDERR - stderr.length);
     });
     // A child that ends before it has read everything reports this with its exit code.
     child.stdin.on("error", () => {});
     child.on("error", reject);
     child.on("close", (code, signal) => {
       if (code === 0) resolve(output);
-      else reject(new Error(`${path} ended with ${signal ?? code}: ${complaint.trim()}`));
+      else reject(new Error(`${path} ended with ${signal ?? code}: ${stderr.trim()}`));
     });
     child.stdin.end(options.input);
   });
@@ -73,14 +73,14 @@ export function runProgram({
       killSignal: "SIGKILL",
       maxBuffer: maxOutput,
     } as const;
-    execFile(command, args, options, (error, output, complaint) => {
+    execFile(command, args, options, (error, output, stderr) => {
       if (error === null || error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") {
         return resolve(output);
       }
       const why =
         error.killed === true
           ? `no result within ${timeoutMs / 1000} s`
-          : complaint.trim().slice(0, MAX_COMPLAINT);
+          : stderr.trim().slice(0, MAX_STDERR);
       reject(new Error(why === "" ? error.message : why));
     });
   });

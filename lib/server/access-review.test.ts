@@ -18,7 +18,7 @@ beforeEach(() => {
   clock = new FakeClock();
   access = new AccessReview({ client, clock, path: "/metrics" });
   allowed = new Set([scraper]);
-  client.answer(tokenReviews, (review) => {
+  client.onReview(tokenReviews, (review) => {
     const username = { good: scraper, other: "system:serviceaccount:default:other" }[
       review.spec.token
     ];
@@ -33,7 +33,7 @@ beforeEach(() => {
             },
     };
   });
-  client.answer(subjectAccessReviews, (review) => ({
+  client.onReview(subjectAccessReviews, (review) => ({
     ...review,
     status: { allowed: allowed.has(review.spec.user ?? "") },
   }));
@@ -41,7 +41,8 @@ beforeEach(() => {
 
 const kindOf = async (token: string): Promise<string> =>
   (await access.check(`Bearer ${token}`)).kind;
-const asked = (): number => client.calls.filter(({ plural }) => plural === "tokenreviews").length;
+const tokenReviewCount = (): number =>
+  client.calls.filter(({ plural }) => plural === "tokenreviews").length;
 
 test("without a token, or with another scheme, the API server is not asked", async () => {
   for (const header of [undefined, "", "Bearer", "Bearer a b", "Basic Z29vZA=="]) {
@@ -84,7 +85,7 @@ test("a token that is allowed is asked about once a minute, others each time", a
   await kindOf("other");
   await clock.advance(59_999);
   assert.equal(await kindOf("good"), "allowed");
-  assert.equal(asked(), 2);
+  assert.equal(tokenReviewCount(), 2);
   allowed = new Set(["system:serviceaccount:default:other"]);
   assert.equal(await kindOf("other"), "allowed");
   await clock.advance(1);
@@ -106,7 +107,7 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
   assert.equal(answer.kind, "unavailable");
   assert.match(
     answer.message,
-    /^The API server can't be asked whether this token may read \/metrics: /,
+    /^The API server can't be tokenReviewCount whether this token may read \/metrics: /,
   );
   await clock.advance(1);
   assert.equal(await kindOf("good"), "unavailable");

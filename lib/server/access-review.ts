@@ -18,21 +18,21 @@ export type Access =
   | { readonly kind: "unavailable"; readonly message: string };
 
 /** A token that was allowed is asked about again after this time (milliseconds). */
-const ALLOWED_MS = 60_000;
+const CACHE_TTL_MS = 60_000;
 /**
  * While the API server doesn't answer, a token stays allowed for this time: metrics matter most
  * during an outage.
  */
-const HELD_MS = 600_000;
+const OUTAGE_GRACE_MS = 600_000;
 /** Tokens that are remembered as allowed; the oldest is forgotten. */
-const MAX_ALLOWED = 256;
+const MAX_CACHED_TOKENS = 256;
 /**
  * New tokens that are asked about at once. A speaker has 6 requests in flight, and most must stay
  * free for its work.
  */
-const MAX_ASKING = 2;
+const MAX_REVIEWS_IN_FLIGHT = 2;
 /** Longest wait for the answer (milliseconds): a scrape usually waits 10 s. */
-const ANSWER_MS = 5_000;
+const REVIEW_TIMEOUT_MS = 5_000;
 
 export interface AccessReviewOptions {
   readonly client: Pick<KubeClient, "create">;
@@ -45,7 +45,7 @@ export class AccessReview {
   readonly #options: AccessReviewOptions;
   /** When each token was last allowed, by its hash. */
   readonly #allowed = new Map<string, number>();
-  #asking = 0;
+  #reviewsInFlight = 0;
 
   constructor(options: AccessReviewOptions) {
     this.#options = options;
@@ -67,35 +67,39 @@ export class AccessReview {
     }
     const key = createHash("sha256").update(token).digest("base64");
     const age = clock.now() - (this.#allowed.get(key) ?? -Infinity);
-    if (age < ALLOWED_MS) return { kind: "allowed" };
+    if (age < CACHE_TTL_MS) return { kind: "allowed" };
     // A flood of made-up tokens must not keep out a token that was allowed before.
-    const isHeld = age < HELD_MS;
-    if (this.#asking >= MAX_ASKING && !isHeld) {
+    const isInGrace = age < OUTAGE_GRACE_MS;
+    if (this.#reviewsInFlight >= MAX_REVIEWS_IN_FLIGHT && !isInGrace) {
       return { kind: "unavailable", message: "Too many new tokens at once; try again." };
     }
-    const access = await this.#ask(token);
-    if (access.kind === "unavailable") return isHeld ? { kind: "allowed" } : access;
+    const access = await this.#reviewWithTimeout(token);
+    if (access.kind === "unavailable") return isInGrace ? { kind: "allowed" } : access;
     this.#allowed.delete(key);
     if (access.kind === "allowed") this.#allowed.set(key, clock.now());
     const [oldest] = this.#allowed.keys();
-    if (this.#allowed.size > MAX_ALLOWED && oldest !== undefined) this.#allowed.delete(oldest);
+    if (this.#allowed.size > MAX_CACHED_TOKENS && oldest !== undefined)
+      this.#allowed.delete(oldest);
     return access;
   }
 
-  async #ask(token: string): Promise<Access> {
+  async #reviewWithTimeout(token: string): Promise<Access> {
     const { clock, path } = this.#options;
-    this.#asking += 1;
-    const answer = this.#review(token)
-      .catch((error: unknown): Access => ({ kind: "unavailable", message: this.#whyNot(error) }))
-      .finally(() => (this.#asking -= 1));
+    this.#reviewsInFlight += 1;
+    const review = this.#review(token)
+      .catch((error: unknown): Access => ({
+        kind: "unavailable",
+        message: this.#describeFailure(error),
+      }))
+      .finally(() => (this.#reviewsInFlight -= 1));
     const waiting = new AbortController();
-    const late: Access = {
+    const timedOut: Access = {
       kind: "unavailable",
-      message: `The API server did not say within ${ANSWER_MS / 1000} s whether this token may read ${path}.`,
+      message: `The API server did not say within ${REVIEW_TIMEOUT_MS / 1000} s whether this token may read ${path}.`,
     };
     const access = await Promise.race([
-      answer,
-      sleep(clock, ANSWER_MS, waiting.signal).then(() => late),
+      review,
+      sleep(clock, REVIEW_TIMEOUT_MS, waiting.signal).then(() => timedOut),
     ]);
     waiting.abort();
     return access;
@@ -125,10 +129,10 @@ export class AccessReview {
     };
   }
 
-  #whyNot(error: unknown): string {
+  #describeFailure(error: unknown): string {
     const reason = error instanceof Error ? error.message : String(error);
     if (error instanceof KubeError && error.code === 403) {
-      return `Herald itself may not ask whose token this is (create tokenreviews and subjectaccessreviews): ${reason}`;
+      return `Herald itself may not reviewWithTimeout whose token this is (create tokenreviews and subjectaccessreviews): ${reason}`;
     }
     return `The API server can't be asked whether this token may read ${this.#options.path}: ${reason}`;
   }

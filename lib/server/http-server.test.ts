@@ -17,16 +17,16 @@ test("probes answer what the checks say", async () => {
     readiness: { config: () => problem },
   });
   open.push(server);
-  const ask = async (path: string, method = "GET"): Promise<[number, string]> => {
+  const request = async (path: string, method = "GET"): Promise<[number, string]> => {
     const response = await fetch(`http://${host}:${server.port}${path}`, { method });
     return [response.status, await response.text()];
   };
-  expect(await ask("/healthz")).toEqual([200, "ok\n"]);
-  expect(await ask("/readyz")).toEqual([503, "config: no configuration yet\n"]);
+  expect(await request("/healthz")).toEqual([200, "ok\n"]);
+  expect(await request("/readyz")).toEqual([503, "config: no configuration yet\n"]);
   problem = undefined;
-  expect(await ask("/readyz?verbose")).toEqual([200, "ok\n"]);
-  expect(await ask("/metrics")).toEqual([404, "not found\n"]);
-  expect(await ask("/healthz", "POST")).toEqual([405, "only GET\n"]);
+  expect(await request("/readyz?verbose")).toEqual([200, "ok\n"]);
+  expect(await request("/metrics")).toEqual([404, "not found\n"]);
+  expect(await request("/healthz", "POST")).toEqual([405, "only GET\n"]);
 });
 
 test("a taken port is a clear sentence", async () => {

@@ -48,7 +48,7 @@ export async function startHealthServer(options: {
   });
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly code: number;
   readonly type: string;
   readonly body: string;
@@ -56,11 +56,11 @@ export interface Answer {
 }
 
 /** An answer in plain text. */
-export function text(code: number, body: string): Answer {
+export function text(code: number, body: string): HttpResponse {
   return { code, type: "text/plain; charset=utf-8", body };
 }
 
-function checked(checks: Readonly<Record<string, HealthCheck>>): Answer {
+function checked(checks: Readonly<Record<string, HealthCheck>>): HttpResponse {
   const problems = Object.entries(checks).flatMap(([name, check]) => {
     const problem = check();
     return problem === undefined ? [] : [`${name}: ${problem}\n`];
@@ -70,10 +70,10 @@ function checked(checks: Readonly<Record<string, HealthCheck>>): Answer {
 
 /** Answers GET and HEAD on these paths, and 404 or 405 to everything else. */
 export function listenerOf(
-  routes: ReadonlyMap<string, (request: IncomingMessage) => Answer | Promise<Answer>>,
+  routes: ReadonlyMap<string, (request: IncomingMessage) => HttpResponse | Promise<HttpResponse>>,
 ): RequestListener {
   return async (request, response) => {
-    const { code, type, body, headers } = await answerOf(
+    const { code, type, body, headers } = await respondTo(
       request,
       routes.get((request.url ?? "").split("?", 1)[0] ?? ""),
     );
@@ -89,10 +89,10 @@ export function listenerOf(
   };
 }
 
-async function answerOf(
+async function respondTo(
   request: IncomingMessage,
-  route: ((request: IncomingMessage) => Answer | Promise<Answer>) | undefined,
-): Promise<Answer> {
+  route: ((request: IncomingMessage) => HttpResponse | Promise<HttpResponse>) | undefined,
+): Promise<HttpResponse> {
   if (route === undefined) return text(404, "not found\n");
   if (request.method !== "GET" && request.method !== "HEAD") return text(405, "only GET\n");
   try {

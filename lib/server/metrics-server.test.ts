@@ -29,14 +29,14 @@ let clock = new FakeClock();
 beforeEach(() => {
   client = new FakeKubeClient();
   clock = new FakeClock(Date.now());
-  client.answer(tokenReviews, (review) => ({
+  client.onReview(tokenReviews, (review) => ({
     ...review,
     status:
       review.spec.token === "bad"
         ? { authenticated: false }
         : { authenticated: true, user: { username: review.spec.token } },
   }));
-  client.answer(subjectAccessReviews, (review) => ({
+  client.onReview(subjectAccessReviews, (review) => ({
     ...review,
     status: { allowed: review.spec.user === "prometheus" },
   }));

@@ -10,7 +10,7 @@ import type { Clock } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import { AccessReview, type Access } from "./access-review.ts";
 import {
-  type Answer,
+  type HttpResponse,
   type HttpServer,
   listen,
   listenerOf,
@@ -54,7 +54,7 @@ export async function startMetricsServer(
 ): Promise<HttpServer | undefined> {
   const { host, port, registry, guard, limits = SERVER_LIMITS } = options;
   if (port === 0) return undefined;
-  const metrics = async (): Promise<Answer> => ({
+  const metrics = async (): Promise<HttpResponse> => ({
     code: 200,
     type: registry.contentType,
     body: await registry.metrics(),
@@ -70,8 +70,8 @@ export async function startMetricsServer(
 
   const { client, clock, log, tls, certificateFolder: folder } = guard;
   const access = new AccessReview({ client, clock, path: PATH });
-  const guarded = async (request: IncomingMessage): Promise<Answer> =>
-    refusal(await access.check(request.headers.authorization)) ?? metrics();
+  const guarded = async (request: IncomingMessage): Promise<HttpResponse> =>
+    denial(await access.check(request.headers.authorization)) ?? metrics();
   const settings = {
     minVersion: tls.minVersion,
     ciphers: tls.ciphers,
@@ -104,7 +104,7 @@ export async function startMetricsServer(
 }
 
 /** What to answer a client that may not read the metrics; undefined when it may. */
-function refusal(access: Access): Answer | undefined {
+function denial(access: Access): HttpResponse | undefined {
   switch (access.kind) {
     case "allowed":
       return undefined;

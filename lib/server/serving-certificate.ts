@@ -6,9 +6,9 @@ import type { Logger } from "../runtime/log.ts";
 import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
 
 /** Time between two looks at the files, and between two attempts after a failure (milliseconds). */
-const LOOK_MS = 10_000;
+const POLL_INTERVAL_MS = 10_000;
 /** A certificate made here outlives the process that shows it. */
-const OWN_DAYS = 3650;
+const SELF_SIGNED_DAYS = 3650;
 
 export interface ServingCertificateOptions {
   readonly clock: Clock;
@@ -37,16 +37,16 @@ export async function followCertificate({
   onCertificate,
   signal,
 }: ServingCertificateOptions): Promise<void> {
-  let shown: string | undefined;
+  let served: string | undefined;
   let problem: string | undefined;
   while (!signal.aborted) {
     try {
       const certificate =
         folder === ""
-          ? await issueCertificate({ names, wallMs: clock.wallMs(), days: OWN_DAYS, key })
+          ? await issueCertificate({ names, wallMs: clock.wallMs(), days: SELF_SIGNED_DAYS, key })
           : readCertificate(folder);
-      if (certificate.certificatePem !== shown && !signal.aborted) onCertificate(certificate);
-      shown = certificate.certificatePem;
+      if (certificate.certificatePem !== served && !signal.aborted) onCertificate(certificate);
+      served = certificate.certificatePem;
       problem = undefined;
       if (folder === "") return;
     } catch (error) {
@@ -54,14 +54,14 @@ export async function followCertificate({
       // Once is enough for the log. The last good certificate stays.
       if (reason !== problem) {
         log.error("servingCertificateUnusable", {
-          msg: `The certificate can't be used: ${reason}. ${shown === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`,
+          msg: `The certificate can't be used: ${reason}. ${served === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`,
           folder,
           reason,
         });
       }
       problem = reason;
     }
-    await sleep(clock, LOOK_MS, signal);
+    await sleep(clock, POLL_INTERVAL_MS, signal);
   }
 }
 

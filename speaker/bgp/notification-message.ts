@@ -35,7 +35,7 @@ export const Reason = {
 const WITH_TEXT: readonly number[] = [2, 4];
 
 /** Words for "code/subcode", as a user understands them. */
-const WORDS: Readonly<Record<string, string>> = {
+const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "1/1": "connection not synchronized",
   "1/2": "bad message length",
   "1/3": "bad message type",
@@ -76,8 +76,8 @@ export class BgpError extends Error {
 
 /** The reason in words, with the numbers that routers log. */
 export function describeNotification({ code, subcode, text }: Notification): string {
-  const words = WORDS[`${code}/${subcode}`] ?? WORDS[code] ?? "unknown reason";
-  return `${words} (${code}/${subcode})${text === undefined ? "" : `, with the message ${JSON.stringify(text)}`}`;
+  const description = DESCRIPTIONS[`${code}/${subcode}`] ?? DESCRIPTIONS[code] ?? "unknown reason";
+  return `${description} (${code}/${subcode})${text === undefined ? "" : `, with the message ${JSON.stringify(text)}`}`;
 }
 
 /**

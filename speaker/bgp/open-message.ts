@@ -120,7 +120,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
     throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
   }
   const parameters = reader.within(reader.u8());
-  const found: Found = {
+  const found: Capabilities = {
     families: undefined,
     fourOctetAsn: undefined,
     extendedNextHop: false,
@@ -148,7 +148,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   };
 }
 
-interface Found {
+interface Capabilities {
   families: IpFamily[] | undefined;
   fourOctetAsn: number | undefined;
   extendedNextHop: boolean;
@@ -156,7 +156,7 @@ interface Found {
 }
 
 /** Unknown capabilities are ignored. RFC 5492 section 3. */
-function readCapability(code: number, value: ByteReader, found: Found): void {
+function readCapability(code: number, value: ByteReader, found: Capabilities): void {
   if (code === Capability.multiprotocol) {
     const afi = value.u16();
     value.skip(1);

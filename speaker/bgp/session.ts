@@ -109,7 +109,7 @@ export interface SessionStatus {
 }
 
 /** Longest time from the attempt to connect until the session is established. */
-const ANSWER_MS = 10_000;
+const ESTABLISH_TIMEOUT_MS = 10_000;
 /** How long a router keeps our routes while the speaker restarts. FRR has the same default. */
 const RESTART_SECONDS = 120;
 /** A session that ends earlier doesn't count as stable. */
@@ -129,7 +129,7 @@ const MIN_JITTER = 0.75;
 const NO_MESSAGES: Readonly<Record<MessageType, number>> = { 1: 0, 2: 0, 3: 0, 4: 0, 5: 0 };
 
 /** What a silent router means in each state. */
-const SILENCE: Readonly<Record<SessionState, string>> = {
+const TIMEOUT_PROBLEMS: Readonly<Record<SessionState, string>> = {
   Idle: "",
   Connect: "No answer. Check the address, the password, and the TTL security of the router.",
   OpenSent:
@@ -157,7 +157,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #unstable = 0;
   readonly #deadlines: {
     attempt?: Instant;
-    answer?: Instant;
+    establish?: Instant;
     hold?: Instant;
     keepalive?: Instant;
     refresh?: Instant;
@@ -227,7 +227,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         break;
       case "received":
         for (const message of this.#stream.push(input.bytes)) {
-          this.#take(message, now);
+          this.#receive(message, now);
           if (this.#state === "Idle") return;
         }
         break;
@@ -272,14 +272,14 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   #timeout(now: Instant): void {
-    const { attempt, answer, hold, keepalive, refresh } = this.#deadlines;
+    const { attempt, establish, hold, keepalive, refresh } = this.#deadlines;
     if (isDue(attempt, now)) {
       delete this.#deadlines.attempt;
-      this.#deadlines.answer = now + ANSWER_MS;
+      this.#deadlines.establish = now + ESTABLISH_TIMEOUT_MS;
       this.#outputs.push({ kind: "connect" });
       this.#enter("Connect");
-    } else if (isDue(answer, now)) {
-      this.#end(SILENCE[this.#state], now, Reason.holdTimerExpired);
+    } else if (isDue(establish, now)) {
+      this.#end(TIMEOUT_PROBLEMS[this.#state], now, Reason.holdTimerExpired);
     } else if (isDue(hold, now)) {
       this.#end(
         `The router sent nothing for ${this.#holdTimeSeconds} s.`,
@@ -295,7 +295,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     }
   }
 
-  #take({ type, body }: Message, now: Instant): void {
+  #receive({ type, body }: Message, now: Instant): void {
     this.#received[type] += 1;
     if (type === MessageType.notification) {
       this.#refusal = `The router ended the session: ${describeNotification(decodeNotification(body))}.`;
@@ -350,7 +350,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   #establish(now: Instant): void {
-    delete this.#deadlines.answer;
+    delete this.#deadlines.establish;
     this.#establishedAt = now;
     this.#refusal = undefined;
     this.#enter("Established");
@@ -430,7 +430,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       this.#settings.keepaliveTimeSeconds,
       this.#holdTimeSeconds / KEEPALIVES_PER_HOLD,
     );
-    if (seconds > 0) this.#deadlines.keepalive = now + this.#shorten(seconds * 1000);
+    if (seconds > 0) this.#deadlines.keepalive = now + this.#jitter(seconds * 1000);
   }
 
   /** Closes the connection, if there is one, and plans the next attempt. */
@@ -448,10 +448,10 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     this.#stream = new MessageStream();
     this.#peer = undefined;
     this.#rib = undefined;
-    for (const name of ["answer", "hold", "keepalive", "refresh"] as const) {
+    for (const name of ["establish", "hold", "keepalive", "refresh"] as const) {
       delete this.#deadlines[name];
     }
-    this.#deadlines.attempt = now + this.#shorten(retryMs);
+    this.#deadlines.attempt = now + this.#jitter(retryMs);
     this.#problem = problem;
     this.#enter("Idle");
   }
@@ -466,7 +466,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     this.#outputs.push({ kind: "send", bytes: encodeMessage(type, body) });
   }
 
-  #shorten(ms: number): number {
+  #jitter(ms: number): number {
     return ms * (MIN_JITTER + (1 - MIN_JITTER) * this.#random.next());
   }
 }

@@ -14,7 +14,7 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { createSharedMetrics } from "../../lib/server/metrics.ts";
-import { FakeSegment } from "../linux/sockets/packet-socket-fake.ts";
+import { FakePacketNetwork } from "../linux/sockets/packet-socket-fake.ts";
 import { ConnectionTester } from "./connection-tester.ts";
 
 const namespace = "metallb-system";
@@ -78,7 +78,7 @@ class Scene {
         defaultGateways: () => [],
         openTestSockets: () => {
           this.tests.push(node);
-          return [new FakeSegment().open(), new FakeSegment().open()];
+          return [new FakePacketNetwork().open(), new FakePacketNetwork().open()];
         },
       });
       tester.take({
@@ -185,7 +185,7 @@ it("tests a new Service soon, however many others fail", async () => {
     defaultGateways: () => [],
     openTestSockets: (_index, target) => {
       tested.push(formatIpAddress(target));
-      return [new FakeSegment().open(), new FakeSegment().open()];
+      return [new FakePacketNetwork().open(), new FakePacketNetwork().open()];
     },
   });
   tester.take({

@@ -172,7 +172,7 @@ export class TableReconciler {
       node,
       options,
       services: balancers.map((service) => ({
-        facts: serviceInfo(service),
+        info: serviceInfo(service),
         serving: this.#serving(keyOf(service)),
       })),
     };

@@ -92,7 +92,7 @@ export const READY_WITHIN_MS = 15_000;
  * Number of nodes that report that another one is dead. It is large enough for the case that many
  * die together.
  */
-const MOST_REPORTERS = 10;
+const MAX_REPORTERS = 10;
 const BFD_SILENT =
   "The router doesn't answer BFD packets, so a failure is only noticed when the hold time ends. Turn on BFD for this neighbor in the router.";
 
@@ -188,15 +188,15 @@ export class BgpAnnouncer {
    * Takes a fact of the packet thread. After a failure of a BFD session, the BGP sessions with this
    * router end at once.
    */
-  take(fact: FromPacketThread): void {
-    if (fact.kind === "member") {
-      if (fact.state === "alive") this.#others.add(fact.node);
-      else this.#others.delete(fact.node);
+  take(event: FromPacketThread): void {
+    if (event.kind === "member") {
+      if (event.state === "alive") this.#others.add(event.node);
+      else this.#others.delete(event.node);
     }
-    if (fact.kind === "nodeDead") this.#forget(fact.node);
-    if (fact.kind !== "bfd") return;
-    const peers = this.#bfd.take(fact.session);
-    if (fact.isFailure) for (const peer of peers) this.#sessions.bfdDown(peer);
+    if (event.kind === "nodeDead") this.#forget(event.node);
+    if (event.kind !== "bfd") return;
+    const peers = this.#bfd.take(event.session);
+    if (event.isFailure) for (const peer of peers) this.#sessions.bfdDown(peer);
     if (this.#view !== undefined) this.#report();
   }
 
@@ -209,7 +209,7 @@ export class BgpAnnouncer {
     const reporters = rank(
       dead,
       [node, ...this.#others].map((each) => ({ node: each, score: 0 })),
-    ).slice(0, MOST_REPORTERS);
+    ).slice(0, MAX_REPORTERS);
     if (!reporters.includes(node)) return;
     const { peers = [] } = ofNode(
       { peers: this.#peers.list() },

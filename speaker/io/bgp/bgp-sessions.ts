@@ -52,14 +52,14 @@ export class BgpSessions {
   replace(plans: ReadonlyMap<string, SessionPlan>): void {
     for (const [peer, session] of this.#sessions) {
       if (plans.has(peer) || session.isStopped) continue;
-      const [heir] =
+      const [newName] =
         [...plans].find(([name, plan]) => !this.#sessions.has(name) && session.canFollow(plan)) ??
         [];
-      if (heir === undefined) continue;
+      if (newName === undefined) continue;
       // The BGPPeer was renamed.
       this.#sessions.delete(peer);
-      this.#sessions.set(heir, session);
-      session.peer = heir;
+      this.#sessions.set(newName, session);
+      session.peer = newName;
     }
     for (const [peer, session] of this.#sessions) {
       if (!plans.has(peer) && !session.isStopped) session.stop({ keepsRoutes: false });

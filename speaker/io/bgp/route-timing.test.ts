@@ -25,7 +25,7 @@ it("doesn't count pods that end while others on this node are ready", async () =
     node: { name: "node1", labels: {}, networkUnavailable: false },
     options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
   };
-  const facts = {
+  const info = {
     key: "default/web",
     type: "LoadBalancer",
     loadBalancerClass: undefined,
@@ -36,7 +36,7 @@ it("doesn't count pods that end while others on this node are ready", async () =
     ingress: ["10.0.0.1"],
   };
   const service: ServedService = {
-    facts,
+    info,
     serving: { any: true, nodes: new Map([["node1", 3]]), ending: new Map([["node1", 1]]) },
   };
   expect(timing.choose([service], context).map(({ route }) => route.pods)).toEqual([3]);

@@ -22,7 +22,7 @@ const TAKEOVER_MS = 1_000;
 
 /** A Service, and where its pods are. */
 export interface ServedService {
-  readonly facts: ServiceInfo;
+  readonly info: ServiceInfo;
   readonly serving: Serving;
 }
 
@@ -53,7 +53,7 @@ export class RouteTiming {
     const { clock, forwarding } = this.#options;
     const now = clock.now();
     const announcements = this.#keepEnding(services, context.node.name, now).flatMap(
-      ({ facts, serving }) => announcementsOf(facts, serving, context),
+      ({ info, serving }) => announcementsOf(info, serving, context),
     );
     const taken = new Set<string>();
     for (const { ip, sample } of announcements) {
@@ -76,16 +76,16 @@ export class RouteTiming {
   ): readonly ServedService[] {
     const othersSince = new Map<string, Instant>();
     this.#endsAt = Infinity;
-    const result = services.map(({ facts, serving }) => {
+    const result = services.map(({ info, serving }) => {
       const { nodes, ending } = serving;
-      if (!facts.localTraffic || !(nodes.has(node) || ending.has(node))) return { facts, serving };
-      const since = this.#othersSince.get(facts.key) ?? now;
-      if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(facts.key, since);
+      if (!info.localTraffic || !(nodes.has(node) || ending.has(node))) return { info, serving };
+      const since = this.#othersSince.get(info.key) ?? now;
+      if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(info.key, since);
       if (nodes.has(node) || !ending.has(node) || now >= since + TAKEOVER_MS) {
-        return { facts, serving };
+        return { info, serving };
       }
       this.#endsAt = Math.min(this.#endsAt, since + TAKEOVER_MS);
-      return { facts, serving: { ...serving, nodes: new Map([...nodes, ...ending]) } };
+      return { info, serving: { ...serving, nodes: new Map([...nodes, ...ending]) } };
     });
     this.#othersSince = othersSince;
     return result;

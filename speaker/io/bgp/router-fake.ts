@@ -70,16 +70,16 @@ export class FakeRouter {
 
   #take({ type, body }: Message, connection: FakeRouter["connections"][number]): void {
     const { events, routes } = connection;
-    const answer = (bytes: Uint8Array): void => queueMicrotask(() => events.onReceived(bytes));
+    const reply = (bytes: Uint8Array): void => queueMicrotask(() => events.onReceived(bytes));
     if (type === MessageType.open) {
       connection.open = decodeOpen(body);
-      answer(
+      reply(
         encodeMessage(
           MessageType.open,
           encodeOpen({ ...connection.open, asn: this.asn, identifier: 1 }),
         ),
       );
-      answer(encodeMessage(MessageType.keepalive));
+      reply(encodeMessage(MessageType.keepalive));
     } else if (type === MessageType.update) {
       const reader = new ByteReader(body, { clause: "RFC 4271 section 4.3" });
       for (const prefix of prefixes(reader.within(reader.u16()))) routes.delete(prefix);

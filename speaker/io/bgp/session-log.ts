@@ -33,10 +33,10 @@ export class SessionLog {
       const { name, isUp, problem } = session;
       const last = this.#logged.get(name);
       missing.delete(name);
-      const isNews = isUp
+      const hasChanged = isUp
         ? last?.isUp !== true
         : last?.isUp === true || (problem !== undefined && last?.problem === undefined);
-      if (!isNews) continue;
+      if (!hasChanged) continue;
       this.#write(session);
       this.#logged.set(name, session);
     }

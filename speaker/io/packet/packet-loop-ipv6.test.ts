@@ -10,7 +10,10 @@ import {
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import type { Link } from "../../linux/network/interfaces.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import {
+  type FakePacketSocket,
+  FakePacketNetwork,
+} from "../../linux/sockets/packet-socket-fake.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { ALL_NODES, multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
@@ -41,7 +44,7 @@ const row: AddressRow = {
 };
 
 let now: number;
-let network: FakeSegment;
+let network: FakePacketNetwork;
 let client: FakePacketSocket;
 let sockets: Map<string, FakePacketSocket>;
 let openError: SysError | undefined;
@@ -79,7 +82,7 @@ function start(link: Link): PacketLoop {
 
 beforeEach(() => {
   now = 0;
-  network = new FakeSegment();
+  network = new FakePacketNetwork();
   client = network.open("IPv6");
   sockets = new Map();
   openError = undefined;
@@ -88,7 +91,7 @@ beforeEach(() => {
   poller = new FakePoller({
     isReadable(fd) {
       if (fd === WAKE_FD) return messages.length > 0;
-      if (fd === interfaces.fd) return interfaces.hasNews;
+      if (fd === interfaces.fd) return interfaces.hasChanges;
       return [...sockets.values()].some((socket) => socket.fd === fd && socket.waiting > 0);
     },
     onWait: (timeoutMs) => {

@@ -13,7 +13,10 @@ import { MIN_GATEWAY_INTERVAL_MS } from "../../layer2/network-watch.ts";
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import type { Link } from "../../linux/network/interfaces.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import {
+  type FakePacketSocket,
+  FakePacketNetwork,
+} from "../../linux/sockets/packet-socket-fake.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
@@ -57,7 +60,7 @@ let now: number;
 /** How long the process is paused during the next wait. */
 let sleepMs: number;
 let story: string[];
-let network: FakeSegment;
+let network: FakePacketNetwork;
 let client: FakePacketSocket;
 let sockets: FakePacketSocket[];
 let poller: FakePoller;
@@ -76,7 +79,7 @@ beforeEach(() => {
   messages = [];
   posted = [];
   sockets = [];
-  network = new FakeSegment();
+  network = new FakePacketNetwork();
   client = network.open();
   elector = new ScriptedElector((kind) => story.push(kind));
   electionIo = new FakeElectionIo({
@@ -91,7 +94,7 @@ beforeEach(() => {
     isReadable(fd) {
       if (fd === WAKE_FD) return messages.length > 0;
       if (fd === PEERS_FD) return electionIo.waiting.length > 0;
-      if (fd === interfaces.fd) return interfaces.hasNews;
+      if (fd === interfaces.fd) return interfaces.hasChanges;
       return sockets.some((socket) => socket.fd === fd && socket.waiting > 0);
     },
     onWait: (timeoutMs) => {

@@ -11,7 +11,10 @@ import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../layer2/ndp-packet.ts";
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import {
+  type FakePacketSocket,
+  FakePacketNetwork,
+} from "../../linux/sockets/packet-socket-fake.ts";
 import { multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
@@ -48,7 +51,7 @@ class Scene {
   readonly led = new Set<string>();
   /** Led, and being handed over. */
   readonly leaving = new Set<string>();
-  readonly #network = new FakeSegment();
+  readonly #network = new FakePacketNetwork();
   readonly #client = this.#network.open();
   readonly #ipv6Client = this.#network.open("IPv6");
   readonly #sockets: FakePacketSocket[] = [];

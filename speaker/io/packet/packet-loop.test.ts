@@ -12,7 +12,10 @@ import {
 import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
 import type { Link } from "../../linux/network/interfaces.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { type FakePacketSocket, FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import {
+  type FakePacketSocket,
+  FakePacketNetwork,
+} from "../../linux/sockets/packet-socket-fake.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import { MAX_FRAMES_PER_SOCKET } from "./interface-sockets.ts";
@@ -47,7 +50,7 @@ function row(address: string, change: Partial<AddressRow> = {}): AddressRow {
 let now: number;
 /** Milliseconds that pass each time the clock is read. 0 means a fast machine. */
 let clockStep: number;
-let network: FakeSegment;
+let network: FakePacketNetwork;
 let client: FakePacketSocket;
 let opened: Map<number, FakePacketSocket>;
 let openError: SysError | undefined;
@@ -99,7 +102,7 @@ function start(): PacketLoop {
 beforeEach(() => {
   now = 0;
   clockStep = 0;
-  network = new FakeSegment();
+  network = new FakePacketNetwork();
   client = network.open();
   opened = new Map();
   openError = undefined;
@@ -112,7 +115,7 @@ beforeEach(() => {
   poller = new FakePoller({
     isReadable(fd) {
       if (fd === WAKE_FD) return messages.length > 0;
-      if (fd === interfaces.fd) return interfaces.hasNews;
+      if (fd === interfaces.fd) return interfaces.hasChanges;
       return [...opened.values()].some((socket) => socket.fd === fd && socket.waiting > 0);
     },
     onWait: (timeoutMs) => {

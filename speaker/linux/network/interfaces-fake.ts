@@ -18,7 +18,7 @@ export class FakeInterfaceMonitor implements InterfaceMonitor {
   }
 
   /** Whether an update would change anything. If so, `fd` is readable. */
-  get hasNews(): boolean {
+  get hasChanges(): boolean {
     return this.#known !== this.#next;
   }
 
@@ -27,7 +27,7 @@ export class FakeInterfaceMonitor implements InterfaceMonitor {
   }
 
   update(): boolean {
-    const changed = this.hasNews;
+    const changed = this.hasChanges;
     this.#known = this.#next;
     return changed;
   }

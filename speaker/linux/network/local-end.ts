@@ -22,7 +22,7 @@ export interface LocalEnd {
 }
 
 /** Addresses that only mean this node itself. */
-const OWN = /^(127\.|::1$)/;
+const LOOPBACK = /^(127\.|::1$)/;
 /** Only the same network can reach these, so they are the last choice. */
 const LINK_LOCAL = /^fe80:/;
 
@@ -58,7 +58,9 @@ export function findLocalEnd(
   const candidates = [holder, towardsRouter]
     .flatMap((each) => each?.ofInterface ?? [])
     .toSorted((a, b) => Number(a.internal) - Number(b.internal));
-  const usable = candidates.map(({ address }) => address).filter((address) => !OWN.test(address));
+  const usable = candidates
+    .map(({ address }) => address)
+    .filter((address) => !LOOPBACK.test(address));
   const routable = usable.filter((address) => !LINK_LOCAL.test(address)).map(parseIpAddress);
   const known = routable.filter(
     ({ family: each, value }) => before?.addresses[each]?.value === value,

@@ -189,7 +189,7 @@ function decodeLink(type: number, body: ByteReader): NetlinkMessage | undefined 
   if (type === RTM_DELLINK) return { kind: "linkRemoved", index };
   const attributes = decodeAttributes(body);
   // Wireless extensions send a similar message that contains little more than a name.
-  if (attributes.isWirelessNews === true) return undefined;
+  if (attributes.isWirelessEvent === true) return undefined;
   if (attributes.name === undefined) throw body.error("link without a name", "rtnetlink(7)");
   return {
     kind: "link",
@@ -242,7 +242,7 @@ interface LinkAttributes {
   name?: string;
   mac?: MacAddress;
   master?: number;
-  isWirelessNews?: boolean;
+  isWirelessEvent?: boolean;
 }
 
 function decodeAttributes(body: ByteReader): LinkAttributes {
@@ -256,25 +256,28 @@ function decodeAttributes(body: ByteReader): LinkAttributes {
     } else if (type === IFLA_MASTER) {
       found.master = value.u32();
     } else if (type === IFLA_WIRELESS) {
-      found.isWirelessNews = true;
+      found.isWirelessEvent = true;
     }
   });
   return found;
 }
 
 /**
- * Calls `take` with each attribute in the rest of a message.
+ * Calls `visit` with each attribute in the rest of a message.
  *
  * @throws DecodeError when a length is wrong
  */
-function forEachAttribute(body: ByteReader, take: (type: number, value: ByteReader) => void): void {
+function forEachAttribute(
+  body: ByteReader,
+  visit: (type: number, value: ByteReader) => void,
+): void {
   while (body.remaining >= ATTRIBUTE_HEADER_LENGTH) {
     const length = body.u16();
     if (length < ATTRIBUTE_HEADER_LENGTH) {
       throw body.error(`attribute of ${length} bytes is shorter than its header`, "rtnetlink(7)");
     }
     const type = body.u16();
-    take(type, body.within(length - ATTRIBUTE_HEADER_LENGTH));
+    visit(type, body.within(length - ATTRIBUTE_HEADER_LENGTH));
     body.skip(Math.min(padding(length), body.remaining));
   }
 }

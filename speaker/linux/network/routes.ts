@@ -49,7 +49,7 @@ export function defaultGateways(family: IpFamily): DefaultGateway[] {
   return family === "IPv4" ? parseIpv4Gateways(text, hostByteOrder) : parseIpv6Gateways(text);
 }
 
-function readBeginning(path: string, most: number): string {
+function readBeginning(path: string, maxBytes: number): string {
   let fd: number;
   try {
     fd = openSync(path, "r");
@@ -60,10 +60,10 @@ function readBeginning(path: string, most: number): string {
     throw failed;
   }
   try {
-    const chunk = new Uint8Array(Math.min(most, 64 * 1024));
+    const chunk = new Uint8Array(Math.min(maxBytes, 64 * 1024));
     const decoder = new TextDecoder();
     let text = "";
-    while (text.length < most) {
+    while (text.length < maxBytes) {
       const length = readSync(fd, chunk);
       if (length === 0) break;
       text += decoder.decode(chunk.subarray(0, length), { stream: true });

@@ -70,7 +70,7 @@ export function isForwarded(connection: ClientConnection): boolean {
       libc().socket(familyNumber(connection.address), SOCK_RAW | SOCK_FLAGS, IPPROTO_RAW),
     );
     try {
-      return ask(fd, connection);
+      return probe(fd, connection);
     } finally {
       close(fd);
     }
@@ -80,7 +80,7 @@ export function isForwarded(connection: ClientConnection): boolean {
   }
 }
 
-function ask(fd: number, connection: ClientConnection): boolean {
+function probe(fd: number, connection: ClientConnection): boolean {
   const { address, protocol } = connection;
   const isIpv6 = familyOf(address) === "IPv6";
   setOption(fd, {
@@ -101,13 +101,13 @@ function ask(fd: number, connection: ClientConnection): boolean {
   // port.
   const clientPort = 20_000 + Math.floor(systemRandom.next() * 40_000);
   const failure = trySend(fd, encode(connection, clientPort, SYN), to);
-  const answer =
+  const result =
     failure === undefined
       ? hasNewDestination(fd, address)
       : failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure));
   // This makes the kernel forget the connection.
   if (protocol === "TCP") trySend(fd, encode(connection, clientPort, RST), to);
-  return answer;
+  return result;
 }
 
 /** Returns the name of the error, if there is one. */

@@ -1,7 +1,7 @@
 import { connect } from "node:tls";
 
 /** Time in which a program must answer. */
-const ANSWER_WITHIN_MS = 3_000;
+const HANDSHAKE_TIMEOUT_MS = 3_000;
 
 /**
  * Whether the program that serves TLS on this port hangs. Then the kernel accepts the connection
@@ -13,7 +13,7 @@ export function probeKubelet(host: string, port: number): Promise<boolean> {
     // The certificate doesn't matter, because nothing is sent.
     const connection = connect({ host, port, rejectUnauthorized: false });
     connection.on("connect", () => (isAccepted = true));
-    connection.setTimeout(ANSWER_WITHIN_MS, () => end(isAccepted));
+    connection.setTimeout(HANDSHAKE_TIMEOUT_MS, () => end(isAccepted));
     for (const event of ["secureConnect", "error", "close"]) connection.on(event, () => end(false));
     const end = (hangs: boolean): void => {
       resolve(hangs);

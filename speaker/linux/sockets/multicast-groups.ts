@@ -38,7 +38,7 @@ export interface MulticastGroups {
  */
 export const MAX_GROUPS_PER_SOCKET = 256;
 
-interface Joiner {
+interface GroupSocket {
   readonly fd: number;
   count: number;
 }
@@ -49,9 +49,9 @@ export function openMulticastGroups(): MulticastGroups {
 }
 
 class SocketGroups implements MulticastGroups {
-  readonly #joined = new Map<string, Joiner>();
+  readonly #joined = new Map<string, GroupSocket>();
   /** Sockets with at least one membership. All but the full ones can take more. */
-  readonly #joiners = new Set<Joiner>();
+  readonly #sockets = new Set<GroupSocket>();
   #open = true;
 
   join(membership: GroupMembership): void {
@@ -59,54 +59,54 @@ class SocketGroups implements MulticastGroups {
     const key = keyOf(membership);
     if (this.#joined.has(key)) return;
     const { interfaceIndex, group } = membership;
-    const joiner = this.#joinerWithRoom();
+    const socket = this.#socketWithRoom();
     try {
-      changeIpv6Group(joiner.fd, "join", { interfaceIndex, group: ipAddressToBytes(group) });
-      joiner.count += 1;
-      this.#joined.set(key, joiner);
+      changeIpv6Group(socket.fd, "join", { interfaceIndex, group: ipAddressToBytes(group) });
+      socket.count += 1;
+      this.#joined.set(key, socket);
     } finally {
-      this.#closeIfEmpty(joiner);
+      this.#closeIfEmpty(socket);
     }
   }
 
   leave(membership: GroupMembership): void {
     this.#mustBeOpen();
     const key = keyOf(membership);
-    const joiner = this.#joined.get(key);
-    if (joiner === undefined) return;
+    const socket = this.#joined.get(key);
+    if (socket === undefined) return;
     this.#joined.delete(key);
     const { interfaceIndex, group } = membership;
     try {
-      changeIpv6Group(joiner.fd, "leave", { interfaceIndex, group: ipAddressToBytes(group) });
+      changeIpv6Group(socket.fd, "leave", { interfaceIndex, group: ipAddressToBytes(group) });
     } catch (error) {
       // The kernel removed the membership together with the interface, or never had it.
       if (!(error instanceof SysError) || !["ENODEV", "EADDRNOTAVAIL"].includes(error.code)) {
         throw error;
       }
     }
-    joiner.count -= 1;
-    this.#closeIfEmpty(joiner);
+    socket.count -= 1;
+    this.#closeIfEmpty(socket);
   }
 
   close(): void {
     if (!this.#open) return;
     this.#open = false;
-    for (const { fd } of this.#joiners) close(fd);
-    this.#joiners.clear();
+    for (const { fd } of this.#sockets) close(fd);
+    this.#sockets.clear();
     this.#joined.clear();
   }
 
-  #joinerWithRoom(): Joiner {
-    for (const joiner of this.#joiners) if (joiner.count < MAX_GROUPS_PER_SOCKET) return joiner;
-    const joiner = { fd: openIpDescriptor("::", "udp"), count: 0 };
-    this.#joiners.add(joiner);
-    return joiner;
+  #socketWithRoom(): GroupSocket {
+    for (const socket of this.#sockets) if (socket.count < MAX_GROUPS_PER_SOCKET) return socket;
+    const socket = { fd: openIpDescriptor("::", "udp"), count: 0 };
+    this.#sockets.add(socket);
+    return socket;
   }
 
-  #closeIfEmpty(joiner: Joiner): void {
-    if (joiner.count > 0) return;
-    this.#joiners.delete(joiner);
-    close(joiner.fd);
+  #closeIfEmpty(socket: GroupSocket): void {
+    if (socket.count > 0) return;
+    this.#sockets.delete(socket);
+    close(socket.fd);
   }
 
   #mustBeOpen(): void {

@@ -26,7 +26,7 @@ const HOP_LIMIT = 0xfff00000 + 7;
 /** Only a sender on the same link can send a packet with this hop limit. RFC 4861 section 6.1.2. */
 const MAX_HOPS = 255;
 /** Time between two looks for an answer, and the longest search (milliseconds). */
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 const SEARCH_MS = 8_000;
 
 export interface NeighborSearch {
@@ -115,6 +115,6 @@ export function findNeighborRouter(
     if (performance.now() < end) return;
     cancel();
     onFailed(`no router on ${interfaceName} sends router advertisements`);
-  }, LOOK_MS);
+  }, POLL_INTERVAL_MS);
   return { cancel };
 }

@@ -19,7 +19,7 @@ export interface FakePacketSocket extends PacketSocket {
   readonly waiting: number;
 }
 
-export class FakeSegment {
+export class FakePacketNetwork {
   readonly #sockets = new Map<FakePacketSocket, Uint8Array[]>();
   readonly #families = new WeakMap<FakePacketSocket, IpFamily>();
   readonly #down = new Set<FakePacketSocket>();

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
 import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
-import { FakeSegment } from "./packet-socket-fake.ts";
+import { FakePacketNetwork } from "./packet-socket-fake.ts";
 import {
   acceptAllFilter,
   openArpSocket,
@@ -149,8 +149,8 @@ describe.each(families)("packet socket for $family, fake", ({ family, make, fore
     make,
     foreign,
     open: () => {
-      const segment = new FakeSegment();
-      const [a, b] = [segment.open(family), segment.open(family)];
+      const network = new FakePacketNetwork();
+      const [a, b] = [network.open(family), network.open(family)];
       return { a, b, close: () => [a, b].forEach((socket) => socket.close()) };
     },
   });
@@ -192,7 +192,7 @@ describe.skipIf(why !== undefined)(
       const pair = makeVethPair("ndp");
       try {
         const { index, mac } = openClient(pair.speaker);
-        const [asker, filtered] = [
+        const [sender, filtered] = [
           inNetworkNamespace(pair.client, () =>
             openNdpSocket(openClient(pair.client).index, acceptAllFilter),
           ),
@@ -220,7 +220,7 @@ describe.skipIf(why !== undefined)(
           ),
         );
         for (const sent of [...frames, vlan5 ?? frames[0], vlan0 ?? frames[0]]) {
-          asker.send(sent ?? new Uint8Array(0));
+          sender.send(sent ?? new Uint8Array(0));
         }
         // Ignores the kernel's own probes for its link-local address.
         const marks = (socket: PacketSocket): (number | undefined)[] => {
@@ -231,7 +231,7 @@ describe.skipIf(why !== undefined)(
           return found;
         };
         expect(marks(filtered)).toEqual([6, 7, 8, 9]);
-        for (const socket of [asker, filtered]) socket.close();
+        for (const socket of [sender, filtered]) socket.close();
       } finally {
         pair.remove();
       }

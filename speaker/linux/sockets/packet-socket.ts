@@ -133,7 +133,7 @@ const IP_OFFSETS = {
  *
  * @throws SysError as `openArpSocket`
  */
-export function openAnswerSocket(
+export function openReplySocket(
   interfaceIndex: number,
   { family, value }: IpAddress,
 ): PacketSocket {

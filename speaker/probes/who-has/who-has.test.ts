@@ -5,7 +5,7 @@ import { answerNeighbor } from "../../layer2/ndp-responder.ts";
 import type { LinkState } from "../../layer2/network-interface.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { FakePoller } from "../../linux/poll-fake.ts";
-import { FakeSegment } from "../../linux/sockets/packet-socket-fake.ts";
+import { FakePacketNetwork } from "../../linux/sockets/packet-socket-fake.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
 import { type HostAnswer, whoHas } from "./who-has.ts";
 
@@ -38,7 +38,7 @@ function ask(
   links: LinkState[],
   hosts: Readonly<Record<string, string>>,
 ): { readonly answers: HostAnswer[]; readonly on: number[] } {
-  const network = new FakeSegment();
+  const network = new FakePacketNetwork();
   const machines = Object.entries(hosts).map(([text, address]) => {
     const { family } = parseIpAddress(address);
     const mac = parseMacAddress(text);
