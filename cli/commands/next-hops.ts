@@ -1,7 +1,7 @@
 /** `kubectl herald next-hops`: the next hops, their nodes, and the commands for the router. */
 import { buildCommand } from "@stricli/core";
 import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
-import { routerCommands, ROUTERS } from "../../lib/diagnosis/reachability/next-hops.ts";
+import { routerCommands, ROUTERS } from "../../lib/diagnosis/reachability/router-commands.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { print, tableOf } from "../layout.ts";

@@ -9,7 +9,8 @@ import {
   viewOf,
 } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { leaderStatus } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
-import { isOnPurpose, reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
+import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
+import { isOnPurpose } from "../../lib/diagnosis/reachability/result.ts";
 import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
 import { type ClusterReport, reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";

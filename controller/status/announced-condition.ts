@@ -2,7 +2,7 @@
  * The condition of a Service that says whether clients can use its address.
  * docs/reference/conditions-and-events.md lists all reasons.
  */
-import { isOnPurpose, type Reachability } from "../../lib/diagnosis/reachability/reachability.ts";
+import { isOnPurpose, type Reachability } from "../../lib/diagnosis/reachability/result.ts";
 import type { Condition, EventBody, Service } from "../../lib/kube/objects.ts";
 import {
   ANNOUNCED,

@@ -16,11 +16,9 @@ import {
   sessionStatus,
 } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
 import { nextHopsIn } from "../../lib/diagnosis/reachability/next-hops.ts";
-import {
-  backendsOf,
-  type Reachability,
-  reachabilityOf,
-} from "../../lib/diagnosis/reachability/reachability.ts";
+import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
+import type { Reachability } from "../../lib/diagnosis/reachability/result.ts";
+import { backendsOf } from "../../lib/diagnosis/reachability/service-state.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer } from "../../lib/kube/informer.ts";

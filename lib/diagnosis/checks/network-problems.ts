@@ -12,7 +12,7 @@ import {
 import { podsOf } from "../cluster/speaker-settings.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
-import { poolOfService } from "../reachability/reachability.ts";
+import { poolOfService } from "../reachability/service-state.ts";
 
 /**
  * How long an event counts (milliseconds). Events about a lasting fault are repeated in less than

@@ -7,7 +7,7 @@ import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
 import { type ClusterView, subjectKey, timeOf } from "../cluster/cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
-import { createAdvertisement } from "../reachability/reachability.ts";
+import { createAdvertisement } from "../reachability/unannounced.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 
 /** The speakers repeat a warning every 5 minutes while it is true (milliseconds). */

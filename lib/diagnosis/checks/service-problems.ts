@@ -2,7 +2,7 @@
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
-import { isOnPurpose } from "../reachability/reachability.ts";
+import { isOnPurpose } from "../reachability/result.ts";
 import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
 
 export function serviceProblems(

@@ -9,7 +9,7 @@ import { eligibilityOf } from "../../placement/eligibility.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
-import { backendsOf, type ServiceState } from "../reachability/reachability.ts";
+import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
 import { ClusterInfo } from "./cluster-info.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { speakersOf } from "./speaker-settings.ts";

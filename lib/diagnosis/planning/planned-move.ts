@@ -5,7 +5,8 @@
 import { advertisementsFor, type NodeInfo } from "../../placement/eligibility.ts";
 import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
 import { describeObstacles } from "../reachability/node-obstacles.ts";
-import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+import { reachabilityOf } from "../reachability/reachability.ts";
+import { poolOfService } from "../reachability/service-state.ts";
 import { explainUnmanagedService } from "../reachability/unmanaged-service.ts";
 import { listOf } from "../wording.ts";
 

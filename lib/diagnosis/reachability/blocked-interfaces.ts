@@ -6,7 +6,7 @@ import { advertisementsFor } from "../../placement/eligibility.ts";
 import { type ClusterView, type ServiceEntry, subjectKey } from "../cluster/cluster-view.ts";
 import { type Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
-import { poolOfService } from "./reachability.ts";
+import { poolOfService } from "./service-state.ts";
 
 export function explainInterfaces(
   { object, info }: ServiceEntry,

@@ -14,7 +14,8 @@ import { splitAdvice, type Explanation } from "../explanation.ts";
 import { explainInterfaces } from "../reachability/blocked-interfaces.ts";
 import type { Proof } from "../reachability/connection-result.ts";
 import { pendingFix } from "../reachability/pending-fix.ts";
-import { poolOfService, reachabilityOf } from "../reachability/reachability.ts";
+import { reachabilityOf } from "../reachability/reachability.ts";
+import { poolOfService } from "../reachability/service-state.ts";
 import { previousLeader } from "./timeline.ts";
 
 export interface ServiceReport {

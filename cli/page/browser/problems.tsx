@@ -1,0 +1,83 @@
+/** Problems, each with its next step and a command to copy. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
+
+export function toneOf(problems: readonly Problem[]): "good" | "warning" | "error" {
+  return problems.some(({ severity }) => severity === "error")
+    ? "error"
+    : problems.length > 0
+      ? "warning"
+      : "good";
+}
+
+export function ClusterProblem({
+  problem: {
+    severity,
+    subject: { kind, name },
+    message,
+    nextStep,
+    command,
+  },
+}: {
+  readonly problem: Problem;
+}): JSX.Element {
+  return (
+    <li class="card">
+      <details>
+        <summary class="line">
+          <span class={`state ${severity}`}>{SEVERITY[severity]}</span>
+          <span>
+            <strong>
+              {kind} {name}:
+            </strong>{" "}
+            {message}
+          </span>
+        </summary>
+        <p>{nextStep}</p>
+        <Command text={command} />
+      </details>
+    </li>
+  );
+}
+
+const SEVERITY = { error: "Error", warning: "Warning" } as const;
+
+export function Explained({
+  problem: { severity, message, nextStep, command },
+}: {
+  readonly problem: Problem;
+}): JSX.Element {
+  return (
+    <div class="problem">
+      <p>
+        <strong class={severity}>{SEVERITY[severity]}:</strong> {message} {nextStep}
+      </p>
+      <Command text={command} />
+    </div>
+  );
+}
+
+function Command({ text }: { readonly text: string | undefined }): JSX.Element {
+  return text === undefined ? (
+    <></>
+  ) : (
+    <div class="command">
+      <pre tabIndex={0}>{text}</pre>
+      <Copy text={text} />
+    </div>
+  );
+}
+
+function Copy({ text }: { readonly text: string }): JSX.Element {
+  const [isDone, setDone] = useState(false);
+  return (
+    <button
+      type="button"
+      onClick={() => void navigator.clipboard.writeText(text).then(() => setDone(true))}
+      onBlur={() => setDone(false)}
+    >
+      {isDone ? "Copied" : "Copy"}
+    </button>
+  );
+}

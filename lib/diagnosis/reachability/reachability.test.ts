@@ -1,0 +1,349 @@
+import { describe, expect, it } from "vitest";
+import {
+  bgpStatus,
+  endpoints,
+  event,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+  session,
+  snapshotWith,
+  unreadyEndpoints,
+} from "../cluster/snapshot-fake.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { explainCluster } from "../reports/cluster-report.ts";
+import { problemsOf, webWith } from "../reports/report-fake.ts";
+
+describe("a Service whose pool has next hops", () => {
+  const l2Advertisements = [
+    resource("routed", { ipAddressPools: ["pool"], nextHops: ["192.0.2.1-192.0.2.2"] }),
+  ];
+  const hop = (address: string, leader: string, result?: string): ReturnType<typeof resource> =>
+    resource(
+      address,
+      {},
+      {
+        node: leader,
+        serviceNamespace: "NextHop",
+        serviceName: address,
+        test: { from: "node2", result },
+      },
+    );
+  const l2Statuses = [hop("192.0.2.1", "node1"), hop("192.0.2.2", "node3")];
+  const local = [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })];
+
+  it.each<[string, Partial<Snapshot>, RegExp]>([
+    [
+      "names the nodes",
+      { l2Statuses },
+      /A router sends the traffic of 10.0.0.1 to 2 next hops on node1 and node3\./,
+    ],
+    ["is unreachable if no node answers for them", {}, /^NoNextHop: /],
+    [
+      "is unreachable if a node has a next hop, but no pod",
+      { l2Statuses, services: local },
+      /^NextHopWithoutPods: The router also sends the traffic of 10.0.0.1 to node3, which has no ready pod/,
+    ],
+    [
+      "works with a pod on each of these nodes",
+      { l2Statuses, services: local, endpointSlices: [endpoints("web", "node1", "node3")] },
+      /^reachable: A router/,
+    ],
+  ])("%s", (_what, changes, message) => {
+    expect(webWith({ l2Advertisements, ...changes })).toMatch(message);
+  });
+
+  it("is unreachable if one of its addresses has no next hop of its family", () => {
+    const pools = [resource("pool", { addresses: ["10.0.0.0/24", "2001:db8:1::/64"] })];
+    const services = [
+      {
+        ...service("web"),
+        status: { loadBalancer: { ingress: [{ ip: "10.0.0.1" }, { ip: "2001:db8:1::1" }] } },
+      },
+    ];
+    expect(webWith({ l2Advertisements, l2Statuses, pools, services })).toMatch(
+      /^NoNextHop: No node announces an IPv6 next hop, so routers can't reach 2001:db8:1::1\./,
+    );
+  });
+
+  it.each<[string, Partial<Snapshot>, string[]]>([
+    [
+      "nodes without a next hop, if others have several",
+      { l2Statuses: [hop("192.0.2.1", "node1"), hop("192.0.2.2", "node1")] },
+      ["warning IdleNode L2Advertisement/routed"],
+    ],
+    ["no node if there are fewer next hops than nodes", { l2Statuses }, []],
+    [
+      "no node if you prefer another one",
+      {
+        l2Advertisements: [
+          resource("routed", {
+            ipAddressPools: ["pool"],
+            nextHops: ["192.0.2.1-192.0.2.2"],
+            preferredNodeSelectors: [{ weight: 1, preference: { matchLabels: { a: "b" } } }],
+          }),
+        ],
+        nodes: [node("node1", { a: "b" }), node("node2")],
+        pods: [pod("controller", "node1"), pod("speaker", "node1"), pod("speaker", "node2")],
+        l2Statuses: [hop("192.0.2.1", "node1"), hop("192.0.2.2", "node1")],
+      },
+      [],
+    ],
+    [
+      "next hops that no node answers for",
+      { l2Statuses: l2Statuses.slice(1) },
+      ["error NextHopFails L2Advertisement/routed"],
+    ],
+    [
+      "no idle nodes before the first node answers",
+      { l2Statuses: [] },
+      ["error NoNextHop Service/web", "error NextHopFails L2Advertisement/routed"],
+    ],
+    [
+      "the address of a node",
+      {
+        l2Statuses,
+        nodes: [
+          {
+            ...node("node1"),
+            status: { addresses: [{ type: "InternalIP", address: "192.0.2.2" }] },
+          },
+          node("node3"),
+        ],
+        pods: [pod("controller", "node1"), pod("speaker", "node1"), pod("speaker", "node3")],
+      },
+      ["error NodeAddressIsNextHop L2Advertisement/routed"],
+    ],
+    [
+      "another machine with a next hop",
+      { l2Statuses: [hop("192.0.2.1", "node1", "OtherHost"), hop("192.0.2.2", "node3")] },
+      ["error NextHopFails L2Advertisement/routed"],
+    ],
+    [
+      "packets that circle",
+      { l2Statuses: [hop("192.0.2.1", "node1", "Circle"), hop("192.0.2.2", "node3")] },
+      ["warning PacketsCircle L2Advertisement/routed"],
+    ],
+  ])("comes with a report about %s", (_what, changes, expected) => {
+    expect(problemsOf({ l2Advertisements, ...changes })).toEqual(expected);
+  });
+});
+
+describe("a Service that no node announces", () => {
+  it.each<[string, Partial<Snapshot>, RegExp]>([
+    [
+      "no advertisement includes the pool",
+      {
+        l2Advertisements: [resource("other", { ipAddressPools: ["none"] })],
+        pools: [
+          resource("pool", { addresses: ["10.0.0.0/24"] }),
+          resource("none", { addresses: ["10.9.0.0/24"] }),
+        ],
+      },
+      /^NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool"/,
+    ],
+    [
+      "the advertisement selects other Services",
+      {
+        l2Advertisements: [
+          resource("layer2", { serviceSelectors: [{ matchLabels: { tier: "front" } }] }),
+        ],
+      },
+      /^NoAdvertisement: "layer2" would announce pool "pool", but its serviceSelectors don't match/,
+    ],
+    [
+      "no pod is ready",
+      { endpointSlices: [unreadyEndpoints("web", "node1")] },
+      /^NoReadyEndpoint: None of the Service's pods is ready/,
+    ],
+    [
+      "it has no pods",
+      { endpointSlices: [endpoints("web")] },
+      /^NoPods: The Service has no running pods.* If you scaled them to zero, nothing is wrong/,
+    ],
+    [
+      "no node is selected",
+      {
+        l2Advertisements: [resource("layer2", { nodeSelectors: [{ matchLabels: { rack: "a" } }] })],
+      },
+      /^NoEligibleNode: .*no advertisement of this Service selects the nodes node1, node2, and node3/,
+    ],
+    [
+      "every node has the label that excludes it",
+      { nodes: [node("node1", { "node.kubernetes.io/exclude-from-external-load-balancers": "" })] },
+      /^NoEligibleNode: .*node1 has the label/,
+    ],
+    [
+      "the pods of a Local Service run on a node that can't announce",
+      {
+        services: [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })],
+        endpointSlices: [endpoints("web", "node3")],
+        nodes: [node("node1"), node("node3", {}, { NetworkUnavailable: "True" })],
+      },
+      /^NoEligibleNode: .*node1 has no ready pod of the Service.*; node3 reports that its network is unavailable/,
+    ],
+    [
+      "no speaker runs on the nodes",
+      { pods: [pod("controller", "node1")] },
+      /^NoSpeaker: Only node1, node2, and node3 can announce 10.0.0.1, but no speaker is ready there/,
+    ],
+    ["the speakers are starting", {}, /^NotAnnouncedYet: /],
+    [
+      "its node has none of the interfaces",
+      {
+        l2Advertisements: [resource("layer2", { interfaces: ["eth9"] })],
+        events: [event("Service", "web", "announceFailed", "cannot announce")],
+      },
+      /^NoUsableInterface: .* none of the interfaces in the L2Advertisement: eth9\. Correct the interfaces/,
+    ],
+    [
+      "the configuration is invalid",
+      { pools: [resource("pool", { addresses: ["nonsense"] })] },
+      /^AddressNotInPool: .*fix any invalid pool/,
+    ],
+    [
+      "no pool contains the address",
+      { pools: [resource("pool", { addresses: ["10.5.0.0/24"] })] },
+      /^AddressNotInPool: No pool contains 10.0.0.1/,
+    ],
+  ])("because %s", (_why, changes, expected) => {
+    expect(webWith(changes)).toMatch(expected);
+  });
+
+  const overBgp = {
+    l2Advertisements: [resource("none", { ipAddressPools: ["other"] })],
+    bgpAdvertisements: [resource("bgp", { ipAddressPools: ["pool"] })],
+    pools: [
+      resource("pool", { addresses: ["10.0.0.0/24"] }),
+      resource("other", { addresses: ["10.9.0.0/24"] }),
+    ],
+  };
+
+  it("because there is no BGP session, or none that works", () => {
+    expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*there is no BGP session. Create a BGPPeer/);
+    expect(
+      webWith({ ...overBgp, bgpSessions: [session("node1", "Connect", "Connection refused.")] }),
+    ).toMatch(/^NoBgpSession: .*between node1 and 10.0.0.254: Connection refused/);
+  });
+
+  it("is reachable when a node announces it over BGP", () => {
+    expect(
+      webWith({
+        ...overBgp,
+        bgpStatuses: [
+          bgpStatus("web", "node1", "router"),
+          bgpStatus("web", "node2", "router"),
+          bgpStatus("web", "node3"),
+        ],
+      }),
+    ).toMatch(/2 nodes announce 10.0.0.1 over BGP/);
+    expect(
+      webWith({
+        ...overBgp,
+        bgpStatuses: [bgpStatus("web", "node1", "router")],
+        bgpSessions: [session("node1", "Idle", "Connection refused.")],
+      }),
+    ).toMatch(/^NoBgpSession: /);
+  });
+});
+
+describe("commands", () => {
+  const commandFor = (changes: Partial<Snapshot>): string | undefined =>
+    explainCluster(snapshotWith({ l2Statuses: [], ...changes })).services[0]?.problem?.command;
+
+  it("create an advertisement under a free name", () => {
+    const command = commandFor({
+      l2Advertisements: [resource("pool", { ipAddressPools: ["other"] })],
+      pools: [
+        resource("pool", { addresses: ["10.0.0.0/24"] }),
+        resource("other", { addresses: ["10.9.0.0/24"] }),
+      ],
+    });
+    expect(command).toBe(
+      `echo '{"apiVersion":"metallb.io/v1beta1","kind":"L2Advertisement","metadata":{"name":"pool-layer2","namespace":"metallb-system"},"spec":{"ipAddressPools":["pool"]}}' | kubectl create --filename -`,
+    );
+  });
+
+  it("correct an advertisement that includes no pool", () => {
+    expect(commandFor({ l2Advertisements: [resource("typo", { ipAddressPools: ["pol"] })] })).toBe(
+      "kubectl edit l2advertisement typo --namespace metallb-system",
+    );
+  });
+
+  it("remove the label only when it is on every node", () => {
+    const label = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };
+    expect(commandFor({ nodes: [node("node1", label), node("node2", label)] })).toBe(
+      "kubectl label nodes node1 node2 node.kubernetes.io/exclude-from-external-load-balancers-",
+    );
+  });
+});
+
+describe("a Service that another node has tested", () => {
+  it.each([
+    [
+      "Refused",
+      /^unreachable ConnectionRefused: node1 announces 10.0.0.1, but the Service's pods refuse connections to port 80\. Compare the targetPort/,
+    ],
+    [
+      "OtherHost",
+      /^unreachable AddressConflict: Another machine uses 10.0.0.1.* 02:00:00:00:00:99\. Remove the address/,
+    ],
+    [
+      "NotForwarded",
+      /^unreachable NotForwarded: .* doesn't forward .* Check kube-proxy and the firewall of node1\.$/,
+    ],
+    ["NoHost", /^unreachable NoAnswer: node1 is the leader for 10.0.0.1, but node2 got no ARP/],
+    [
+      "NoRoute",
+      /^unreachable NoRoute: 10.0.0.1 is outside the subnet of your nodes, and node2 has no route to it\./,
+    ],
+    ["OtherNetwork", /^announced : .* because node2 isn't on the subnet of the address\. $/],
+    [
+      "Silence",
+      /^announced : .* node2 got no answer from port 80\. Clients probably time out too, unless a NetworkPolicy/,
+    ],
+  ])("explains %s", (result, expected) => {
+    const [web] = explainCluster(
+      snapshotWith({ l2Statuses: [l2Status("web", "node1", "FirstInRank", result)] }),
+    ).services;
+    expect(
+      `${web?.state} ${web?.problem?.reason ?? ""}: ${web?.summary} ${web?.problem?.nextStep ?? ""}`,
+    ).toMatch(expected);
+  });
+
+  it.each([
+    ["NoRoute", "announced"],
+    ["Refused", "unreachable"],
+  ])("with a BGP route, %s means %s", (result, state) => {
+    const [web] = explainCluster(
+      snapshotWith({
+        l2Statuses: [l2Status("web", "node1", "FirstInRank", result)],
+        bgpStatuses: [bgpStatus("web", "node2", "router")],
+      }),
+    ).services;
+    expect(web?.state).toBe(state);
+  });
+
+  it.each<[string, Partial<Snapshot>]>([
+    [
+      "the Service has no TCP port",
+      { services: [service("web", "10.0.0.1", { ports: [{ port: 53, protocol: "UDP" }] })] },
+    ],
+    [
+      "loadBalancerSourceRanges may exclude the nodes",
+      { services: [service("web", "10.0.0.1", { loadBalancerSourceRanges: ["192.0.2.0/24"] })] },
+    ],
+    [
+      "no speaker is ready on another node",
+      { pods: [pod("controller", "node1"), pod("speaker", "node1")] },
+    ],
+  ])("doesn't call it reachable if %s", (why, changes) => {
+    const [web] = explainCluster(snapshotWith(changes)).services;
+    expect([web?.state, web?.summary]).toEqual([
+      "announced",
+      `node1 announces 10.0.0.1 over layer 2. Herald can't test the connection, because ${why}.`,
+    ]);
+  });
+});

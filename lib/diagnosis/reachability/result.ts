@@ -1,0 +1,58 @@
+/** Whether clients can reach a Service, and the reasons why not. */
+import type { Explanation } from "../explanation.ts";
+import type { Proof, TestFailure } from "./connection-result.ts";
+
+export type UnreachableReason =
+  | TestFailure
+  | "OtherLoadBalancerClass"
+  | "AddressNotInPool"
+  | "NoPods"
+  | "NoTargetPort"
+  | "NoReadyEndpoint"
+  | "NoAdvertisement"
+  | "SharedAddressWithSelectors"
+  | "NoEligibleNode"
+  | "NoNextHop"
+  | "NextHopWithoutPods"
+  | "NoSpeaker"
+  | "NoBgpSession"
+  | "NotAnnouncedYet";
+
+/**
+ * `reachable`: a connection from another node worked. `announced`: a node announces the address,
+ * and nothing proves that clients reach it.
+ */
+export type Reachability =
+  | {
+      readonly kind: "reachable" | "announced";
+      readonly protocol: "layer2" | "bgp";
+      readonly message: string;
+      readonly proof: Proof;
+    }
+  | ({
+      readonly kind: "unreachable";
+      readonly reason: UnreachableReason;
+      /** A node announces it, but a test failed. */ readonly isAnnounced?: true;
+    } & Explanation);
+
+/** A Service without pods is usually scaled to zero. So this isn't an error. */
+export function isOnPurpose({ reason }: Pick<Explanation, "reason">): boolean {
+  return reason === "NoPods";
+}
+
+export type Unreachable = Extract<Reachability, { kind: "unreachable" }>;
+
+export function unreachable(
+  reason: UnreachableReason,
+  message: string,
+  nextStep: string,
+  command?: string,
+): Unreachable {
+  return {
+    kind: "unreachable",
+    reason,
+    message,
+    nextStep,
+    ...(command === undefined ? {} : { command }),
+  };
+}

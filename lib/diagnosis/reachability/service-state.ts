@@ -1,0 +1,74 @@
+/** A Service with its endpoints, its pool, and the nodes that announce it. */
+import type { Pool } from "../../config/config.ts";
+import type { EndpointSlice, Service } from "../../kube/objects.ts";
+import {
+  parseIngress,
+  poolOf,
+  type ServiceInfo,
+  type Serving,
+  servingOf,
+} from "../../placement/eligibility.ts";
+import { endpointInfo, serviceInfo } from "../../placement/object-info.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import type { LeaderStatus, RouteStatus } from "../cluster/speaker-statuses.ts";
+import { listOf } from "../wording.ts";
+
+/** A Service, and what the speakers report about it. */
+export interface ServiceState {
+  readonly info: ServiceInfo;
+  readonly serving: Serving;
+  /** The Service has pods, ready or not. */
+  readonly hasPods: boolean;
+  /** The pods have no port with the name in the Service's targetPort. */
+  readonly lacksPort: boolean;
+  /** As `--selector` of kubectl. "" if the Service has none. */
+  readonly selector: string;
+  readonly leader: Pick<LeaderStatus, "node" | "test"> | undefined;
+  /** The nodes that announce the Service over BGP. */
+  readonly routes: readonly Pick<RouteStatus, "node">[];
+}
+
+/** Reads a Service and its EndpointSlices. */
+export function backendsOf(
+  service: Service,
+  slices: readonly EndpointSlice[],
+): Pick<ServiceState, "info" | "serving" | "hasPods" | "lacksPort" | "selector"> {
+  const endpoints = slices.flatMap(endpointInfo);
+  const used = slices.filter((slice) => (slice.endpoints ?? []).length > 0);
+  // Informers keep only empty lists.
+  const lacksPort =
+    used.length > 0 && used.every(({ ports }) => ports === null || ports?.length === 0);
+  const selector = Object.entries(service.spec.selector ?? {})
+    .map(([key, value]) => `${key}=${value}`)
+    .join(",");
+  return {
+    info: serviceInfo(service),
+    serving: servingOf(endpoints),
+    hasPods: endpoints.length > 0,
+    lacksPort,
+    selector,
+  };
+}
+
+/** The pool with the addresses of the Service. */
+export function poolOfService(
+  info: ServiceInfo,
+  { parts: { config } }: ClusterInfo,
+): Pool | undefined {
+  const addresses = parseIngress(info.ingress) ?? [];
+  return addresses.length === 0 ? undefined : poolOf(config, info, addresses);
+}
+
+export function addressesOf({ ingress }: ServiceInfo): string {
+  return listOf(ingress.map((address) => address ?? "a host name"));
+}
+
+/** `service`: how kubectl names the Service. */
+export function named({ key }: ServiceInfo): {
+  readonly namespace: string;
+  readonly name: string;
+  readonly service: string;
+} {
+  const [namespace = "", name = ""] = key.split("/");
+  return { namespace, name, service: `${name} --namespace ${namespace}` };
+}

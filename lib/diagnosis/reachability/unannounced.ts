@@ -1,0 +1,261 @@
+/** Finds out why no speaker announces a Service, and what to do about it. */
+import type { Pool } from "../../config/config.ts";
+import { announcementsOf } from "../../placement/bgp-routes.ts";
+import {
+  advertisementsFor,
+  EXCLUDE_LABEL,
+  eligibilityOf,
+  type ServiceInfo,
+  type WithdrawReason,
+} from "../../placement/eligibility.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import type { Explanation } from "../explanation.ts";
+import { listOf } from "../wording.ts";
+import { explainNextHops } from "./next-hops.ts";
+import { describeObstacles, obstacleOf, type NodeCriteria } from "./node-obstacles.ts";
+import { type Reachability, type Unreachable, unreachable } from "./result.ts";
+import { type ServiceState, poolOfService, addressesOf, named } from "./service-state.ts";
+
+/** Why no speaker reports that it announces the Service. Next hops are the only good reason. */
+export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): Reachability {
+  const { info, serving } = state;
+  const {
+    coverage,
+    parts: { namespace, nodes, bgp, speakers },
+  } = cluster;
+  const address = addressesOf(info);
+  const eligibility = eligibilityOf(info, serving, coverage);
+  const context = { config: coverage.config, options: coverage.options };
+  const overBgp =
+    bgp.advertisements.length === 0
+      ? []
+      : nodes.filter(
+          (node) => announcementsOf(info, serving, { ...context, bgp, node }).length > 0,
+        );
+  const able =
+    eligibility.kind === "announce"
+      ? eligibility.candidates.map(({ node }) => node)
+      : overBgp.map(({ name }) => name);
+  if (
+    able.length === 0 &&
+    eligibility.kind === "withdraw" &&
+    eligibility.reason === "hasNextHops"
+  ) {
+    return explainRouter(state, cluster);
+  }
+  if (able.length === 0 && eligibility.kind === "withdraw") {
+    return explainWithdrawal(eligibility.reason, state, cluster);
+  }
+  const running = able.filter((node) => speakers.ready.has(node));
+  if (running.length === 0) {
+    return unreachable(
+      "NoSpeaker",
+      `Only ${listOf(able)} can announce ${address}, but no speaker is ready there.`,
+      "Check the speaker pods.",
+      `kubectl get pods --namespace ${namespace} --selector app.kubernetes.io/component=speaker --output wide`,
+    );
+  }
+  if (eligibility.kind === "withdraw") return explainSessions(running, state, cluster);
+  const { service } = named(info);
+  return unreachable(
+    "NotAnnouncedYet",
+    `${listOf(running)} can announce ${address}, but no speaker reports that it does.`,
+    "Wait a few seconds. If nothing changes, check the events of the Service.",
+    `kubectl describe service ${service}`,
+  );
+}
+
+function explainRouter({ info, serving }: ServiceState, cluster: ClusterInfo): Reachability {
+  const { config, nextHops, notReady, speakers } = cluster.parts;
+  const pool = poolOfService(info, cluster);
+  if (pool === undefined) {
+    return unreachable("AddressNotInPool", `No pool contains ${addressesOf(info)}.`, "");
+  }
+  const answer = explainNextHops(
+    { info, serving, address: addressesOf(info), pool },
+    nextHops.filter(
+      ({ node }) => node !== undefined && (speakers.ready.has(node) || !notReady.has(node)),
+    ),
+    config,
+  );
+  return typeof answer === "string"
+    ? { kind: "announced", protocol: "layer2", message: answer, proof: "untestable" }
+    : { kind: "unreachable", ...answer };
+}
+
+function explainWithdrawal(
+  reason: WithdrawReason,
+  state: ServiceState,
+  cluster: ClusterInfo,
+): Unreachable {
+  const { info } = state;
+  const address = addressesOf(info);
+  const { service } = named(info);
+  const pool = poolOfService(info, cluster);
+  if (reason === "noEndpoints") return explainPods(state);
+  if (reason === "sharedIPWithServiceSelector") {
+    return unreachable(
+      "SharedAddressWithSelectors",
+      `The Service has a sharing key, but the L2Advertisement of its pool has serviceSelectors. Services that share an address must be eligible on the same nodes.`,
+      "Remove serviceSelectors from the L2Advertisement, or the annotation metallb.io/allow-shared-ip from the Service.",
+    );
+  }
+  if (pool === undefined) {
+    return unreachable(
+      "AddressNotInPool",
+      `No pool contains ${address}.`,
+      "To keep the address, add it to an IPAddressPool and fix any invalid pool. Otherwise, wait for Herald to assign another address.",
+      `kubectl describe service ${service}`,
+    );
+  }
+  const criteria = criteriaOf(state, pool, cluster);
+  return criteria.advertisements.length === 0
+    ? explainAdvertisements(pool, info, cluster)
+    : explainNodes(criteria, info, cluster);
+}
+
+function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
+  const address = addressesOf(info);
+  const pods = `kubectl get pods --namespace ${named(info).namespace}`;
+  if (!hasPods) {
+    const compare =
+      selector === ""
+        ? "The Service has no selector, so you may need to add one."
+        : `If they run, compare their labels with the selector of the Service: ${selector}`;
+    return unreachable(
+      "NoPods",
+      `The Service has no running pods, so no node announces ${address}.`,
+      `If you scaled them to zero, nothing is wrong. Otherwise, find out why the pods don't start. ${compare}`,
+      `${pods} --show-labels`,
+    );
+  }
+  return unreachable(
+    "NoReadyEndpoint",
+    `None of the Service's pods is ready, so no node announces ${address}.`,
+    "Find out why the pods aren't ready.",
+    selector === "" ? pods : `${pods} --selector ${selector}`,
+  );
+}
+
+function explainAdvertisements(pool: Pool, info: ServiceInfo, cluster: ClusterInfo): Unreachable {
+  const { namespace, config, bgp } = cluster.parts;
+  const ofPool = [...config.l2Advertisements, ...bgp.advertisements].filter(({ pools }) =>
+    pools.includes(pool.name),
+  );
+  if (ofPool.length > 0) {
+    return unreachable(
+      "NoAdvertisement",
+      `${listOf(ofPool.map(({ name }) => `"${name}"`))} would announce pool "${pool.name}", but ${ofPool.length === 1 ? "its serviceSelectors don't" : "their serviceSelectors don't"} match the labels of ${info.key}.`,
+      "Add the labels to the Service, or change the serviceSelectors.",
+      `kubectl get l2advertisements,bgpadvertisements --namespace ${namespace} --output yaml`,
+    );
+  }
+  const { nextStep, command } = createAdvertisement(pool.name, cluster);
+  return unreachable(
+    "NoAdvertisement",
+    `No L2Advertisement or BGPAdvertisement includes pool "${pool.name}", so no node announces its addresses.`,
+    nextStep,
+    command,
+  );
+}
+
+/** How to announce a pool that no advertisement includes. */
+export function createAdvertisement(
+  pool: string,
+  { parts: { namespace, config } }: ClusterInfo,
+): Pick<Explanation, "nextStep"> & { readonly command: string } {
+  const idle = config.l2Advertisements.find(({ pools }) => pools.length === 0);
+  if (idle !== undefined) {
+    return {
+      nextStep: `Correct the pools in L2Advertisement "${idle.name}", which includes none.`,
+      command: `kubectl edit l2advertisement ${idle.name} --namespace ${namespace}`,
+    };
+  }
+  const taken = new Set(config.l2Advertisements.map(({ name }) => name));
+  const name = taken.has(pool) ? `${pool}-layer2` : pool;
+  const resource = {
+    apiVersion: "metallb.io/v1beta1",
+    kind: "L2Advertisement",
+    metadata: { name, namespace },
+    spec: { ipAddressPools: [pool] },
+  };
+  return {
+    nextStep: "Create an advertisement. This command creates an L2Advertisement.",
+    command: `echo '${JSON.stringify(resource)}' | kubectl create --filename -`,
+  };
+}
+
+function explainNodes(
+  criteria: NodeCriteria,
+  info: ServiceInfo,
+  { parts: { nodes } }: ClusterInfo,
+): Unreachable {
+  const message = `No node can announce ${addressesOf(info)}: ${nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, criteria)}.`;
+  const excluded = nodes
+    .filter((node) => obstacleOf(node, criteria) === "excluded")
+    .map(({ name }) => name);
+  if (excluded.length === nodes.length && excluded.length > 0) {
+    return unreachable(
+      "NoEligibleNode",
+      message,
+      "Remove the label from the nodes that should receive external traffic.",
+      `kubectl label nodes ${excluded.join(" ")} ${EXCLUDE_LABEL}-`,
+    );
+  }
+  return unreachable(
+    "NoEligibleNode",
+    message,
+    "Change the nodeSelectors of the advertisement, the labels of a node, or where the pods run.",
+    "kubectl get nodes --show-labels",
+  );
+}
+
+function explainSessions(
+  running: readonly string[],
+  { info }: ServiceState,
+  { parts: { namespace, sessions } }: ClusterInfo,
+): Unreachable {
+  const address = addressesOf(info);
+  const command = `kubectl get bgpsessionstates --namespace ${namespace}`;
+  const own = sessions.filter(({ node }) => running.includes(node));
+  if (own.length === 0) {
+    return unreachable(
+      "NoBgpSession",
+      `${listOf(running)} can announce ${address} over BGP, but there is no BGP session.`,
+      "Create a BGPPeer that selects these nodes.",
+      `kubectl get bgppeers --namespace ${namespace}`,
+    );
+  }
+  const broken = own.find(({ state, lastError }) => state !== "Established" && lastError !== "");
+  if (own.some(({ state }) => state === "Established") && broken === undefined) {
+    return unreachable(
+      "NotAnnouncedYet",
+      `${listOf(running)} can announce ${address} over BGP, but no speaker reports that it does.`,
+      "Wait a few seconds. If nothing changes, check the peers of the BGPAdvertisement.",
+      command,
+    );
+  }
+  const why =
+    broken === undefined
+      ? ""
+      : ` Last error between ${broken.node} and ${broken.peer}: ${broken.lastError}`;
+  return unreachable(
+    "NoBgpSession",
+    `No BGP session that could announce ${address} is established.${why}`,
+    "Check the BGPPeer and the router.",
+    command,
+  );
+}
+
+/** What decides which nodes may announce the Service. */
+function criteriaOf(
+  { info, serving }: Pick<ServiceState, "info" | "serving">,
+  pool: Pool,
+  { parts: { config, bgp, speakers } }: ClusterInfo,
+): NodeCriteria {
+  const advertisements = [
+    ...advertisementsFor(info, pool, config.l2Advertisements),
+    ...advertisementsFor(info, pool, bgp.advertisements),
+  ];
+  return { service: info, serving, advertisements, settings: speakers.settings };
+}
