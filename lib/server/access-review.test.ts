@@ -107,7 +107,7 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
   assert.equal(answer.kind, "unavailable");
   assert.match(
     answer.message,
-    /^The API server can't be tokenReviewCount whether this token may read \/metrics: /,
+    /^The API server can't be asked whether this token may read \/metrics: /,
   );
   await clock.advance(1);
   assert.equal(await kindOf("good"), "unavailable");
