@@ -212,18 +212,16 @@ export class FakeKubeClient implements KubeClient {
     await this.#enter({ verb: "patch", plural: type.plural, name, body: asJson(patch), options });
     const copy = asJson(patch);
     const existing = this.#table(type).get(keyOf(name));
-    if (existing === undefined && options.type === "apply" && options.subresource === undefined) {
+    const mayCreate = options.type === "apply" && options.subresource === undefined;
+    if (existing === undefined && mayCreate) {
       const fresh = copy as T;
       return structuredClone(
         this.#create(type, { ...fresh, metadata: { ...fresh.metadata, ...name } }),
       );
     }
     const found = this.#find(type, name);
-    if (
-      options.type === "strategic" &&
-      type.group.includes(".") &&
-      !type.group.endsWith("k8s.io")
-    ) {
+    const isCustomResource = type.group.includes(".") && !type.group.endsWith("k8s.io");
+    if (options.type === "strategic" && isCustomResource) {
       throw new KubeError({
         code: 415,
         reason: "UnsupportedMediaType",
@@ -341,7 +339,8 @@ export class FakeKubeClient implements KubeClient {
     if (expectedVersion !== undefined && expectedVersion !== existing.metadata.resourceVersion) {
       throw conflict(
         type,
-        "the object has been modified; please apply your changes to the latest version and try again",
+        "the object has been modified; " +
+          "please apply your changes to the latest version and try again",
       );
     }
     const before = existing as T & { spec?: unknown; status?: unknown };

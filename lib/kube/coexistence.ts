@@ -60,14 +60,12 @@ export interface CoexistenceOptions {
 /** Returns when MetalLB's controller doesn't run. */
 export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, namespace } = options;
-  for (let isReported = false; ; await sleep(clock, POLL_INTERVAL_MS)) {
+  let isReported = false;
+  for (;;) {
     try {
       const found = await findMetalLb(client, namespace);
       if (found === undefined) return;
-      if (isReported) continue;
-      const message = `MetalLB's controller is still running (pod ${found.metadata.name}), so Herald's controller is waiting. Scale MetalLB's controller to 0 replicas, as in docs/guides/migrate-from-metallb.md`;
-      log.error("metalLbRuns", { msg: message });
-      await warnOnPod(options, message);
+      if (!isReported) await reportWaiting(options, found);
       isReported = true;
     } catch (error) {
       log.warn("metalLbUnknown", {
@@ -75,18 +73,18 @@ export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise
         error,
       });
     }
+    await sleep(clock, POLL_INTERVAL_MS);
   }
 }
 
-async function warnOnPod(
-  { client, recorder, namespace, podName: name }: CoexistenceOptions,
-  message: string,
-): Promise<void> {
-  if (name !== "") {
-    recorder.event(referenceTo(pods, await client.get(pods, { namespace, name })), {
-      type: "Warning",
-      reason: "MetalLBRuns",
-      message,
-    });
-  }
+async function reportWaiting(options: CoexistenceOptions, metalLb: Pod): Promise<void> {
+  const { client, log, recorder, namespace, podName } = options;
+  const message =
+    `MetalLB's controller is still running (pod ${metalLb.metadata.name}), ` +
+    "so Herald's controller is waiting. Scale MetalLB's controller to 0 replicas, " +
+    "as in docs/guides/migrate-from-metallb.md";
+  log.error("metalLbRuns", { msg: message });
+  if (podName === "") return;
+  const ownPod = await client.get(pods, { namespace, name: podName });
+  recorder.event(referenceTo(pods, ownPod), { type: "Warning", reason: "MetalLBRuns", message });
 }

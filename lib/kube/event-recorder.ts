@@ -138,7 +138,10 @@ export class EventRecorder {
       const code = error instanceof KubeError ? error.code : -1;
       if (code === 0 || code === 429 || code >= 500) return false;
       // An earlier attempt created the event, and its answer got lost.
-      if (code === 409) return (entry.isCreated = true);
+      if (code === 409) {
+        entry.isCreated = true;
+        return true;
+      }
       // The API server deletes events after an hour; then a repeat creates the event again.
       if (code === 404 && entry.isCreated) {
         entry.isCreated = false;

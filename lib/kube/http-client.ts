@@ -21,6 +21,11 @@ import {
 import type { KubeObject, ResourceType } from "./objects.ts";
 import { RequestLimiter } from "./request-limiter.ts";
 
+export interface KubeConfigSource {
+  readonly file?: string | undefined;
+  readonly context?: string | undefined;
+}
+
 export interface KubeClientOptions {
   /** The server's address and the credentials: `loadKubeConfig()`. */
   readonly kubeConfig: KubeConfig;
@@ -50,10 +55,7 @@ const watchSeconds = 300;
  *
  * @throws Error when a file is unreadable, or doesn't contain the context
  */
-export function loadKubeConfig({
-  file,
-  context,
-}: { readonly file?: string | undefined; readonly context?: string | undefined } = {}): KubeConfig {
+export function loadKubeConfig({ file, context }: KubeConfigSource = {}): KubeConfig {
   const kubeConfig = new KubeConfig();
   if (file === undefined) kubeConfig.loadFromDefault();
   else kubeConfig.loadFromFile(file);
@@ -114,9 +116,10 @@ class HttpKubeClient implements KubeClient {
     options: ListOptions = {},
   ): Promise<{ items: T[]; resourceVersion: string }> {
     const items: T[] = [];
-    const { transform = (object: KubeObject): KubeObject => object } = options;
+    const { transform = unchanged } = options;
     let limit = pageSize;
-    for (let next: string | undefined; ;) {
+    let next: string | undefined;
+    for (;;) {
       const query = { ...selection(options), limit: String(limit), continue: next };
       let text: string;
       try {
@@ -126,7 +129,8 @@ class HttpKubeClient implements KubeClient {
         });
       } catch (error) {
         // The page was too long, or took too long. A single object always fits.
-        if (limit === 1 || !(error instanceof KubeError) || error.code !== 0) throw error;
+        const hasNoResponse = error instanceof KubeError && error.code === 0;
+        if (limit === 1 || !hasNoResponse) throw error;
         limit = 1;
         continue;
       }
@@ -145,11 +149,7 @@ class HttpKubeClient implements KubeClient {
     type: ResourceType<T>,
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent<T>> {
-    const {
-      signal,
-      resourceVersion,
-      transform = (object: KubeObject): KubeObject => object,
-    } = options;
+    const { signal, resourceVersion, transform = unchanged } = options;
     const timeoutSeconds = String(Math.round(watchSeconds * (1 + this.#random.next())));
     const query = {
       ...selection(options),
@@ -167,12 +167,13 @@ class HttpKubeClient implements KubeClient {
         signal,
       });
       options.onOpen?.();
+      const idleSeconds = this.#watchIdleMs / 1000;
       const silent = new KubeError({
         code: 0,
         reason: "Silent",
-        message: `API server ${this.#connection.server}: a watch was silent for ${this.#watchIdleMs / 1000} s`,
+        message: `API server ${this.#connection.server}: a watch was silent for ${idleSeconds} s`,
       });
-      response.setTimeout(this.#watchIdleMs, () => void response.destroy(silent));
+      response.setTimeout(this.#watchIdleMs, () => response.destroy(silent));
       let rest = "";
       for await (const chunk of response.setEncoding("utf8") as AsyncIterable<string>) {
         const lines = chunk.split("\n");
@@ -181,7 +182,9 @@ class HttpKubeClient implements KubeClient {
         if (rest.length > maxResponseLength) {
           throw new RangeError(`an event is longer than ${maxResponseLength} characters`);
         }
-        for (const line of lines) if (line !== "") yield watchEvent<T>(line, transform);
+        for (const line of lines) {
+          if (line !== "") yield watchEvent<T>(line, transform);
+        }
       }
     } catch (error) {
       // The caller ended the watch: that isn't a failure.
@@ -222,16 +225,9 @@ class HttpKubeClient implements KubeClient {
     const path =
       objectPath(type, name) + (options.subresource === undefined ? "" : `/${options.subresource}`);
     // Server-side apply needs the kind and the name in the body.
-    const body = JSON.stringify(
-      apply
-        ? {
-            apiVersion: apiVersion(type),
-            kind: type.kind,
-            ...patch,
-            metadata: { ...Reflect.get(patch, "metadata"), ...name },
-          }
-        : patch,
-    );
+    const identity = { apiVersion: apiVersion(type), kind: type.kind };
+    const metadata = { ...Reflect.get(patch, "metadata"), ...name };
+    const body = JSON.stringify(apply ? { ...identity, ...patch, metadata } : patch);
     return this.#write<T>({
       method: "PATCH",
       path,
@@ -254,7 +250,8 @@ class HttpKubeClient implements KubeClient {
       await this.#connection.text({ method: "GET", path: "/version", timeoutMs });
     } catch (error) {
       // A refusal is an answer too. A 5xx may come from a proxy whose API server is away.
-      if (!(error instanceof KubeError && error.code >= 400 && error.code < 500)) throw error;
+      const isClientError = error instanceof KubeError && error.code >= 400 && error.code < 500;
+      if (!isClientError) throw error;
     }
   }
 
@@ -317,24 +314,22 @@ function watchEvent<T extends KubeObject>(
   }
 }
 
+function unchanged(object: KubeObject): KubeObject {
+  return object;
+}
+
 function apiVersion(type: { group: string; version: string }): string {
   return type.group === "" ? type.version : `${type.group}/${type.version}`;
 }
 
-function collectionPath(
-  type: { group: string; version: string; plural: string; namespaced: boolean },
-  namespace: string | undefined,
-): string {
+function collectionPath(type: ResourceType<KubeObject>, namespace: string | undefined): string {
   const root = type.group === "" ? `/api/${type.version}` : `/apis/${type.group}/${type.version}`;
   return type.namespaced && namespace !== undefined
     ? `${root}/namespaces/${encodeURIComponent(namespace)}/${type.plural}`
     : `${root}/${type.plural}`;
 }
 
-function objectPath(
-  type: { group: string; version: string; plural: string; namespaced: boolean },
-  name: ObjectName,
-): string {
+function objectPath(type: ResourceType<KubeObject>, name: ObjectName): string {
   return `${collectionPath(type, name.namespace)}/${encodeURIComponent(name.name)}`;
 }
 

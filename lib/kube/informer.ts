@@ -5,7 +5,13 @@
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { KubeError, type KubeClient, type ListOptions, type WatchEvent } from "./client.ts";
+import {
+  KubeError,
+  type KubeClient,
+  type ListOptions,
+  type WatchEvent,
+  type WatchOptions,
+} from "./client.ts";
 import { keyOf, type KubeObject, type ResourceType } from "./objects.ts";
 import { stripFor } from "./strip.ts";
 
@@ -153,12 +159,8 @@ export class Informer<T extends KubeObject> {
           openedMs = clock.now();
           this.#opened(signal);
         };
-        for await (const event of client.watch(type, {
-          ...this.#list,
-          resourceVersion: version,
-          signal,
-          onOpen,
-        })) {
+        const options: WatchOptions = { ...this.#list, resourceVersion: version, signal, onOpen };
+        for await (const event of client.watch(type, options)) {
           if (signal.aborted) break;
           version = this.#apply(event) ?? version;
           // A watch that brings an event works, even if it is short.
@@ -271,10 +273,8 @@ export class Informer<T extends KubeObject> {
     const { clock, random, log, type } = this.#options;
     const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
     const retryAfterMs = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
-    const waitMs = Math.max(
-      backoffMs / 2 + (backoffMs / 2) * random.next(),
-      Math.min(retryAfterMs, maxBackoffMs),
-    );
+    const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random.next();
+    const waitMs = Math.max(jitteredMs, Math.min(retryAfterMs, maxBackoffMs));
     this.#failures += 1;
     const fields = {
       msg: `Not receiving changes of ${type.kind} objects; trying again`,
@@ -282,19 +282,23 @@ export class Informer<T extends KubeObject> {
       waitMs: Math.round(waitMs),
       reason: error ?? "the server closed the watch at once",
     };
-    // One warning per outage is enough. A kind that never changes may have a silent watch without
-    // any outage. If it has no bookmarks, as events have none, its version is then too old for the
-    // next watch.
-    const isIdle =
-      error instanceof KubeError &&
-      (error.code === 410
-        ? this.#failures <= 2
-        : this.#failures === 1 && error.reason === "Silent");
+    // One warning per outage is enough.
+    const isIdle = isIdleWatch(error, this.#failures);
     if (this.#isWarned || isIdle) log.debug("watchFailed", fields);
     else log.warn("watchFailed", fields);
     this.#isWarned ||= !isIdle;
     await sleep(clock, waitMs, signal);
   }
+}
+
+/**
+ * Whether a failure only means that a kind never changes. Its watch is then silent without an
+ * outage. If the kind has no bookmarks, such as events, the next watch gets 410 Gone.
+ */
+function isIdleWatch(error: unknown, failuresInARow: number): boolean {
+  if (!(error instanceof KubeError)) return false;
+  if (error.code === 410) return failuresInARow <= 2;
+  return failuresInARow === 1 && error.reason === "Silent";
 }
 
 /**

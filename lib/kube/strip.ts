@@ -74,50 +74,39 @@ function keepBody(object: AnyObject): object {
 /** Controllers and speakers only follow the pods of speakers, and read their flags. */
 function stripPod(object: KubeObject): object {
   const { spec, status } = object as Pod;
-  const containers = spec?.containers?.map((container) => defined(container, ["name", "args"]));
-  return {
-    ...(spec === undefined
-      ? {}
-      : {
-          spec: {
-            ...defined(spec, ["nodeName", "hostNetwork"]),
-            ...(containers === undefined ? {} : { containers }),
-          },
-        }),
-    ...(status === undefined
-      ? {}
-      : {
-          status: {
-            ...defined(status, ["phase", "podIP", "podIPs", "hostIP", "hostIPs"]),
-            ...conditionsOf(status, ["Ready"]),
-          },
-        }),
-  };
+  const kept: Pick<Pod, "spec" | "status"> = {};
+  if (spec !== undefined) {
+    kept.spec = defined(spec, ["nodeName", "hostNetwork"]);
+    const containers = spec.containers?.map((container) => defined(container, ["name", "args"]));
+    if (containers !== undefined) kept.spec.containers = containers;
+  }
+  if (status !== undefined) {
+    kept.status = {
+      ...defined(status, ["phase", "podIP", "podIPs", "hostIP", "hostIPs"]),
+      ...conditionsOf(status, ["Ready"]),
+    };
+  }
+  return kept;
 }
 
 function stripNode(object: KubeObject): object {
   const { status } = object as Node;
-  return status === undefined
-    ? {}
-    : {
-        status: {
-          ...defined(status, ["addresses", "daemonEndpoints"]),
-          ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
-        },
-      };
+  if (status === undefined) return {};
+  return {
+    status: {
+      ...defined(status, ["addresses", "daemonEndpoints"]),
+      ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
+    },
+  };
 }
 
 function conditionsOf(
   { conditions }: NonNullable<Node["status"]>,
   types: readonly string[],
 ): Pick<NonNullable<Node["status"]>, "conditions"> {
-  return conditions === undefined
-    ? {}
-    : {
-        conditions: conditions
-          .filter(({ type }) => types.includes(type))
-          .map(({ type, status }) => ({ type, status })),
-      };
+  if (conditions === undefined) return {};
+  const wanted = conditions.filter(({ type }) => types.includes(type));
+  return { conditions: wanted.map(({ type, status }) => ({ type, status })) };
 }
 
 /** Without the addresses of the endpoints. A cluster can have hundreds of thousands. */
@@ -159,26 +148,23 @@ export function stripServiceForSpeaker({ metadata, spec, status }: Service): Ser
   };
 }
 
+const LOAD_BALANCER_FIELDS = [
+  "type",
+  "clusterIP",
+  "clusterIPs",
+  "ipFamilies",
+  "ipFamilyPolicy",
+  "loadBalancerIP",
+  "loadBalancerClass",
+  "loadBalancerSourceRanges",
+  "externalTrafficPolicy",
+  "selector",
+] as const;
+
 function stripService(object: KubeObject): object {
   const { spec, status } = object as Service;
   const isLoadBalancer = spec.type === "LoadBalancer";
-  const kept = defined(
-    spec,
-    !isLoadBalancer
-      ? ["type"]
-      : [
-          "type",
-          "clusterIP",
-          "clusterIPs",
-          "ipFamilies",
-          "ipFamilyPolicy",
-          "loadBalancerIP",
-          "loadBalancerClass",
-          "loadBalancerSourceRanges",
-          "externalTrafficPolicy",
-          "selector",
-        ],
-  );
+  const kept = defined(spec, isLoadBalancer ? LOAD_BALANCER_FIELDS : ["type"]);
   if ((kept.loadBalancerIP?.length ?? 0) > MAX_ADDRESS_LENGTH) {
     kept.loadBalancerIP = "(a text that is too long for an address)";
   }

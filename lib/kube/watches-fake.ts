@@ -134,7 +134,7 @@ function push(watch: Watch, entry: HistoryEntry): void {
   const before = entry.previous !== undefined && matchesList(entry.previous, watch.options);
   const after = !entry.deleted && matchesList(entry.object, watch.options);
   if (!before && !after) return;
-  const type = !after ? "DELETED" : before ? "MODIFIED" : "ADDED";
-  watch.pending.push({ type, object: entry.object });
+  const typeIfPresent = before ? "MODIFIED" : "ADDED";
+  watch.pending.push({ type: after ? typeIfPresent : "DELETED", object: entry.object });
   watch.wake();
 }

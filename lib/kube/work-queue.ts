@@ -61,7 +61,10 @@ export class WorkQueue {
   /** Queues `key` in `ms` milliseconds. Of several calls, the earliest time counts. */
   addAfter(key: string, ms: number): void {
     if (this.#isStopped || this.#queued.has(key)) return;
-    if (ms <= 0) return this.add(key);
+    if (ms <= 0) {
+      this.add(key);
+      return;
+    }
     const at = this.#options.clock.now() + ms;
     const waiting = this.#delayed.get(key);
     if (waiting !== undefined && waiting.at <= at) return;
@@ -113,13 +116,18 @@ export class WorkQueue {
     }
     this.#active.delete(key);
     this.#options.onResult?.(key, result, error);
-    if (result !== "retry") this.#failures.delete(key);
-    const waitMs =
-      result === "retry" ? this.#backoff(key, error) : result === "done" ? undefined : result.ms;
+    const waitMs = this.#requeueDelay(key, result, error);
     // A key that was added again has changed, which may have removed the cause of a failure.
     if (this.#dirty.delete(key)) this.add(key);
     else if (waitMs !== undefined) this.addAfter(key, waitMs);
     this.#pump();
+  }
+
+  /** When to work on the key again (milliseconds), if at all. Also counts its failures. */
+  #requeueDelay(key: string, result: WorkResult, error: unknown): number | undefined {
+    if (result === "retry") return this.#backoff(key, error);
+    this.#failures.delete(key);
+    return result === "done" ? undefined : result.ms;
   }
 
   /**

@@ -174,38 +174,31 @@ export function parseIpRange(text: string): IpRange {
 }
 
 function parseStartEnd(text: string): IpRange {
-  const parts = text.split("-");
-  if (parts.length !== 2) throw new AddressError(`invalid IP range ${JSON.stringify(text)}`);
+  const invalid = `invalid IP range ${JSON.stringify(text)}`;
+  const parts = text.split("-").map((part) => part.trim());
+  if (parts.length !== 2) throw new AddressError(invalid);
   const [start, end] = parts.map((part) => {
     try {
-      return parseIpAddress(part.trim());
+      return parseIpAddress(part);
     } catch {
-      throw new AddressError(
-        `invalid IP range ${JSON.stringify(text)}: ${JSON.stringify(part.trim())} is not an IP address`,
-      );
+      throw new AddressError(`${invalid}: ${JSON.stringify(part)} is not an IP address`);
     }
   });
-  if (start === undefined || end === undefined || start.family !== end.family) {
-    throw new AddressError(
-      `invalid IP range ${JSON.stringify(text)}: start and end are of different families`,
-    );
+  if (start === undefined || start.family !== end?.family) {
+    throw new AddressError(`${invalid}: start and end are of different families`);
   }
-  if (start.value > end.value) {
-    throw new AddressError(`invalid IP range ${JSON.stringify(text)}: start is after end`);
-  }
+  if (start.value > end.value) throw new AddressError(`${invalid}: start is after end`);
   return { family: start.family, first: start.value, last: end.value };
 }
 
 /** The range as a CIDR if it is one, otherwise with its first and last address. */
 export function formatIpRange({ family, first, last }: IpRange): string {
-  const hostBits = (last - first + 1n).toString(2).length - 1;
-  const isCidr = last - first + 1n === 1n << BigInt(hostBits) && first % (last - first + 1n) === 0n;
-  return (
-    formatIpAddress({ family, value: first }) +
-    (isCidr
-      ? `/${Number(familyBits(family)) - hostBits}`
-      : `-${formatIpAddress({ family, value: last })}`)
-  );
+  const size = last - first + 1n;
+  const hostBits = size.toString(2).length - 1;
+  const isCidr = size === 1n << BigInt(hostBits) && first % size === 0n;
+  const start = formatIpAddress({ family, value: first });
+  if (isCidr) return `${start}/${Number(familyBits(family)) - hostBits}`;
+  return `${start}-${formatIpAddress({ family, value: last })}`;
 }
 
 /**
@@ -238,15 +231,13 @@ export function parseCidr(text: string): IpRange {
 /** The largest CIDRs that make up the range, in order. */
 export function cidrsOf({ family, first, last }: IpRange): string[] {
   const cidrs: string[] = [];
-  for (let start = first; start <= last;) {
+  const familySize = 1n << familyBits(family);
+  let start = first;
+  const fits = (size: bigint): boolean =>
+    size <= familySize && start % size === 0n && start + size - 1n <= last;
+  while (start <= last) {
     let size = 1n;
-    while (
-      start % (size * 2n) === 0n &&
-      start + size * 2n - 1n <= last &&
-      size < 1n << familyBits(family)
-    ) {
-      size *= 2n;
-    }
+    while (fits(size * 2n)) size *= 2n;
     const cidr = formatIpRange({ family, first: start, last: start + size - 1n });
     cidrs.push(cidr);
     start += size;
@@ -269,7 +260,8 @@ export function rangesOverlap(a: IpRange, b: IpRange): boolean {
 /** Order of addresses: IPv4 before IPv6, then by value. For `Array.sort`. */
 export function compareIpAddresses(a: IpAddress, b: IpAddress): number {
   if (a.family !== b.family) return a.family === "IPv4" ? -1 : 1;
-  return a.value < b.value ? -1 : a.value > b.value ? 1 : 0;
+  if (a.value === b.value) return 0;
+  return a.value < b.value ? -1 : 1;
 }
 
 /** Whether the list has the address. */

@@ -75,7 +75,8 @@ export function runProgram({
     } as const;
     execFile(command, args, options, (error, output, stderr) => {
       if (error === null || error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") {
-        return resolve(output);
+        resolve(output);
+        return;
       }
       const why =
         error.killed === true

@@ -39,7 +39,7 @@ export class FakeClock implements Clock {
     this.#order += 1;
     const pending: Pending = { at: this.#now + Math.max(ms, 0), order: this.#order, callback };
     this.#pending.add(pending);
-    return { cancel: () => void this.#pending.delete(pending) };
+    return { cancel: () => this.#pending.delete(pending) };
   }
 
   /** Number of timers waiting. */
@@ -54,11 +54,9 @@ export class FakeClock implements Clock {
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await settle();
-    for (
-      let next = this.#earliest();
-      next !== undefined && next.at <= end;
-      next = this.#earliest()
-    ) {
+    for (;;) {
+      const next = this.#earliest();
+      if (next === undefined || next.at > end) break;
       this.#pending.delete(next);
       this.#now = Math.max(this.#now, next.at);
       next.callback();
@@ -71,16 +69,14 @@ export class FakeClock implements Clock {
   #earliest(): Pending | undefined {
     let best: Pending | undefined;
     for (const pending of this.#pending) {
-      if (
-        best === undefined ||
-        pending.at < best.at ||
-        (pending.at === best.at && pending.order < best.order)
-      ) {
-        best = pending;
-      }
+      if (best === undefined || firesBefore(pending, best)) best = pending;
     }
     return best;
   }
+}
+
+function firesBefore(a: Pending, b: Pending): boolean {
+  return a.at === b.at ? a.order < b.order : a.at < b.at;
 }
 
 /** Lets every promise that can make progress without I/O do so. */

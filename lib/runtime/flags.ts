@@ -97,9 +97,9 @@ export function parseFlags<T extends FlagTable>(
         : readValue(flag, source.text);
     if (!value.ok) return error(`${source?.label ?? `--${name}`}: ${value.problem}`);
     if (flag.required === true && value.value === "") {
-      return error(
-        `--${name} is needed${flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`}`,
-      );
+      const alternative =
+        flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`;
+      return error(`--${name} is needed${alternative}`);
     }
     if (source !== undefined && flag.notInEffect === true) ignored.push(name);
     values[name] = value.value;
@@ -113,11 +113,7 @@ type Given = { readonly kind: "given"; readonly texts: ReadonlyMap<string, strin
 function readArguments(
   table: FlagTable,
   argv: readonly string[],
-):
-  | Given
-  | { kind: "help"; text: string }
-  | { kind: "version" }
-  | { kind: "error"; message: string } {
+): Given | Exclude<ParsedFlags<FlagTable>, { kind: "run" }> {
   const texts = new Map<string, string>();
   for (let index = 0; index < argv.length; index += 1) {
     const argument = argv[index] ?? "";
@@ -138,9 +134,8 @@ function readArguments(
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
     if (flag === undefined) {
       if (name === "help" || name === "h") return { kind: "help", text: helpText(table) };
-      return name === "version"
-        ? { kind: "version" }
-        : error(`unknown flag --${name}. --help lists all flags`);
+      if (name === "version") return { kind: "version" };
+      return error(`unknown flag --${name}. --help lists all flags`);
     }
     const inline = match?.[2];
     if (inline !== undefined) {

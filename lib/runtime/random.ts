@@ -26,7 +26,9 @@ export function cryptoRandom(): Random {
         randomFillSync(pool);
         used = 0;
       }
-      return (pool[used++] ?? 0) / 0x1_0000_0000;
+      const bits = pool[used] ?? 0;
+      used += 1;
+      return bits / 0x1_0000_0000;
     },
   };
 }

@@ -78,8 +78,9 @@ export class AccessReview {
     this.#allowed.delete(key);
     if (access.kind === "allowed") this.#allowed.set(key, clock.now());
     const [oldest] = this.#allowed.keys();
-    if (this.#allowed.size > MAX_CACHED_TOKENS && oldest !== undefined)
+    if (this.#allowed.size > MAX_CACHED_TOKENS && oldest !== undefined) {
       this.#allowed.delete(oldest);
+    }
     return access;
   }
 
@@ -91,7 +92,9 @@ export class AccessReview {
         kind: "unavailable",
         message: this.#describeFailure(error),
       }))
-      .finally(() => (this.#reviewsInFlight -= 1));
+      .finally(() => {
+        this.#reviewsInFlight -= 1;
+      });
     const waiting = new AbortController();
     const timedOut: Access = {
       kind: "unavailable",

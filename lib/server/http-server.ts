@@ -11,7 +11,15 @@ export interface HttpServer {
   close(): Promise<void>;
 }
 
-/** Open connections of one server. */
+export interface HealthServerOptions {
+  /** By default, all addresses: the kubelet probes the pod's first IP, which may be IPv6. */
+  readonly host?: string;
+  readonly port: number;
+  readonly liveness: Readonly<Record<string, HealthCheck>>;
+  readonly readiness: Readonly<Record<string, HealthCheck>>;
+}
+
+/** Maximum number of open connections of one server. */
 const MAX_CONNECTIONS = 64;
 /** Time for a whole request, and how often Node checks it (milliseconds). */
 export const SERVER_LIMITS = {
@@ -25,16 +33,7 @@ export const SERVER_LIMITS = {
  * check. Port 0 picks a free one. Rejects with an Error whose message is a sentence when the port
  * can't be used.
  */
-export async function startHealthServer(options: {
-  /**
-   * All addresses of the machine when absent: a kubelet uses the pod's first one, which may be
-   * IPv6.
-   */
-  readonly host?: string;
-  readonly port: number;
-  readonly liveness: Readonly<Record<string, HealthCheck>>;
-  readonly readiness: Readonly<Record<string, HealthCheck>>;
-}): Promise<HttpServer> {
+export async function startHealthServer(options: HealthServerOptions): Promise<HttpServer> {
   const { host, port, liveness, readiness } = options;
   const routes = new Map([
     ["/healthz", () => checked(liveness)],
@@ -55,7 +54,9 @@ export interface HttpResponse {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** An answer in plain text. */
+type Route = (request: IncomingMessage) => HttpResponse | Promise<HttpResponse>;
+
+/** A response in plain text. */
 export function text(code: number, body: string): HttpResponse {
   return { code, type: "text/plain; charset=utf-8", body };
 }
@@ -69,14 +70,10 @@ function checked(checks: Readonly<Record<string, HealthCheck>>): HttpResponse {
 }
 
 /** Answers GET and HEAD on these paths, and 404 or 405 to everything else. */
-export function listenerOf(
-  routes: ReadonlyMap<string, (request: IncomingMessage) => HttpResponse | Promise<HttpResponse>>,
-): RequestListener {
+export function listenerOf(routes: ReadonlyMap<string, Route>): RequestListener {
   return async (request, response) => {
-    const { code, type, body, headers } = await respondTo(
-      request,
-      routes.get((request.url ?? "").split("?", 1)[0] ?? ""),
-    );
+    const [path = ""] = (request.url ?? "").split("?", 1);
+    const { code, type, body, headers } = await respondTo(request, routes.get(path));
     response.writeHead(code, {
       ...headers,
       "content-type": type,
@@ -91,7 +88,7 @@ export function listenerOf(
 
 async function respondTo(
   request: IncomingMessage,
-  route: ((request: IncomingMessage) => HttpResponse | Promise<HttpResponse>) | undefined,
+  route: Route | undefined,
 ): Promise<HttpResponse> {
   if (route === undefined) return text(404, "not found\n");
   if (request.method !== "GET" && request.method !== "HEAD") return text(405, "only GET\n");
@@ -102,6 +99,14 @@ async function respondTo(
   }
 }
 
+export interface ListenOptions {
+  /** What the port serves, for error messages. */
+  readonly purpose: string;
+  readonly host?: string | undefined;
+  readonly port: number;
+  readonly server: Server;
+}
+
 /**
  * Opens the port of a server. Rejects with an Error whose message is a sentence when the port can't
  * be used.
@@ -109,17 +114,7 @@ async function respondTo(
  * At most MAX_CONNECTIONS stay open: a new one closes the oldest. Refusing the new one would let a
  * client with that many silent connections keep out the kubelet's probe or the API server's call.
  */
-export async function listen({
-  purpose,
-  host,
-  port,
-  server,
-}: {
-  readonly purpose: string;
-  readonly host?: string | undefined;
-  readonly port: number;
-  readonly server: Server;
-}): Promise<HttpServer> {
+export async function listen({ purpose, host, port, server }: ListenOptions): Promise<HttpServer> {
   const connections = new Set<Socket>();
   server.on("connection", (socket: Socket) => {
     connections.add(socket);
@@ -132,12 +127,8 @@ export async function listen({
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const place = host === undefined ? `port ${port}` : `${host}:${port}`;
-      reject(
-        new Error(
-          `Cannot serve ${purpose} on ${place}: ${LISTEN_PROBLEMS[error.code ?? ""] ?? error.message}`,
-          { cause: error },
-        ),
-      );
+      const problem = LISTEN_PROBLEMS[error.code ?? ""] ?? error.message;
+      reject(new Error(`Cannot serve ${purpose} on ${place}: ${problem}`, { cause: error }));
     });
     // Without a host Node listens for both families, or for IPv4 where the kernel has no IPv6.
     server.listen(host === undefined ? { port } : { host, port }, resolve);

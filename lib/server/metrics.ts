@@ -29,7 +29,9 @@ export function createSharedMetrics(): SharedMetrics {
     }),
     updateErrors: new Counter({
       name: "metallb_k8s_client_update_errors_total",
-      help: "Number of times that processing a Kubernetes object failed. Herald usually retries it.",
+      help:
+        "Number of times that processing a Kubernetes object failed. " +
+        "Herald usually retries it.",
       registers,
     }),
     configLoaded: new Gauge({
@@ -76,13 +78,13 @@ function addProcessMetrics(registers: Registry[]): void {
     name: "process_resident_memory_bytes",
     help: "Resident memory in bytes.",
     registers,
-    collect: () => void resident.set(processUsage().residentBytes),
+    collect: () => resident.set(processUsage().residentBytes),
   });
   const started: Gauge = new Gauge({
     name: "process_start_time_seconds",
     help: "Start time of the process, in seconds since 1970.",
     registers,
-    collect: () => void started.set(processUsage().startedSeconds),
+    collect: () => started.set(processUsage().startedSeconds),
   });
   let counted = 0;
   const cpu: Counter = new Counter({

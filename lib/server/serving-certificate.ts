@@ -53,8 +53,10 @@ export async function followCertificate({
       const reason = error instanceof Error ? error.message : String(error);
       // Once is enough for the log. The last good certificate stays.
       if (reason !== problem) {
+        const effect =
+          served === undefined ? "Its port stays closed" : "Herald keeps using the last one";
         log.error("servingCertificateUnusable", {
-          msg: `The certificate can't be used: ${reason}. ${served === undefined ? "Its port stays closed" : "Herald keeps using the last one"} until you replace it`,
+          msg: `The certificate can't be used: ${reason}. ${effect} until you replace it`,
           folder,
           reason,
         });
@@ -71,13 +73,16 @@ export async function followCertificate({
  * @throws Error when a file is missing, or the two don't belong together
  */
 export function readCertificate(folder: string): IssuedCertificate {
-  const [certificatePem, privateKeyPem] = ["tls.crt", "tls.key"].map((name) => {
-    const text = readTextFileIfPresent(`${folder}/${name}`);
-    if (text === undefined) throw new Error(`${folder}/${name} is missing`);
-    return text;
-  }) as [string, string];
+  const certificatePem = readRequiredFile(`${folder}/tls.crt`);
+  const privateKeyPem = readRequiredFile(`${folder}/tls.key`);
   if (!new X509Certificate(certificatePem).checkPrivateKey(createPrivateKey(privateKeyPem))) {
     throw new Error(`the key in ${folder}/tls.key doesn't belong to tls.crt`);
   }
   return { certificatePem, privateKeyPem };
+}
+
+function readRequiredFile(path: string): string {
+  const text = readTextFileIfPresent(path);
+  if (text === undefined) throw new Error(`${path} is missing`);
+  return text;
 }

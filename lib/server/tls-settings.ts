@@ -66,12 +66,14 @@ const DEFAULT_TLS12_SUITES = [
   ),
 ];
 
-/** Groups by their number, with all their names. RFC 8446 §4.2.7, 7748. */
-const GROUPS: readonly {
+/** A key exchange group, with its IANA number and all its names. RFC 8446 §4.2.7, RFC 7748. */
+interface Group {
   readonly id: number;
   readonly openssl: string;
   readonly names: readonly string[];
-}[] = [
+}
+
+const GROUPS: readonly Group[] = [
   { id: 23, openssl: "prime256v1", names: ["secp256r1", "CurveP256", "P-256"] },
   { id: 24, openssl: "secp384r1", names: ["secp384r1", "CurveP384", "P-384"] },
   { id: 25, openssl: "secp521r1", names: ["secp521r1", "CurveP521", "P-521"] },
@@ -102,9 +104,8 @@ export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
     if (openssl !== undefined) {
       chosen.push(openssl);
     } else if (!TLS13_SUITES.includes(suite)) {
-      return error(
-        `--tls-cipher-suites: ${quoted(suite)} is none of ${[...TLS12_SUITES.keys()].join(", ")}`,
-      );
+      const known = [...TLS12_SUITES.keys()].join(", ");
+      return error(`--tls-cipher-suites: ${quoted(suite)} is none of ${known}`);
     }
   }
   const groups = readGroups(listOf(texts.curvePreferences));
@@ -136,9 +137,8 @@ function readGroups(
   for (const name of wanted) {
     const group = GROUPS.find(({ id, names }) => String(id) === name || names.includes(name));
     if (group === undefined) {
-      return error(
-        `--tls-curve-preferences: ${quoted(name)} is none of ${GROUPS.map(({ id, openssl }) => `${id} (${openssl})`).join(", ")}`,
-      );
+      const known = GROUPS.map(({ id, openssl }) => `${id} (${openssl})`).join(", ");
+      return error(`--tls-curve-preferences: ${quoted(name)} is none of ${known}`);
     }
     if (chosen.includes(group.openssl)) {
       return error(`--tls-curve-preferences: ${quoted(name)} is there twice`);
