@@ -2,12 +2,10 @@
  * One BFD session in asynchronous mode (RFC 5880): both ends send small packets all the time, and
  * an end that receives none for the detection time reports a failure.
  *
- * | State     | Meaning                                                                 |
- * | --------- | ----------------------------------------------------------------------- |
- * | Down      | The peer is silent, or its session is down too                          |
- * | Init      | This node receives the peer's packets, and the peer doesn't know it yet |
- * | Up        | Each end receives the packets of the other one                          |
- * | AdminDown | The session was ended on purpose                                        |
+ * - Down: the peer is silent, or its session is down too.
+ * - Init: this node receives the peer's packets, and the peer doesn't know it yet.
+ * - Up: each end receives the other's packets.
+ * - AdminDown: the session was shut down on purpose.
  *
  * The echo function, demand mode, and authentication are left out. A session over one hop (RFC 5881)
  * and one over several hops (RFC 5883) differ only in their port and in `minimumTtl`.
@@ -114,10 +112,10 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
       this.#isPolling = false;
       this.#inEffect = this.#settings;
     }
-    this.#detectAt =
-      now +
-      packet.detectMultiplier *
-        Math.max(this.#inEffect.receiveIntervalMs, packet.desiredMinTxInterval / US_PER_MS);
+    const remoteIntervalMs = packet.desiredMinTxInterval / US_PER_MS;
+    const intervalMs = Math.max(this.#inEffect.receiveIntervalMs, remoteIntervalMs);
+    // The detection time. RFC 5880 section 6.8.4.
+    this.#detectAt = now + packet.detectMultiplier * intervalMs;
     const hasChanged = this.#enter(
       stateAfter(this.#state, packet.state),
       Diagnostic.neighborSignaledDown,
@@ -131,9 +129,8 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
     if (isDue(this.#detectAt, now)) {
       this.#detectAt = undefined;
       this.#remote = undefined;
-      if (this.#enter("Down", Diagnostic.detectionTimeExpired) && !this.#settings.passiveMode) {
-        this.#send(now);
-      }
+      const hasChanged = this.#enter("Down", Diagnostic.detectionTimeExpired);
+      if (hasChanged && !this.#settings.passiveMode) this.#send(now);
       this.#planSending();
     }
     if (isDue(this.#sendAt, now)) this.#send(now);
@@ -232,7 +229,10 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
 /** The state after a packet. RFC 5880 section 6.8.6. */
 function stateAfter(local: BfdState, remote: BfdState): BfdState {
   if (remote === "AdminDown") return "Down";
-  if (local === "Down") return remote === "Down" ? "Init" : remote === "Init" ? "Up" : "Down";
+  if (local === "Down") {
+    if (remote === "Down") return "Init";
+    return remote === "Init" ? "Up" : "Down";
+  }
   if (local === "Init") return remote === "Down" ? "Init" : "Up";
   return remote === "Down" ? "Down" : "Up";
 }

@@ -39,18 +39,17 @@ export class AdjRibOut {
     }
     this.#sent = next;
     this.#context = context;
+    const withdrawals = [...Map.groupBy(withdrawn, ({ family }) => family).values()];
+    const announcements = [...Map.groupBy(changed, attributesOf).values()];
     return [
-      ...[...Map.groupBy(withdrawn, ({ family }) => family).values()].flatMap((group) =>
-        encodeWithdrawals(group, old),
-      ),
-      ...[...Map.groupBy(changed, attributesOf).values()].flatMap((group) =>
-        encodeAnnouncements(group, context),
-      ),
+      ...withdrawals.flatMap((group) => encodeWithdrawals(group, old)),
+      ...announcements.flatMap((group) => encodeAnnouncements(group, context)),
     ];
   }
 }
 
 /** Routes with the same text fit into one message. */
 function attributesOf({ family, localPref, asPathPrepend, pods = 0, communities }: Route): string {
-  return `${family} ${localPref} ${asPathPrepend} ${pods} ${communities.map(formatCommunity).join(" ")}`;
+  const communityList = communities.map(formatCommunity).join(" ");
+  return `${family} ${localPref} ${asPathPrepend} ${pods} ${communityList}`;
 }

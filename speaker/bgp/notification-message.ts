@@ -77,7 +77,8 @@ export class BgpError extends Error {
 /** The reason in words, with the numbers that routers log. */
 export function describeNotification({ code, subcode, text }: Notification): string {
   const description = DESCRIPTIONS[`${code}/${subcode}`] ?? DESCRIPTIONS[code] ?? "unknown reason";
-  return `${description} (${code}/${subcode})${text === undefined ? "" : `, with the message ${JSON.stringify(text)}`}`;
+  const message = text === undefined ? "" : `, with the message ${JSON.stringify(text)}`;
+  return `${description} (${code}/${subcode})${message}`;
 }
 
 /**
@@ -93,12 +94,9 @@ export function decodeNotification(body: Uint8Array): Notification {
     WITH_TEXT.includes(reason.subcode) &&
     reader.remaining > 0;
   const length = hasText ? reader.u8() : 0;
-  return length === 0 || length > reader.remaining
-    ? reason
-    : {
-        ...reason,
-        text: new TextDecoder().decode(reader.bytes(length)).replaceAll(/\p{C}/gu, " "),
-      };
+  if (length === 0 || length > reader.remaining) return reason;
+  const text = new TextDecoder().decode(reader.bytes(length));
+  return { ...reason, text: text.replaceAll(/\p{C}/gu, " ") };
 }
 
 /** The body of a message. */

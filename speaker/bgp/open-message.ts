@@ -135,7 +135,11 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
         Reason.unsupportedParameter,
       );
     }
-    while (value.remaining > 0) readCapability(value.u8(), value.within(value.u8()), found);
+    while (value.remaining > 0) {
+      const code = value.u8();
+      const length = value.u8();
+      readCapability(code, value.within(length), found);
+    }
   }
   // Without the multiprotocol capability, a peer accepts IPv4 only. RFC 4760 section 8.
   return {
@@ -169,7 +173,9 @@ function readCapability(code: number, value: ByteReader, found: Capabilities): v
     found.fourOctetAsn = value.u32();
   } else if (code === Capability.extendedNextHop) {
     while (value.remaining > 0) {
-      const [afi, safi, nextHopAfi] = [value.u16(), value.u16(), value.u16()];
+      const afi = value.u16();
+      const safi = value.u16();
+      const nextHopAfi = value.u16();
       found.extendedNextHop ||=
         afi === AFI.IPv4 && safi === SAFI_UNICAST && nextHopAfi === AFI.IPv6;
     }

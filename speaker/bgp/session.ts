@@ -3,13 +3,11 @@
  * connection and its timers bring. RFC 4271 section 8, without the parts for accepting connections:
  * Herald always connects to the router.
  *
- * | State       | Herald has                 | It waits for                                            |
- * | ----------- | -------------------------- | ------------------------------------------------------- |
- * | Idle        | no connection              | the next attempt                                        |
- * | Connect     | asked for a TCP connection | the connection                                          |
- * | OpenSent    | sent an OPEN               | the peer's OPEN                                         |
- * | OpenConfirm | accepted the peer's OPEN   | the peer's KEEPALIVE                                    |
- * | Established | sent its routes            | changes, and a message of the peer within the hold time |
+ * - Idle: has no connection, and waits for the next attempt.
+ * - Connect: waits for the TCP connection.
+ * - OpenSent: has sent an OPEN, and waits for the peer's.
+ * - OpenConfirm: has accepted the peer's OPEN, and waits for its KEEPALIVE.
+ * - Established: has sent its routes, and expects a message within each hold time.
  *
  * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. After a session
  * that ended soon, this time is longer, and doubles with each one in a row, because each one
@@ -133,7 +131,8 @@ const TIMEOUT_PROBLEMS: Readonly<Record<SessionState, string>> = {
   Idle: "",
   Connect: "No answer. Check the address, the password, and the TTL security of the router.",
   OpenSent:
-    "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor.",
+    "The router accepted the connection, but didn't start a session. " +
+    "Check that it has this node as a neighbor.",
   OpenConfirm: "The router doesn't receive this node's messages. Check its TTL security.",
   Established: "",
 };
@@ -216,14 +215,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         this.#enter("OpenSent");
         break;
       case "disconnected":
-        if (this.#state === "Connect") {
-          this.#end(`Can't connect: ${input.reason}.`, now);
-        }
-        // After an error, routers refuse the next connections without a reason. The first one
-        // remains the useful one.
-        else if (this.#state !== "Idle") {
-          this.#end(this.#refusal ?? `The connection ended: ${input.reason}.`, now);
-        }
+        this.#onDisconnected(input.reason, now);
         break;
       case "received":
         for (const message of this.#stream.push(input.bytes)) {
@@ -241,20 +233,10 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         if (this.#state === "Established") this.#announce();
         break;
       case "timers":
-        if (
-          this.#deadlines.attempt !== undefined &&
-          input.settings.connectTimeSeconds < this.#settings.connectTimeSeconds
-        ) {
-          this.#deadlines.attempt = Math.min(
-            this.#deadlines.attempt,
-            now + input.settings.connectTimeSeconds * 1000,
-          );
-        }
-        this.#settings = input.settings;
+        this.#changeTimers(input.settings, now);
         break;
       case "failed":
-        this.#refusal = `Herald ended the session because of an unexpected error: ${input.error instanceof Error ? input.error.message : String(input.error)}.`;
-        this.#end(this.#refusal, now, Reason.unspecific);
+        this.#onUnexpectedError(input.error, now);
         break;
       case "bfdDown":
         if (this.#state !== "Idle") {
@@ -269,6 +251,30 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         this.#timeout(now);
         break;
     }
+  }
+
+  #onDisconnected(reason: string, now: Instant): void {
+    if (this.#state === "Connect") {
+      this.#end(`Can't connect: ${reason}.`, now);
+    } else if (this.#state !== "Idle") {
+      // After an error, routers refuse the next connections without a reason, so keep the first.
+      this.#end(this.#refusal ?? `The connection ended: ${reason}.`, now);
+    }
+  }
+
+  /** A shorter connect time also applies to the attempt that is already planned. */
+  #changeTimers(settings: SessionSettings, now: Instant): void {
+    const { attempt } = this.#deadlines;
+    if (attempt !== undefined && settings.connectTimeSeconds < this.#settings.connectTimeSeconds) {
+      this.#deadlines.attempt = Math.min(attempt, now + settings.connectTimeSeconds * 1000);
+    }
+    this.#settings = settings;
+  }
+
+  #onUnexpectedError(error: unknown, now: Instant): void {
+    const message = error instanceof Error ? error.message : String(error);
+    this.#refusal = `Herald ended the session because of an unexpected error: ${message}.`;
+    this.#end(this.#refusal, now, Reason.unspecific);
   }
 
   #timeout(now: Instant): void {
@@ -298,7 +304,8 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #receive({ type, body }: Message, now: Instant): void {
     this.#received[type] += 1;
     if (type === MessageType.notification) {
-      this.#refusal = `The router ended the session: ${describeNotification(decodeNotification(body))}.`;
+      const reason = describeNotification(decodeNotification(body));
+      this.#refusal = `The router ended the session: ${reason}.`;
       this.#end(this.#refusal, now);
       return;
     }
@@ -319,26 +326,9 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
 
   /** The peer's OPEN. RFC 4271 section 6.2. */
   #accept(open: OpenMessage, now: Instant): void {
-    const { asn, peerAsn, identifier } = this.#settings;
+    const { asn, identifier } = this.#settings;
+    checkPeerAsn(open.asn, this.#settings);
     const isInternal = open.asn === asn;
-    if (
-      peerAsn === "internal"
-        ? !isInternal
-        : peerAsn === "external"
-          ? isInternal
-          : open.asn !== peerAsn
-    ) {
-      const expected =
-        peerAsn === "internal"
-          ? `${asn}, like ours`
-          : peerAsn === "external"
-            ? "a different one than ours"
-            : peerAsn;
-      throw new BgpError(
-        `the router's ASN is ${open.asn}, but the BGPPeer expects ${expected}`,
-        Reason.wrongAsn,
-      );
-    }
     if (isInternal && open.identifier === identifier) {
       throw new BgpError("the router has the same router ID as this node", Reason.badIdentifier);
     }
@@ -389,9 +379,15 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     );
     if (missing === undefined) return undefined;
     if (!this.#accepts(missing)) {
-      return `The router doesn't accept ${missing} routes. Activate this address family for the neighbor.`;
+      return (
+        `The router doesn't accept ${missing} routes. ` +
+        "Activate this address family for the neighbor."
+      );
     }
-    return `${missing} routes aren't announced, because the interface to the router has no ${missing} address.`;
+    return (
+      `${missing} routes aren't announced, ` +
+      `because the interface to the router has no ${missing} address.`
+    );
   }
 
   /** Whether both ends accept routes of this family. */
@@ -468,5 +464,21 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
 
   #jitter(ms: number): number {
     return ms * (MIN_JITTER + (1 - MIN_JITTER) * this.#random.next());
+  }
+}
+
+/** @throws BgpError when the ASN in the peer's OPEN isn't the configured one */
+function checkPeerAsn(received: number, { asn, peerAsn }: SessionSettings): void {
+  const mismatch = (expected: string | number): BgpError =>
+    new BgpError(
+      `the router's ASN is ${received}, but the BGPPeer expects ${expected}`,
+      Reason.wrongAsn,
+    );
+  if (peerAsn === "internal") {
+    if (received !== asn) throw mismatch(`${asn}, like ours`);
+  } else if (peerAsn === "external") {
+    if (received === asn) throw mismatch("a different one than ours");
+  } else if (received !== peerAsn) {
+    throw mismatch(peerAsn);
   }
 }

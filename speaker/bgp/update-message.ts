@@ -36,13 +36,15 @@ const Attribute = {
   extendedCommunities: 16,
   as4Path: 17,
 } as const;
-/** The attribute for each kind of community, and its 32-bit numbers. */
-const COMMUNITIES: Readonly<
-  Record<
-    BgpCommunity["kind"],
-    { readonly type: number; readonly encode: (parts: readonly number[]) => readonly number[] }
-  >
-> = {
+
+/** The path attribute for one kind of community. RFC 1997, RFC 8092. */
+interface CommunityAttribute {
+  readonly type: number;
+  /** Turns the parts of a community into 32-bit numbers. */
+  readonly encode: (parts: readonly number[]) => readonly number[];
+}
+
+const COMMUNITIES: Readonly<Record<BgpCommunity["kind"], CommunityAttribute>> = {
   standard: { type: 8, encode: ([high = 0, low = 0]) => [high * 0x1_0000 + low] },
   large: { type: 32, encode: (parts) => parts },
 };
@@ -112,15 +114,9 @@ export function encodeWithdrawals(
 
 /** The body of the message that says that all routes of a family were sent. RFC 4724 section 2. */
 export function encodeEndOfRib(family: IpFamily): Uint8Array {
-  return family === "IPv4"
-    ? update({})
-    : update({
-        attributes: attribute(
-          OPTIONAL,
-          Attribute.mpUnreach,
-          Uint8Array.of(0, AFI[family], SAFI_UNICAST),
-        ),
-      });
+  if (family === "IPv4") return update({});
+  const noPrefixes = Uint8Array.of(0, AFI[family], SAFI_UNICAST);
+  return update({ attributes: attribute(OPTIONAL, Attribute.mpUnreach, noPrefixes) });
 }
 
 function encodeCommonAttributes(
@@ -135,13 +131,8 @@ function encodeCommonAttributes(
     attribute(WELL_KNOWN, Attribute.asPath, encodeAsPath(path, fourOctetAsn)),
   ];
   if (isInternal) {
-    attributes.push(
-      attribute(
-        WELL_KNOWN,
-        Attribute.localPref,
-        numbers([localPref === 0 ? DEFAULT_LOCAL_PREF : localPref]),
-      ),
-    );
+    const preference = localPref === 0 ? DEFAULT_LOCAL_PREF : localPref;
+    attributes.push(attribute(WELL_KNOWN, Attribute.localPref, numbers([preference])));
   }
   // The peer passes this on to routers that know longer numbers. RFC 6793 section 4.2.2.
   if (!fourOctetAsn && path.some((number) => number > MAX_TWO_OCTET_ASN)) {

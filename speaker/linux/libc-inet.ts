@@ -25,18 +25,28 @@ import { SysError } from "./sys-error.ts";
 
 const SOCK_STREAM = 1;
 const SOCK_DGRAM = 2;
+const SOCKET_TYPES = { tcp: SOCK_STREAM, udp: SOCK_DGRAM, icmp: SOCK_RAW } as const;
+const IPPROTO_IP = 0;
 const IPPROTO_ICMP = 1;
 const IPPROTO_TCP = 6;
 const IPPROTO_IPV6 = 41;
 const IPPROTO_ICMPV6 = 58;
 const SO_ERROR = 4;
 const SO_LINGER = 13;
+const SO_BINDTODEVICE = 25;
+const IP_TOS = 1;
+const IP_TTL = 2;
+const IPV6_UNICAST_HOPS = 16;
 const IPV6_JOIN_GROUP = 20;
 const IPV6_LEAVE_GROUP = 21;
 const IPV6_V6ONLY = 26;
+const IPV6_TCLASS = 67;
 /** Bytes of `struct ipv6_mreq`: the group, and the interface's index. */
 const IPV6_MREQ_LENGTH = 20;
 const TCP_NODELAY = 1;
+const MAX_TTL = 255;
+/** The DSCP for network control. RFC 4594 section 3.1. */
+const CLASS_SELECTOR_6 = 0xc0;
 
 const yes = Int32Array.of(1);
 /** Reused by all calls. A thread makes one call at a time, and each thread has its own copy. */
@@ -56,8 +66,9 @@ export interface Received extends IpEndpoint {
  */
 export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"): number {
   const isIpv6 = familyOf(address) === "IPv6";
-  const type = kind === "udp" ? SOCK_DGRAM : kind === "tcp" ? SOCK_STREAM : SOCK_RAW;
-  const protocol = kind === "icmp" ? (isIpv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP) : 0;
+  const type = SOCKET_TYPES[kind];
+  const icmpProtocol = isIpv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP;
+  const protocol = kind === "icmp" ? icmpProtocol : 0;
   const fd = checked("socket", libc().socket(familyNumber(address), type | SOCK_FLAGS, protocol));
   try {
     // "::" means IPv6 only, whatever the host's default.
@@ -72,19 +83,15 @@ export function openIpDescriptor(address: string, kind: "udp" | "tcp" | "icmp"):
   return fd;
 }
 
+interface SocketOption {
+  readonly level: number;
+  readonly name: number;
+  readonly value: Int32Array | Uint8Array;
+}
+
 /** Sets any option of a socket. */
-export function setOption(
-  fd: number,
-  option: {
-    readonly level: number;
-    readonly name: number;
-    readonly value: Int32Array | Uint8Array;
-  },
-): void {
-  checked(
-    "setsockopt",
-    libc().setsockopt(fd, option.level, option.name, option.value, option.value.byteLength),
-  );
+export function setOption(fd: number, { level, name, value }: SocketOption): void {
+  checked("setsockopt", libc().setsockopt(fd, level, name, value, value.byteLength));
 }
 
 /**
@@ -105,6 +112,25 @@ export function changeIpv6Group(
     .finish();
   const name = change === "join" ? IPV6_JOIN_GROUP : IPV6_LEAVE_GROUP;
   checked("setsockopt", libc().setsockopt(fd, IPPROTO_IPV6, name, request, request.length));
+}
+
+/** Restricts a socket to one interface or VRF. */
+export function bindToDevice(fd: number, device: string): void {
+  const value = new TextEncoder().encode(`${device}\0`);
+  setOption(fd, { level: SOL_SOCKET, name: SO_BINDTODEVICE, value });
+}
+
+/**
+ * Prepares a socket to `address` for a routing protocol. Routers with TTL security accept only TTL
+ * 255 (RFC 5082, RFC 5881 section 5). The DSCP keeps a congested link from looking like a failure.
+ */
+export function markAsNetworkControl(fd: number, address: string): void {
+  const { level, ttl, trafficClass } =
+    familyOf(address) === "IPv4"
+      ? { level: IPPROTO_IP, ttl: IP_TTL, trafficClass: IP_TOS }
+      : { level: IPPROTO_IPV6, ttl: IPV6_UNICAST_HOPS, trafficClass: IPV6_TCLASS };
+  setOption(fd, { level, name: ttl, value: Int32Array.of(MAX_TTL) });
+  setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
 }
 
 /** Makes `close` send a reset and drop all data at once. */

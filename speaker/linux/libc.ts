@@ -221,16 +221,8 @@ export function bindRoute(fd: number, groups: number): void {
 /** Makes the kernel drop messages for which the program returns 0. */
 export function attachFilter(fd: number, program: readonly BpfInstruction[]): void {
   // struct sock_fprog: a 16-bit count, then an aligned pointer.
-  checked(
-    "setsockopt",
-    libc().setFilter(
-      fd,
-      SOL_SOCKET,
-      SO_ATTACH_FILTER,
-      [{ len: program.length, filter: program }],
-      16,
-    ),
-  );
+  const fprog = [{ len: program.length, filter: program }];
+  checked("setsockopt", libc().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, 16));
 }
 
 /** Asks for a receive buffer of `bytes` (the kernel doubles it and caps it at net.core.rmem_max). */

@@ -14,9 +14,8 @@ export class SysError extends Error {
     readonly syscall: string;
     readonly detail?: string;
   }) {
-    super(
-      `${options.syscall}: ${options.code}${options.detail === undefined ? "" : ` (${options.detail})`}`,
-    );
+    const detail = options.detail === undefined ? "" : ` (${options.detail})`;
+    super(`${options.syscall}: ${options.code}${detail}`);
     this.code = options.code;
     this.syscall = options.syscall;
   }

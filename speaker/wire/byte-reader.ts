@@ -63,7 +63,8 @@ export class ByteReader {
   /** @throws DecodeError when less than four bytes are left. */
   u32(): number {
     const start = this.#take(4);
-    const [first, second] = [this.#uint16(start), this.#uint16(start + 2)];
+    const first = this.#uint16(start);
+    const second = this.#uint16(start + 2);
     return this.#little ? second * 0x1_0000 + first : first * 0x1_0000 + second;
   }
 
@@ -107,7 +108,8 @@ export class ByteReader {
   }
 
   #uint16(start: number): number {
-    const [first, second] = [this.#at(start), this.#at(start + 1)];
+    const first = this.#at(start);
+    const second = this.#at(start + 1);
     return this.#little ? second * 0x100 + first : first * 0x100 + second;
   }
 

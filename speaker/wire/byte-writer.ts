@@ -74,7 +74,8 @@ export class ByteWriter {
   #take(length: number): number {
     if (length > this.#bytes.length - this.#position) {
       throw new RangeError(
-        `message is full: ${this.#position} of ${this.#bytes.length} bytes written, ${length} more wanted`,
+        `message is full: ${this.#position} of ${this.#bytes.length} bytes written, ` +
+          `${length} more needed`,
       );
     }
     const start = this.#position;

@@ -75,32 +75,34 @@ export class BfdPeers {
     const router = this.#routers.get(name);
     const report = router === undefined ? undefined : this.#reports.get(keyOf(router));
     const state = report?.state ?? "Down";
-    const echo =
-      state === "Up" && router?.profile.echoMode === true
-        ? `BFD works, but without echo packets. Remove echoMode from BFDProfile ${router.profile.name}, and choose the speed with receiveInterval and transmitInterval.`
-        : undefined;
+    const wantsEcho = state === "Up" && router?.profile.echoMode === true;
+    const echo = wantsEcho ? describeMissingEcho(router.profile) : undefined;
     return { state, problem: report?.problem ?? echo };
   }
 
-  #router(
-    { name, endpoint, vrf, ebgpMultiHop, peerAsn, localAsn, myAsn }: BgpPeer,
-    profile: BfdProfile,
-  ): BfdPeer | undefined {
+  #router(peer: BgpPeer, profile: BfdProfile): BfdPeer | undefined {
+    const { name, endpoint, vrf } = peer;
     const { address, sourceAddress, device } = this.#options.targetOf(name) ?? {};
     if (address === undefined) return undefined;
     if (endpoint.kind === "interface") {
       return { address, sourceAddress: undefined, vrf, hops: "one", profile };
     }
-    const isInternal = peerAsn === "internal" || peerAsn === (localAsn ?? myAsn);
-    return {
-      address,
-      sourceAddress,
-      vrf: device,
-      // Only internal sessions can cross routers without ebgpMultiHop.
-      hops: ebgpMultiHop ? "several" : isInternal ? "byNetwork" : "one",
-      profile,
-    };
+    return { address, sourceAddress, vrf: device, hops: hopsTo(peer), profile };
   }
+}
+
+function hopsTo({ ebgpMultiHop, peerAsn, localAsn, myAsn }: BgpPeer): BfdPeer["hops"] {
+  if (ebgpMultiHop) return "several";
+  // Only iBGP sessions can cross routers without ebgpMultiHop.
+  const isInternal = peerAsn === "internal" || peerAsn === (localAsn ?? myAsn);
+  return isInternal ? "byNetwork" : "one";
+}
+
+function describeMissingEcho({ name }: BfdProfile): string {
+  return (
+    `BFD works, but without echo packets. Remove echoMode from BFDProfile ${name}, ` +
+    "and choose the speed with receiveInterval and transmitInterval."
+  );
 }
 
 function keyOf({ address, vrf = "" }: Pick<BfdPeer, "address" | "vrf">): string {

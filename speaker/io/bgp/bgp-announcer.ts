@@ -55,6 +55,12 @@ export interface ClusterView extends Omit<BgpContext, "bgp"> {
   readonly services: readonly ServedService[];
 }
 
+interface AnnouncedAddress {
+  readonly service: string;
+  readonly ip: string;
+  readonly protocol: "bgp";
+}
+
 export interface BgpAnnouncerOptions extends StatusObjectsOptions {
   readonly connect: ConnectToRouter;
   readonly forwarding: ForwardingWait;
@@ -94,7 +100,9 @@ export const READY_WITHIN_MS = 15_000;
  */
 const MAX_REPORTERS = 10;
 const BFD_SILENT =
-  "The router doesn't answer BFD packets, so a failure is only noticed when the hold time ends. Turn on BFD for this neighbor in the router.";
+  "The router doesn't answer BFD packets, " +
+  "so a failure is only detected when the hold time expires. " +
+  "Enable BFD for this neighbor on the router.";
 
 export class BgpAnnouncer {
   readonly #options: BgpAnnouncerOptions;
@@ -206,19 +214,15 @@ export class BgpAnnouncer {
    */
   #forget(dead: string): void {
     const { node, nodes } = this.#options;
-    const reporters = rank(
-      dead,
-      [node, ...this.#others].map((each) => ({ node: each, score: 0 })),
-    ).slice(0, MAX_REPORTERS);
+    const candidates = [node, ...this.#others].map((each) => ({ node: each, score: 0 }));
+    const reporters = rank(dead, candidates).slice(0, MAX_REPORTERS);
     if (!reporters.includes(node)) return;
     const { peers = [] } = ofNode(
       { peers: this.#peers.list() },
       nodes.get(dead)?.metadata.labels ?? {},
     );
-    for (const {
-      metadata: { name },
-    } of peers) {
-      this.#sessionStates.correct(objectName("bgp", dead, name), 0);
+    for (const { metadata } of peers) {
+      this.#sessionStates.correct(objectName("bgp", dead, metadata.name), 0);
     }
   }
 
@@ -243,11 +247,7 @@ export class BgpAnnouncer {
   }
 
   /** For the metric: the addresses that this node announces. */
-  announcedAddresses(): readonly {
-    readonly service: string;
-    readonly ip: string;
-    readonly protocol: "bgp";
-  }[] {
+  announcedAddresses(): readonly AnnouncedAddress[] {
     return this.#announcements.map(({ service, ip }) => ({ service, ip, protocol: "bgp" }));
   }
 
@@ -300,10 +300,8 @@ export class BgpAnnouncer {
       matchesAny(nodeSelectors, labels),
     );
     const before = new Set(this.#announcements.map(({ service }) => service));
-    this.#announcements = this.#timing.choose(peers.length === 0 ? [] : view.services, {
-      ...view,
-      bgp,
-    });
+    const services = peers.length === 0 ? [] : view.services;
+    this.#announcements = this.#timing.choose(services, { ...view, bgp });
     this.#passwords.replace(peers);
     const plans = new Map<string, SessionPlan>();
     this.#ownPeers = new Map();
@@ -315,12 +313,10 @@ export class BgpAnnouncer {
       });
       const former = this.#plans.get(peer.name);
       if (password.problem !== undefined && former === undefined) continue;
+      // While a Secret is replaced, the session continues with the password that it has.
+      const text = password.problem === undefined ? password.text : former?.target.password;
       plans.set(peer.name, {
-        // While a Secret is replaced, the session continues with the password that it has.
-        target: targetOf(
-          peer,
-          password.problem === undefined ? password.text : former?.target.password,
-        ),
+        target: targetOf(peer, text),
         settings: settingsOf(peer, this.#identifierOf(peer)),
         routes: routesTo(peer.name, this.#announcements),
       });
@@ -343,10 +339,11 @@ export class BgpAnnouncer {
     const address = internal
       .flatMap((each) => parseIngress([each.address]) ?? [])
       .find(({ family }) => family === "IPv4");
-    return (this.#identifier ??=
+    this.#identifier ??=
       address === undefined
         ? createHash("sha256").update(node).digest().readUInt32BE()
-        : Number(address.value));
+        : Number(address.value);
+    return this.#identifier;
   }
 
   /**
@@ -387,7 +384,7 @@ export class BgpAnnouncer {
 
   /** Updates what depends on the state of the sessions: BFD, the log, and the status objects. */
   #report(): void {
-    const { node, clock } = this.#options;
+    const { node } = this.#options;
     this.#bfd.replace(
       [...this.#ownPeers.values()].map(({ peer }) => peer),
       this.#config?.bfdProfiles ?? new Map(),
@@ -406,12 +403,7 @@ export class BgpAnnouncer {
       });
       const bfd = this.#bfd.status(peer);
       const needsBfd = state === "Established" && bfd.state !== "Up" && bfd.state !== "N/A";
-      if (needsBfd && !this.#since.has(`${name} BFD`)) {
-        clock.after(BFD_START_MS, () => this.#view !== undefined && this.#report());
-      }
-      const isSilent =
-        needsBfd && clock.wallMs() - this.#sinceOf(`${name} BFD`, "silent") >= BFD_START_MS;
-      if (!needsBfd) this.#since.delete(`${name} BFD`);
+      const isSilent = this.#trackBfdSilence(name, needsBfd);
       states.set(objectName("bgp", node, name), {
         labels: {},
         status: {
@@ -428,15 +420,34 @@ export class BgpAnnouncer {
     }
     this.#sessionLog.take(logged);
     this.#sessionStates.replace(states);
-    const announced = [...this.#announced()].filter(([, peers]) => peers.length > 0);
-    this.#serviceStatuses.replace(
-      new Map(
-        announced.map(([service, peers]) => [
-          objectName("bgp", node, service),
-          serviceStatus(node, service, { peers }),
-        ]),
-      ),
-    );
+    this.#serviceStatuses.replace(this.#serviceStatusObjects());
+  }
+
+  /** Returns whether the BGP session with this peer has waited for BFD for BFD_START_MS. */
+  #trackBfdSilence(peer: string, needsBfd: boolean): boolean {
+    const { clock } = this.#options;
+    const key = `${peer} BFD`;
+    if (!needsBfd) {
+      this.#since.delete(key);
+      return false;
+    }
+    if (!this.#since.has(key)) {
+      clock.after(BFD_START_MS, () => {
+        if (this.#view !== undefined) this.#report();
+      });
+    }
+    return clock.wallMs() - this.#sinceOf(key, "silent") >= BFD_START_MS;
+  }
+
+  /** A ServiceBGPStatus for each Service that has at least one peer, by the object's name. */
+  #serviceStatusObjects(): Map<string, StatusObject> {
+    const { node } = this.#options;
+    const objects = new Map<string, StatusObject>();
+    for (const [service, peers] of this.#announced()) {
+      if (peers.length === 0) continue;
+      objects.set(objectName("bgp", node, service), serviceStatus(node, service, { peers }));
+    }
+    return objects;
   }
 }
 

@@ -1,8 +1,9 @@
-import type { Routes } from "../../../lib/placement/route.ts";
 /**
  * Runs the BGP sessions of this node: connects them to sockets and to the clock. A change or an
  * error of one leaves the others alone.
  */
+
+import type { Routes } from "../../../lib/placement/route.ts";
 import { type Clock, sleep, type Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
@@ -52,11 +53,11 @@ export class BgpSessions {
   replace(plans: ReadonlyMap<string, SessionPlan>): void {
     for (const [peer, session] of this.#sessions) {
       if (plans.has(peer) || session.isStopped) continue;
-      const [newName] =
-        [...plans].find(([name, plan]) => !this.#sessions.has(name) && session.canFollow(plan)) ??
-        [];
-      if (newName === undefined) continue;
-      // The BGPPeer was renamed.
+      const renamed = [...plans].find(
+        ([name, plan]) => !this.#sessions.has(name) && session.canFollow(plan),
+      );
+      if (renamed === undefined) continue;
+      const [newName] = renamed;
       this.#sessions.delete(peer);
       this.#sessions.set(newName, session);
       session.peer = newName;
@@ -156,12 +157,13 @@ class PeerSession {
   /** Continues with this plan. Only some changes need another session. */
   follow(plan: SessionPlan): void {
     this.#plan = plan;
-    if (this.#isStopped) return void this.#replace();
+    if (this.#isStopped) {
+      void this.#replace();
+      return;
+    }
     if (!this.canFollow(plan)) {
-      this.#turn ??= this.#options.clock.after(
-        this.#options.turnMs(this.peer),
-        () => void this.#replace(),
-      );
+      const { clock, turnMs } = this.#options;
+      this.#turn ??= clock.after(turnMs(this.peer), () => void this.#replace());
     } else {
       this.#turn?.cancel();
       this.#turn = undefined;
@@ -184,7 +186,9 @@ class PeerSession {
     } catch (error) {
       const { log } = this.#options;
       log.error("bgpSessionFailed", {
-        msg: "An unexpected error ended a BGP session. The others continue, and this node tries again",
+        msg:
+          "An unexpected error ended a BGP session. " +
+          "Other sessions continue, and this node reconnects",
         name: this.peer,
         reason: error,
       });
@@ -235,10 +239,8 @@ class PeerSession {
   /** Ends the session, and starts one with the newest plan when the router is ready for it. */
   async #replace(): Promise<void> {
     const { clock, random } = this.#options;
-    this.stop({
-      keepsRoutes:
-        this.#current.settings.gracefulRestart && pathOf(this.#current) === pathOf(this.#plan),
-    });
+    const isSamePath = pathOf(this.#current) === pathOf(this.#plan);
+    this.stop({ keepsRoutes: this.#current.settings.gracefulRestart && isSamePath });
     this.#current = this.#plan;
     const machine = new BgpSession(this.#plan.settings, random, this.#plan.routes);
     this.#machine = machine;
@@ -271,14 +273,11 @@ class PeerSession {
  * costs no traffic.
  */
 function identityOf(plan: SessionPlan): string {
-  const {
-    target: { password },
-    settings,
-  } = plan;
+  const { target, settings } = plan;
   const holdTimeSeconds = settings.gracefulRestart ? settings.holdTimeSeconds : 0;
   return JSON.stringify([
     pathOf(plan),
-    password,
+    target.password,
     { ...settings, holdTimeSeconds, connectTimeSeconds: 0, keepaliveTimeSeconds: 0 },
   ]);
 }

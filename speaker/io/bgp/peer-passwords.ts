@@ -68,7 +68,9 @@ export class PeerPasswords {
     const informer = this.#watched.get(name);
     if (informer?.isSynced !== true) {
       return {
-        problem: `This node can't read Secret ${name} yet. Check that speaker.passwordSecrets allows it.`,
+        problem:
+          `This node can't read Secret ${name} yet. ` +
+          "Check that speaker.passwordSecrets allows it.",
       };
     }
     const encoded = informer.get(`${namespace}/${name}`)?.data?.["password"];
@@ -96,11 +98,7 @@ export class PeerPasswords {
     this.replace([]);
   }
 
-  #isOwn({
-    namespace = this.#options.namespace,
-  }: {
-    readonly namespace?: string | undefined;
-  }): boolean {
-    return namespace === this.#options.namespace;
+  #isOwn({ namespace }: { readonly namespace?: string | undefined }): boolean {
+    return namespace === undefined || namespace === this.#options.namespace;
   }
 }

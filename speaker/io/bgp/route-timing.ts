@@ -57,9 +57,8 @@ export class RouteTiming {
     );
     const taken = new Set<string>();
     for (const { ip, sample } of announcements) {
-      if (!this.#taken.has(ip) && !taken.has(ip) && sample !== undefined) {
-        forwarding.begin(ip, sample, now);
-      }
+      const isNew = !this.#taken.has(ip) && !taken.has(ip);
+      if (isNew && sample !== undefined) forwarding.begin(ip, sample, now);
       taken.add(ip);
     }
     for (const ip of this.#taken) if (!taken.has(ip)) forwarding.end(ip);
@@ -81,9 +80,8 @@ export class RouteTiming {
       if (!info.localTraffic || !(nodes.has(node) || ending.has(node))) return { info, serving };
       const since = this.#othersSince.get(info.key) ?? now;
       if ([...nodes.keys()].some((other) => other !== node)) othersSince.set(info.key, since);
-      if (nodes.has(node) || !ending.has(node) || now >= since + TAKEOVER_MS) {
-        return { info, serving };
-      }
+      const hasOnlyTerminatingPods = ending.has(node) && !nodes.has(node);
+      if (!hasOnlyTerminatingPods || now >= since + TAKEOVER_MS) return { info, serving };
       this.#endsAt = Math.min(this.#endsAt, since + TAKEOVER_MS);
       return { info, serving: { ...serving, nodes: new Map([...nodes, ...ending]) } };
     });
@@ -106,7 +104,9 @@ export class RouteTiming {
     for (const { address, isForwarded } of over) {
       if (!isForwarded) {
         log.warn("notForwarded", {
-          msg: `This node doesn't forward the traffic to ${address} yet, and announces it anyway. Check kube-proxy on this node`,
+          msg:
+            `This node doesn't forward the traffic to ${address} yet, ` +
+            "and announces it anyway. Check kube-proxy on this node",
           address,
         });
       }

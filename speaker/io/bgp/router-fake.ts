@@ -1,3 +1,8 @@
+/**
+ * A router in memory, for tests: it accepts every BGP session, and remembers the IPv4 routes of
+ * each node.
+ */
+
 import {
   formatIpAddress,
   ipAddressFromBytes,
@@ -10,10 +15,6 @@ import {
   MessageType,
 } from "../../bgp/message-stream.ts";
 import { decodeOpen, encodeOpen, type OpenMessage } from "../../bgp/open-message.ts";
-/**
- * A router in memory, for tests: it accepts every BGP session, and remembers the IPv4 routes of
- * each node.
- */
 import type { LocalEnd } from "../../linux/network/local-end.ts";
 import type {
   ConnectionEvents,
@@ -24,15 +25,17 @@ import { ByteReader } from "../../wire/byte-reader.ts";
 
 const LOCAL_END: LocalEnd = { family: "IPv4", addresses: { IPv4: parseIpAddress("172.20.0.11") } };
 
+interface Connection {
+  readonly target: RouterTarget;
+  readonly events: ConnectionEvents;
+  readonly routes: Set<string>;
+  open?: OpenMessage;
+}
+
 export class FakeRouter {
   readonly asn: number;
   /** Open connections, the newest last. */
-  readonly connections: {
-    readonly target: RouterTarget;
-    readonly events: ConnectionEvents;
-    readonly routes: Set<string>;
-    open?: OpenMessage;
-  }[] = [];
+  readonly connections: Connection[] = [];
 
   /** Resolves when the router has noticed that a node closed its connection. */
   closing: Promise<void> = Promise.resolve();
@@ -45,7 +48,7 @@ export class FakeRouter {
   }
 
   readonly connect: ConnectToRouter = (target, events) => {
-    const connection: FakeRouter["connections"][number] = { target, events, routes: new Set() };
+    const connection: Connection = { target, events, routes: new Set() };
     this.connections.push(connection);
     const stream = new MessageStream();
     queueMicrotask(() =>
@@ -68,7 +71,7 @@ export class FakeRouter {
     return [...new Set(this.connections.flatMap(({ routes }) => [...routes]))].sort();
   }
 
-  #take({ type, body }: Message, connection: FakeRouter["connections"][number]): void {
+  #take({ type, body }: Message, connection: Connection): void {
     const { events, routes } = connection;
     const reply = (bytes: Uint8Array): void => queueMicrotask(() => events.onReceived(bytes));
     if (type === MessageType.open) {

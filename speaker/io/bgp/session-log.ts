@@ -30,13 +30,9 @@ export class SessionLog {
   take(sessions: readonly LoggedSession[]): void {
     const missing = new Map(this.#logged);
     for (const session of sessions) {
-      const { name, isUp, problem } = session;
-      const last = this.#logged.get(name);
+      const { name } = session;
       missing.delete(name);
-      const hasChanged = isUp
-        ? last?.isUp !== true
-        : last?.isUp === true || (problem !== undefined && last?.problem === undefined);
-      if (!hasChanged) continue;
+      if (!hasChanged(session, this.#logged.get(name))) continue;
       this.#write(session);
       this.#logged.set(name, session);
     }
@@ -68,4 +64,11 @@ export class SessionLog {
       });
     }
   }
+}
+
+/** Whether a session came up, went down, or has its first problem since the last line. */
+function hasChanged(session: LoggedSession, last: LoggedSession | undefined): boolean {
+  const wasUp = last?.isUp === true;
+  if (session.isUp) return !wasUp;
+  return wasUp || (session.problem !== undefined && last?.problem === undefined);
 }

@@ -27,71 +27,71 @@ interface Source<Session> {
   readonly labelsOf: (session: Session) => { readonly peer: string; readonly vrf: string };
 }
 
+const BGP_GAUGES: Values<PeerReport> = {
+  session_up: [
+    "1 if the session with the peer is established, and 0 if it isn't.",
+    ({ status }) => (status?.state === "Established" ? 1 : 0),
+  ],
+  announced_prefixes_total: [
+    "Number of prefixes that the peer has from this node.",
+    ({ status }) => status?.prefixesSent ?? 0,
+  ],
+};
+
+/** A peer with a session. */
+type SessionReport = PeerReport & { readonly status: SessionStatus };
+
+const BGP_COUNTERS: Values<SessionReport> = {
+  opens_sent: ["Number of OPEN messages sent to the peer.", ({ status }) => status.sent[open]],
+  opens_received: [
+    "Number of OPEN messages received from the peer.",
+    ({ status }) => status.received[open],
+  ],
+  updates_total: [
+    "Number of UPDATE messages sent to the peer.",
+    ({ status }) => status.sent[update],
+  ],
+  updates_total_received: [
+    "Number of UPDATE messages received from the peer.",
+    ({ status }) => status.received[update],
+  ],
+  notifications_sent: [
+    "Number of NOTIFICATION messages sent to the peer.",
+    ({ status }) => status.sent[notification],
+  ],
+  keepalives_sent: [
+    "Number of KEEPALIVE messages sent to the peer.",
+    ({ status }) => status.sent[keepalive],
+  ],
+  keepalives_received: [
+    "Number of KEEPALIVE messages received from the peer.",
+    ({ status }) => status.received[keepalive],
+  ],
+  route_refresh_sent: [
+    "Number of ROUTE-REFRESH messages sent to the peer. Herald sends none.",
+    ({ status }) => status.sent[routeRefresh],
+  ],
+  total_sent: ["Number of messages sent to the peer.", ({ status }) => sum(status.sent)],
+  total_received: [
+    "Number of messages received from the peer.",
+    ({ status }) => sum(status.received),
+  ],
+};
+
 export function registerBgpMetrics(registry: Registry, peers: () => readonly PeerReport[]): void {
-  const labelsOf = ({ peer }: PeerReport): { peer: string; vrf: string } => ({
-    peer: `${describePeer(peer)}:${peer.port}`,
-    vrf: peer.vrf ?? "",
-  });
-  const sum = (counts: Readonly<Record<number, number>>): number =>
-    Object.values(counts).reduce((total, count) => total + count, 0);
-  register(
-    registry,
-    Gauge,
-    { prefix: "metallb_bgp", sessions: async () => peers(), labelsOf },
-    {
-      session_up: [
-        "1 if the session with the peer is established, and 0 if it isn't.",
-        ({ status }) => (status?.state === "Established" ? 1 : 0),
-      ],
-      announced_prefixes_total: [
-        "Number of prefixes that the peer has from this node.",
-        ({ status }) => status?.prefixesSent ?? 0,
-      ],
-    },
-  );
-  const sessions = async (): Promise<(PeerReport & { status: SessionStatus })[]> =>
+  const source: Source<PeerReport> = {
+    prefix: "metallb_bgp",
+    sessions: async () => peers(),
+    labelsOf: ({ peer }) => ({ peer: `${describePeer(peer)}:${peer.port}`, vrf: peer.vrf ?? "" }),
+  };
+  register(registry, Gauge, source, BGP_GAUGES);
+  const sessions = async (): Promise<SessionReport[]> =>
     peers().flatMap(({ peer, status }) => (status === undefined ? [] : [{ peer, status }]));
-  register(
-    registry,
-    Counter,
-    { prefix: "metallb_bgp", sessions, labelsOf },
-    {
-      opens_sent: ["Number of OPEN messages sent to the peer.", ({ status }) => status.sent[open]],
-      opens_received: [
-        "Number of OPEN messages received from the peer.",
-        ({ status }) => status.received[open],
-      ],
-      updates_total: [
-        "Number of UPDATE messages sent to the peer.",
-        ({ status }) => status.sent[update],
-      ],
-      updates_total_received: [
-        "Number of UPDATE messages received from the peer.",
-        ({ status }) => status.received[update],
-      ],
-      notifications_sent: [
-        "Number of NOTIFICATION messages sent to the peer.",
-        ({ status }) => status.sent[notification],
-      ],
-      keepalives_sent: [
-        "Number of KEEPALIVE messages sent to the peer.",
-        ({ status }) => status.sent[keepalive],
-      ],
-      keepalives_received: [
-        "Number of KEEPALIVE messages received from the peer.",
-        ({ status }) => status.received[keepalive],
-      ],
-      route_refresh_sent: [
-        "Number of ROUTE-REFRESH messages sent to the peer. Herald sends none.",
-        ({ status }) => status.sent[routeRefresh],
-      ],
-      total_sent: ["Number of messages sent to the peer.", ({ status }) => sum(status.sent)],
-      total_received: [
-        "Number of messages received from the peer.",
-        ({ status }) => sum(status.received),
-      ],
-    },
-  );
+  register(registry, Counter, { ...source, sessions }, BGP_COUNTERS);
+}
+
+function sum(counts: Readonly<Record<number, number>>): number {
+  return Object.values(counts).reduce((total, count) => total + count, 0);
 }
 
 export function registerBfdMetrics(

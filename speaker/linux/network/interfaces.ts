@@ -160,13 +160,9 @@ class RouteMonitor implements InterfaceMonitor {
   #receive(): readonly NetlinkMessage[] | undefined {
     try {
       const length = receive(this.fd, this.#buffer);
-      return length === undefined
-        ? undefined
-        : decodeNetlinkMessages(
-            this.#buffer.subarray(0, length),
-            hostByteOrder,
-            (index) => this.#links.get(index)?.noArp === true,
-          );
+      if (length === undefined) return undefined;
+      const hasNoArp = (index: number): boolean => this.#links.get(index)?.noArp === true;
+      return decodeNetlinkMessages(this.#buffer.subarray(0, length), hostByteOrder, hasNoArp);
     } catch (error) {
       if (!(error instanceof SysError) || error.code !== "ENOBUFS") throw error;
       // The kernel dropped events because its queue was full.

@@ -45,7 +45,7 @@ export function findLocalEnd(
   const holder = all.find(
     ({ name, ofInterface }) =>
       (interfaceName ?? name) === name &&
-      ofInterface.some(({ address }) => address === own.split("%", 1).join()),
+      ofInterface.some(({ address }) => address === withoutZone(own)),
   );
   const towardsRouter = all.find(({ ofInterface }) =>
     ofInterface.some(
@@ -74,6 +74,11 @@ export function findLocalEnd(
 
 /** The address of the connection alone. */
 export function onlyAddress(own: string): LocalEnd {
-  const address = parseIpAddress(own.split("%", 1).join());
+  const address = parseIpAddress(withoutZone(own));
   return { family: address.family, addresses: { [address.family]: address } };
+}
+
+/** "fe80::1" for "fe80::1%eth0". */
+function withoutZone(address: string): string {
+  return address.split("%", 1).join();
 }

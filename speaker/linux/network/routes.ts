@@ -93,7 +93,8 @@ export function parseIpv4Gateways(table: string, order: ByteOrder): DefaultGatew
   const found: DefaultGateway[] = [];
   for (const line of table.split("\n")) {
     const [interfaceName, destination, gateway, flags, , , metric, mask] = line.trim().split(/\s+/);
-    if (interfaceName === undefined || destination !== "00000000" || mask !== "00000000") continue;
+    const isDefaultRoute = destination === "00000000" && mask === "00000000";
+    if (interfaceName === undefined || !isDefaultRoute) continue;
     const bytes = addressBytes(gateway, 4);
     if (bytes === undefined || !leadsToGateway(flags) || !/^-?\d{1,10}$/.test(metric ?? "")) {
       continue;
@@ -117,14 +118,8 @@ export function parseIpv6Gateways(table: string): DefaultGateway[] {
   for (const line of table.split("\n")) {
     const [destination, length, , sourceLength, nextHop, metric = "", , , flags, interfaceName] =
       line.trim().split(/\s+/);
-    if (
-      interfaceName === undefined ||
-      !/^0{32}$/.test(destination ?? "") ||
-      length !== "00" ||
-      sourceLength !== "00"
-    ) {
-      continue;
-    }
+    const isDefaultRoute = /^0{32}$/.test(destination ?? "") && length === "00";
+    if (interfaceName === undefined || !isDefaultRoute || sourceLength !== "00") continue;
     const bytes = addressBytes(nextHop, 16);
     if (bytes === undefined || !leadsToGateway(flags) || !/^[0-9a-f]{1,8}$/i.test(metric)) continue;
     found.push({
@@ -142,13 +137,7 @@ function leadsToGateway(flags: string | undefined): boolean {
 }
 
 function addressBytes(hexadecimal: string | undefined, length: number): Uint8Array | undefined {
-  if (
-    hexadecimal === undefined ||
-    hexadecimal.length !== 2 * length ||
-    !/^[0-9a-fA-F]+$/.test(hexadecimal)
-  ) {
-    return undefined;
-  }
+  if (hexadecimal?.length !== 2 * length || !/^[0-9a-fA-F]+$/.test(hexadecimal)) return undefined;
   return Uint8Array.from(hexadecimal.match(/../g) ?? [], (octet) => Number.parseInt(octet, 16));
 }
 

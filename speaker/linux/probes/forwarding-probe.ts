@@ -9,7 +9,7 @@
 import { AddressError, ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { systemRandom } from "../../../lib/runtime/random.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
-import { sendToIp, setOption } from "../libc-inet.ts";
+import { bindToDevice, sendToIp, setOption } from "../libc-inet.ts";
 import { checked, close, libc, MSG_DONTWAIT, SOCK_FLAGS, SOCK_RAW, SOL_SOCKET } from "../libc.ts";
 import { familyNumber, familyOf } from "../sockets/socket-address.ts";
 import { SysError } from "../sys-error.ts";
@@ -28,7 +28,6 @@ const IPPROTO_UDP = 17;
 const IPPROTO_IPV6 = 41;
 const IPPROTO_RAW = 255;
 const IPV6_HDRINCL = 36;
-const SO_BINDTODEVICE = 25;
 const SO_TIMESTAMPING = 37;
 /**
  * Gives the socket a copy of each packet that leaves, as it is after all rules. The copy is in the
@@ -83,11 +82,7 @@ export function isForwarded(connection: ClientConnection): boolean {
 function probe(fd: number, connection: ClientConnection): boolean {
   const { address, protocol } = connection;
   const isIpv6 = familyOf(address) === "IPv6";
-  setOption(fd, {
-    level: SOL_SOCKET,
-    name: SO_BINDTODEVICE,
-    value: new TextEncoder().encode("lo\0"),
-  });
+  bindToDevice(fd, "lo");
   if (isIpv6) setOption(fd, { level: IPPROTO_IPV6, name: IPV6_HDRINCL, value: Int32Array.of(1) });
   setOption(fd, {
     level: SOL_SOCKET,
@@ -123,10 +118,8 @@ function trySend(fd: number, packet: Uint8Array, address: string): string | unde
 
 /** Reads the copy of the packet that was sent last. */
 function hasNewDestination(fd: number, address: string): boolean {
-  const [at, bytes] = [
-    COPIED_DESTINATION[familyOf(address)],
-    ipAddressToBytes(parseIpAddress(address)),
-  ];
+  const at = COPIED_DESTINATION[familyOf(address)];
+  const bytes = ipAddressToBytes(parseIpAddress(address));
   const copy = new Uint8Array(at + bytes.length);
   const length = libc().recv(fd, copy, copy.length, MSG_DONTWAIT | MSG_ERRQUEUE);
   return length === copy.length && bytes.some((byte, index) => byte !== copy[at + index]);
@@ -141,13 +134,13 @@ function encode(
   clientPort: number,
   flags: number,
 ): Uint8Array {
-  const [source, destination] = [from, address].map((text) =>
-    ipAddressToBytes(parseIpAddress(text)),
-  );
-  if (source === undefined || source.length !== destination?.length) {
+  const source = ipAddressToBytes(parseIpAddress(from));
+  const destination = ipAddressToBytes(parseIpAddress(address));
+  if (source.length !== destination.length) {
     throw new AddressError(`${from} and ${address} have different families`);
   }
-  const [number, length] = protocol === "TCP" ? [IPPROTO_TCP, 20] : [IPPROTO_UDP, 8];
+  const number = protocol === "TCP" ? IPPROTO_TCP : IPPROTO_UDP;
+  const length = protocol === "TCP" ? 20 : 8;
   const packet = new ByteWriter(MAX_PACKET_BYTES);
   // For IPv4, the kernel fills in the length and the checksum of the header.
   if (source.length === 4) packet.u32(0x4500_0000).u32(0).u8(64).u8(number).u16(0);

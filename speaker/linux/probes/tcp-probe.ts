@@ -1,5 +1,6 @@
-import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 /** TCP connections that only find out whether a host answers. Nothing here waits. */
+
+import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 import { close } from "../libc.ts";
 import type { IpEndpoint } from "../sockets/socket-address.ts";
 

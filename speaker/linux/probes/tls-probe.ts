@@ -12,7 +12,9 @@ export function probeKubelet(host: string, port: number): Promise<boolean> {
     let isAccepted = false;
     // The certificate doesn't matter, because nothing is sent.
     const connection = connect({ host, port, rejectUnauthorized: false });
-    connection.on("connect", () => (isAccepted = true));
+    connection.on("connect", () => {
+      isAccepted = true;
+    });
     connection.setTimeout(HANDSHAKE_TIMEOUT_MS, () => end(isAccepted));
     for (const event of ["secureConnect", "error", "close"]) connection.on(event, () => end(false));
     const end = (hangs: boolean): void => {

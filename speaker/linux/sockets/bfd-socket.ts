@@ -11,16 +11,15 @@ import {
   type IpFamily,
 } from "../../../lib/net/ip-address.ts";
 import { ByteReader } from "../../wire/byte-reader.ts";
-import { bindIp, openIpDescriptor, sendToIp, setOption } from "../libc-inet.ts";
 import {
-  allocateFixed,
-  close,
-  hostByteOrder,
-  lastErrno,
-  libc,
-  MSG_DONTWAIT,
-  SOL_SOCKET,
-} from "../libc.ts";
+  bindIp,
+  bindToDevice,
+  markAsNetworkControl,
+  openIpDescriptor,
+  sendToIp,
+  setOption,
+} from "../libc-inet.ts";
+import { allocateFixed, close, hostByteOrder, lastErrno, libc, MSG_DONTWAIT } from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import {
   decodeSocketAddress,
@@ -74,21 +73,16 @@ export interface BfdTarget extends IpEndpoint {
 }
 
 const IPPROTO_IP = 0;
-const IP_TOS = 1;
-const IP_TTL = 2;
 const IP_RECVTTL = 12;
 const IPPROTO_IPV6 = 41;
-const IPV6_UNICAST_HOPS = 16;
 const IPV6_RECVHOPLIMIT = 51;
-const IPV6_TCLASS = 67;
-const SO_BINDTODEVICE = 25;
-/** RFC 5881 section 5. */
-const MAX_TTL = 255;
-/** Network control, so that a full link doesn't look like a failure. RFC 4594 section 3.1. */
-const CLASS_SELECTOR_6 = 0xc0;
+const RECEIVE_TTL = {
+  IPv4: { level: IPPROTO_IP, name: IP_RECVTTL },
+  IPv6: { level: IPPROTO_IPV6, name: IPV6_RECVHOPLIMIT },
+} as const;
 /** The allowed source ports. RFC 5881 section 4. */
 const FIRST_SOURCE_PORT = 49_152;
-const SOURCE_PORTS = 16_384;
+const LAST_SOURCE_PORT = 65_535;
 
 /** A packet with authentication has at most 52 bytes. */
 const MAX_PACKET_BYTES = 64;
@@ -132,10 +126,8 @@ export function openBfdReceiver({
   const address = family === "IPv4" ? "0.0.0.0" : "::";
   const fd = openIpDescriptor(address, "udp");
   closeOnError(fd, () => {
-    const [level, name] =
-      family === "IPv4" ? [IPPROTO_IP, IP_RECVTTL] : [IPPROTO_IPV6, IPV6_RECVHOPLIMIT];
-    setOption(fd, { level, name, value: Int32Array.of(1) });
-    bindToDevice(fd, device);
+    setOption(fd, { ...RECEIVE_TTL[family], value: Int32Array.of(1) });
+    if (device !== undefined) bindToDevice(fd, device);
     bindIp(fd, { address, port });
   });
   return { fd, receive: () => receiveWithTtl(fd), close: () => close(fd) };
@@ -155,13 +147,9 @@ export function openBfdSender({
   const [address = "", interfaceName] = target.split("%");
   const fd = openIpDescriptor(address, "udp");
   closeOnError(fd, () => {
-    const [level, ttl, trafficClass] =
-      familyOf(address) === "IPv4"
-        ? [IPPROTO_IP, IP_TTL, IP_TOS]
-        : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
-    setOption(fd, { level, name: ttl, value: Int32Array.of(MAX_TTL) });
-    setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
-    bindToDevice(fd, interfaceName ?? device);
+    markAsNetworkControl(fd, address);
+    const boundDevice = interfaceName ?? device;
+    if (boundDevice !== undefined) bindToDevice(fd, boundDevice);
     bindToSourcePort(fd, sourceAddress ?? (familyOf(address) === "IPv4" ? "0.0.0.0" : "::"));
   });
   return { send: (bytes) => sendToIp(fd, bytes, { address, port }), close: () => close(fd) };
@@ -184,29 +172,15 @@ function closeOnError(fd: number, prepare: () => void): void {
   }
 }
 
-function bindToDevice(fd: number, device: string | undefined): void {
-  if (device !== undefined) {
-    setOption(fd, {
-      level: SOL_SOCKET,
-      name: SO_BINDTODEVICE,
-      value: new TextEncoder().encode(`${device}\0`),
-    });
-  }
-}
-
 /** Binds to the first free port. Each session has its own. */
 function bindToSourcePort(fd: number, address: string): void {
   for (let port = FIRST_SOURCE_PORT; ; port++) {
     try {
-      return bindIp(fd, { address, port });
+      bindIp(fd, { address, port });
+      return;
     } catch (error) {
-      if (
-        !(error instanceof SysError) ||
-        error.code !== "EADDRINUSE" ||
-        port === FIRST_SOURCE_PORT + SOURCE_PORTS - 1
-      ) {
-        throw error;
-      }
+      const isInUse = error instanceof SysError && error.code === "EADDRINUSE";
+      if (!isInUse || port === LAST_SOURCE_PORT) throw error;
     }
   }
 }
@@ -240,14 +214,16 @@ function receiveWithTtl(fd: number): ReceivedBfdPacket | undefined {
     name.length === SOCKADDR_IN6_LENGTH
       ? (new Uint32Array(memory, NAME_AT + SCOPE_AT, 1)[0] ?? 0)
       : 0;
-  const from =
-    scope === 0
-      ? address
-      : `${address}%${libc().indexToName(scope, new Uint8Array(INTERFACE_NAME_LENGTH)) ?? scope}`;
+  const from = scope === 0 ? address : `${address}%${interfaceNameOf(scope)}`;
   const control = new ByteReader(new Uint8Array(memory, CONTROL_AT, CONTROL_LENGTH), {
     clause: "cmsg(3)",
     order: hostByteOrder,
   });
   control.skip(CONTROL_HEADER_LENGTH);
   return { from, ttl: control.u32(), bytes: new Uint8Array(memory, DATA_AT, length).slice() };
+}
+
+/** The name of an interface, or its index if it no longer exists. */
+function interfaceNameOf(index: number): string {
+  return libc().indexToName(index, new Uint8Array(INTERFACE_NAME_LENGTH)) ?? String(index);
 }

@@ -56,7 +56,7 @@ export class FakeIcmpNetwork {
         if (this.#answering.has(to) && queue.length < MAX_WAITING_REPLIES) queue.push(to);
       },
       receive: () => queueFor("recvfrom").shift(),
-      close: () => void this.#waiting.delete(fd),
+      close: () => this.#waiting.delete(fd),
     };
   };
 }

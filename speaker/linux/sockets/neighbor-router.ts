@@ -6,14 +6,19 @@
 
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
-import { openIpDescriptor, receiveFromIp, sendToIp, setOption } from "../libc-inet.ts";
-import { attachFilter, close, SOL_SOCKET } from "../libc.ts";
+import {
+  bindToDevice,
+  openIpDescriptor,
+  receiveFromIp,
+  sendToIp,
+  setOption,
+} from "../libc-inet.ts";
+import { attachFilter, close } from "../libc.ts";
 import { JUMP_IF_EQUAL, LOAD_BYTE, RETURN } from "./bpf.ts";
 
 const IPPROTO_IPV6 = 41;
 const IPV6_MULTICAST_HOPS = 18;
 const IPV6_MULTICAST_LOOP = 19;
-const SO_BINDTODEVICE = 25;
 const ROUTER_SOLICITATION = 133;
 const ROUTER_ADVERTISEMENT = 134;
 const SOLICITATION_LENGTH = 8;
@@ -29,6 +34,11 @@ const MAX_HOPS = 255;
 const POLL_INTERVAL_MS = 100;
 const SEARCH_MS = 8_000;
 
+interface SearchEvents {
+  readonly onFound: (address: string) => void;
+  readonly onFailed: (reason: string) => void;
+}
+
 export interface NeighborSearch {
   /** Ends the search. Nothing is called afterwards. */
   cancel(): void;
@@ -42,42 +52,12 @@ export interface NeighborSearch {
  */
 export function findNeighborRouter(
   interfaceName: string,
-  {
-    onFound,
-    onFailed,
-  }: { readonly onFound: (address: string) => void; readonly onFailed: (reason: string) => void },
+  { onFound, onFailed }: SearchEvents,
 ): NeighborSearch {
   const fd = openIpDescriptor("::", "icmp");
-  const buffer = new Uint8Array(ADVERTISEMENT_LENGTH);
   try {
-    attachFilter(fd, [
-      { code: LOAD_BYTE, jt: 0, jf: 0, k: HOP_LIMIT },
-      { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: MAX_HOPS },
-      { code: RETURN, jt: 0, jf: 0, k: 0xffff },
-      { code: RETURN, jt: 0, jf: 0, k: 0 },
-    ]);
-    setOption(fd, {
-      level: SOL_SOCKET,
-      name: SO_BINDTODEVICE,
-      value: new TextEncoder().encode(`${interfaceName}\0`),
-    });
-    setOption(fd, {
-      level: IPPROTO_IPV6,
-      name: IPV6_MULTICAST_HOPS,
-      value: Int32Array.of(MAX_HOPS),
-    });
-    // Otherwise we would find ourselves.
-    setOption(fd, { level: IPPROTO_IPV6, name: IPV6_MULTICAST_LOOP, value: Int32Array.of(0) });
-    // With a lifetime of 0, no host uses this node as its default router. The kernel writes the
-    // checksum.
-    sendToIp(fd, Uint8Array.of(ROUTER_ADVERTISEMENT, ...new Uint8Array(ADVERTISEMENT_LENGTH - 1)), {
-      address: ALL_NODES,
-      port: 0,
-    });
-    sendToIp(fd, Uint8Array.of(ROUTER_SOLICITATION, ...new Uint8Array(SOLICITATION_LENGTH - 1)), {
-      address: ALL_ROUTERS,
-      port: 0,
-    });
+    restrictToLink(fd, interfaceName);
+    advertiseAndSolicit(fd);
   } catch (error) {
     close(fd);
     throw error;
@@ -91,30 +71,58 @@ export function findNeighborRouter(
   };
   const timer = setInterval(() => {
     try {
-      for (
-        let received = receiveFromIp(fd, buffer);
-        received !== undefined;
-        received = receiveFromIp(fd, buffer)
-      ) {
-        // Other nodes that look for their router send only zeros after the header, as this one
-        // does.
-        if (
-          buffer[0] !== ROUTER_ADVERTISEMENT ||
-          buffer.subarray(HEADER_LENGTH).every((byte) => byte === 0) ||
-          !isLinkLocal(parseIpAddress(received.address))
-        ) {
-          continue;
-        }
+      const router = receiveRouterAddress(fd);
+      if (router !== undefined) {
         cancel();
-        return onFound(`${received.address}%${interfaceName}`);
+        onFound(`${router}%${interfaceName}`);
+        return;
       }
     } catch (error) {
       cancel();
-      return onFailed(String(error));
+      onFailed(String(error));
+      return;
     }
     if (performance.now() < end) return;
     cancel();
     onFailed(`no router on ${interfaceName} sends router advertisements`);
   }, POLL_INTERVAL_MS);
   return { cancel };
+}
+
+/** Makes the socket exchange packets only with other hosts on this link. */
+function restrictToLink(fd: number, interfaceName: string): void {
+  attachFilter(fd, [
+    { code: LOAD_BYTE, jt: 0, jf: 0, k: HOP_LIMIT },
+    { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: MAX_HOPS },
+    { code: RETURN, jt: 0, jf: 0, k: 0xffff },
+    { code: RETURN, jt: 0, jf: 0, k: 0 },
+  ]);
+  bindToDevice(fd, interfaceName);
+  setOption(fd, { level: IPPROTO_IPV6, name: IPV6_MULTICAST_HOPS, value: Int32Array.of(MAX_HOPS) });
+  // Otherwise this node would find itself.
+  setOption(fd, { level: IPPROTO_IPV6, name: IPV6_MULTICAST_LOOP, value: Int32Array.of(0) });
+}
+
+/** Tells the router this node's address, and requests its own. The kernel writes the checksums. */
+function advertiseAndSolicit(fd: number): void {
+  // The router lifetime is 0, so no host uses this node as its default router.
+  const advertisement = new Uint8Array(ADVERTISEMENT_LENGTH);
+  advertisement[0] = ROUTER_ADVERTISEMENT;
+  sendToIp(fd, advertisement, { address: ALL_NODES, port: 0 });
+  const solicitation = new Uint8Array(SOLICITATION_LENGTH);
+  solicitation[0] = ROUTER_SOLICITATION;
+  sendToIp(fd, solicitation, { address: ALL_ROUTERS, port: 0 });
+}
+
+/** Reads the waiting packets up to the first advertisement of a router, and returns its sender. */
+function receiveRouterAddress(fd: number): string | undefined {
+  const buffer = new Uint8Array(ADVERTISEMENT_LENGTH);
+  for (;;) {
+    const received = receiveFromIp(fd, buffer);
+    if (received === undefined) return undefined;
+    if (buffer[0] !== ROUTER_ADVERTISEMENT) continue;
+    // Other speakers send only zeros after the header, as this one does.
+    const isFromSpeaker = buffer.subarray(HEADER_LENGTH).every((byte) => byte === 0);
+    if (!isFromSpeaker && isLinkLocal(parseIpAddress(received.address))) return received.address;
+  }
 }

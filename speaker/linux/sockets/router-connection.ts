@@ -1,17 +1,23 @@
 /**
  * TCP connections to routers, for BGP. libc opens the socket and sets the options that Node doesn't
  * know: the password (RFC 2385), the source address and the interface. Node does the rest. The fake
- * for tests is `router-connection-fake.ts`.
+ * for tests is `speaker/io/bgp/router-fake.ts`.
  */
 
 import { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { ByteWriter } from "../../wire/byte-writer.ts";
-import { bindIp, openIpDescriptor, setOption } from "../libc-inet.ts";
-import { close, hostByteOrder, SOL_SOCKET } from "../libc.ts";
+import {
+  bindIp,
+  bindToDevice,
+  markAsNetworkControl,
+  openIpDescriptor,
+  setOption,
+} from "../libc-inet.ts";
+import { close, hostByteOrder } from "../libc.ts";
 import { findLocalEnd, type LocalEnd, onlyAddress } from "../network/local-end.ts";
 import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
-import { encodeSocketAddress, familyOf } from "./socket-address.ts";
+import { encodeSocketAddress } from "./socket-address.ts";
 
 export interface RouterTarget {
   /**
@@ -60,14 +66,7 @@ export interface RouterConnection {
 
 export type ConnectToRouter = (target: RouterTarget, events: ConnectionEvents) => RouterConnection;
 
-const IPPROTO_IP = 0;
 const IPPROTO_TCP = 6;
-const IPPROTO_IPV6 = 41;
-const IP_TOS = 1;
-const IP_TTL = 2;
-const IPV6_UNICAST_HOPS = 16;
-const IPV6_TCLASS = 67;
-const SO_BINDTODEVICE = 25;
 const TCP_MD5SIG = 14;
 const TCP_USER_TIMEOUT = 18;
 /**
@@ -76,10 +75,6 @@ const TCP_USER_TIMEOUT = 18;
  */
 const MD5SIG_LENGTH = 216;
 const SOCKADDR_STORAGE_LENGTH = 128;
-/** A router with TTL security accepts nothing else (RFC 5082), and any other router accepts it too. */
-const MAX_HOPS = 255;
-/** Network control, so that a full link doesn't delay the session. RFC 4594 section 3.1. */
-const CLASS_SELECTOR_6 = 0xc0;
 /** How long a router may take to receive the last bytes and to close its end (milliseconds). */
 const LAST_BYTES_MS = 1_000;
 
@@ -116,20 +111,21 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
         if (own !== undefined) events.onConnected(localEnd() ?? onlyAddress(own), address);
       }),
     );
-    socket.on("data", (bytes) => isOpen && events.onReceived(bytes));
-    // Without a configured address, the user needs to know who refuses.
-    socket.on("error", (error) =>
-      end(`${reasonOf(error, target)}${target.address === undefined ? ` (${address})` : ""}`),
-    );
+    socket.on("data", (bytes) => {
+      if (isOpen) events.onReceived(bytes);
+    });
+    // Without a configured address, the user needs to know which router refuses.
+    const suffix = target.address === undefined ? ` (${address})` : "";
+    socket.on("error", (error) => end(reasonOf(error, target) + suffix));
     socket.on("close", () => end("no reason given"));
     socket.connect({ host: address, port: target.port });
   };
   let known: LocalEnd | undefined;
-  const localEnd = (): LocalEnd | undefined =>
-    (known =
-      socket?.localAddress === undefined
-        ? undefined
-        : findLocalEnd(socket.localAddress, router, networkInterfaces(), known));
+  const localEnd = (): LocalEnd | undefined => {
+    const own = socket?.localAddress;
+    known = own === undefined ? undefined : findLocalEnd(own, router, networkInterfaces(), known);
+    return known;
+  };
   /** Any error only ends this connection. */
   const attempt = (action: () => void): void => {
     try {
@@ -150,7 +146,7 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     }
   });
   return {
-    send: (bytes) => void socket?.write(bytes),
+    send: (bytes) => socket?.write(bytes),
     localEnd,
     close() {
       isOpen = false;
@@ -161,8 +157,8 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
 };
 
 function closeBothEnds(socket: Socket | undefined): Promise<void> {
+  if (socket === undefined || socket.closed) return Promise.resolve();
   return new Promise((resolve) => {
-    if (socket === undefined || socket.closed) return resolve();
     const timer = setTimeout(() => socket.destroy(), LAST_BYTES_MS).unref();
     socket.once("close", () => {
       clearTimeout(timer);
@@ -183,24 +179,13 @@ function openDescriptor({
   const [plain = ""] = address.split("%");
   const fd = openIpDescriptor(plain, "tcp");
   try {
-    const [level, hops, trafficClass] =
-      familyOf(plain) === "IPv4"
-        ? [IPPROTO_IP, IP_TTL, IP_TOS]
-        : [IPPROTO_IPV6, IPV6_UNICAST_HOPS, IPV6_TCLASS];
-    setOption(fd, { level, name: hops, value: Int32Array.of(MAX_HOPS) });
-    setOption(fd, { level, name: trafficClass, value: Int32Array.of(CLASS_SELECTOR_6) });
+    markAsNetworkControl(fd, plain);
     setOption(fd, {
       level: IPPROTO_TCP,
       name: TCP_USER_TIMEOUT,
       value: Int32Array.of(maxSilenceMs),
     });
-    if (device !== undefined) {
-      setOption(fd, {
-        level: SOL_SOCKET,
-        name: SO_BINDTODEVICE,
-        value: new TextEncoder().encode(`${device}\0`),
-      });
-    }
+    if (device !== undefined) bindToDevice(fd, device);
     if (password !== undefined) {
       setOption(fd, {
         level: IPPROTO_TCP,
