@@ -1,48 +1,32 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
-  bfdProfiles,
-  bgpAdvertisements,
   bgpPeers,
-  bgpSessionStates,
   configurationStates,
   type Endpoint,
   endpointSlices,
-  l2Advertisements,
   nodes,
-  pods,
-  secrets,
   serviceBgpStatuses,
   services,
 } from "../lib/kube/objects.ts";
 import { parseIpAddress } from "../lib/net/ip-address.ts";
-import { addService, Cluster, type FakePacketThread, namespace } from "./cluster-fake.ts";
+import {
+  PEER_SPEC as spec,
+  sessionStates,
+  startBgpCluster,
+  stopCluster,
+} from "./bgp-cluster-fake.ts";
+import { addService, Cluster, namespace } from "./cluster-fake.ts";
 import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 import { REPLACE_AFTER_MS } from "./io/bgp/bgp-sessions.ts";
 
 let cluster = new Cluster();
-const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: "172.20.0.1" };
+const states = (): unknown[] => sessionStates(cluster);
 
 beforeEach(async () => {
-  cluster = new Cluster();
-  const { api } = cluster;
-  api.remove(l2Advertisements, { namespace, name: "my-l2-advertise" });
-  api.put(bgpPeers, { metadata: { name: "router", namespace }, spec });
-  api.put(bgpAdvertisements, { metadata: { name: "all", namespace }, spec: {} });
-  addService(api, "svc1", "172.20.255.200");
-  await cluster.start("node1", "node2");
+  cluster = await startBgpCluster();
 });
 
-afterEach(async () => {
-  const stops = [...cluster.speakers.values()].map((speaker) => speaker.stop());
-  await cluster.clock.advance(2_000);
-  await Promise.all(stops);
-});
-
-const states = (): unknown[] =>
-  cluster.api
-    .peekAll(bgpSessionStates)
-    .map(({ status }) => status)
-    .sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+afterEach(() => stopCluster(cluster));
 
 describe("a speaker with a BGP peer", () => {
   it("announces Services from every node, and reports it", async () => {
@@ -69,11 +53,12 @@ describe("a speaker with a BGP peer", () => {
     const text = await cluster.metrics.get("node1")?.registry.metrics();
     expect(text).toContain('metallb_bgp_session_up{peer="172.20.0.1:179",vrf=""} 1');
     expect(text).toContain(
-      'metallb_speaker_announced{service="default/svc1",protocol="bgp",node="node1",ip="172.20.255.200"} 1',
+      'metallb_speaker_announced{service="default/svc1",protocol="bgp",' +
+        'node="node1",ip="172.20.255.200"} 1',
     );
   });
 
-  it("withdraws a Service that is deleted, and one without endpoints on a node that needs them", async () => {
+  it("withdraws a deleted Service, and a Local one without endpoints on the node", async () => {
     addService(cluster.api, "svc2", "172.20.255.201", { externalTrafficPolicy: "Local" });
     await cluster.clock.advance(3_000);
     expect(cluster.router.connections.map(({ routes }) => routes.has("172.20.255.201/32"))).toEqual(
@@ -115,7 +100,7 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toContain(first);
   });
 
-  it("keeps the session when its timers change, and replaces it on one node after the other when it must", async () => {
+  it("keeps the session for new timers, and replaces it node by node if it must", async () => {
     const before = [...cluster.router.connections];
     const kept = (): boolean[] =>
       before.map((connection) => cluster.router.connections.includes(connection));
@@ -189,35 +174,6 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toHaveLength(2);
   });
 
-  it("keeps the session while the Secret with the password is replaced, and then the nodes follow one after the other", async () => {
-    const put = (name: string, password: string): void =>
-      void cluster.api.put(secrets, {
-        metadata: { name, namespace },
-        type: "kubernetes.io/basic-auth",
-        data: { password: btoa(password) },
-      });
-    const use = (name: string): void =>
-      void cluster.api.put(bgpPeers, {
-        metadata: { name: "router", namespace },
-        spec: { ...spec, passwordSecret: { name } },
-      });
-    const passwords = (): unknown[] =>
-      cluster.router.connections.map(({ target }) => target.password).sort();
-    put("first", "one");
-    use("first");
-    await cluster.clock.advance(60_000);
-    expect(passwords()).toEqual(["one", "one"]);
-    cluster.api.remove(secrets, { name: "first", namespace });
-    await cluster.clock.advance(3_000);
-    expect(passwords()).toEqual(["one", "one"]);
-    put("second", "two");
-    use("second");
-    await cluster.clock.advance(4_000);
-    expect(passwords()).toEqual(["one", "two"]);
-    await cluster.clock.advance(8_000);
-    expect(passwords()).toEqual(["two", "two"]);
-  });
-
   it("ends only the session that has an unexpected error, and says why", async () => {
     const [first, second] = cluster.router.connections;
     // As if a function had a bug.
@@ -235,7 +191,7 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toHaveLength(2);
   });
 
-  it("is ready when its sessions are established, so that a rolling update never takes away the routes of two nodes", async () => {
+  it("is ready only with established sessions, so that rolling updates keep routes", async () => {
     const { clock, speakers, router } = cluster;
     const missing = (): (string | undefined)[] =>
       [...speakers.values()].map((speaker) => speaker.readiness());
@@ -297,7 +253,7 @@ describe("a speaker with a BGP peer", () => {
     expect(connections.map(({ routes }) => routes.size)).toEqual([2, 2]);
   });
 
-  it("announces a route when the node forwards the traffic, and after three seconds in any case", async () => {
+  it("announces a route when the node forwards its traffic, or after three seconds", async () => {
     const routes = (address: string): boolean[] =>
       cluster.router.connections.map((connection) => connection.routes.has(`${address}/32`));
     for (const address of ["172.20.255.201", "172.20.255.202"]) {
@@ -482,55 +438,7 @@ describe("a speaker with a BGP peer", () => {
     expect(cluster.router.connections).toHaveLength(1);
   });
 
-  it("waits for the Secret with the password", async () => {
-    const name = { name: "password", namespace };
-    cluster.api.remove(bgpPeers, { name: "router", namespace });
-    await cluster.clock.advance(3_000);
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, passwordSecret: { name: "password" } },
-    });
-    await cluster.clock.advance(3_000);
-    expect(cluster.router.connections).toEqual([]);
-    expect(states()[0]).toMatchObject({
-      bgpStatus: "Idle",
-      lastError: "There is no Secret password of type kubernetes.io/basic-auth with a password.",
-    });
-    // A file often ends with a line break.
-    cluster.api.put(secrets, {
-      metadata: name,
-      type: "kubernetes.io/basic-auth",
-      data: { password: btoa("s3cret\n") },
-    });
-    await cluster.clock.advance(3_000);
-    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual([
-      "s3cret",
-      "s3cret",
-    ]);
-    expect(JSON.stringify(cluster.logged)).not.toContain("s3cret");
-    cluster.api.put(secrets, {
-      metadata: name,
-      type: "kubernetes.io/basic-auth",
-      data: { password: "" },
-    });
-    await cluster.clock.advance(12_000);
-    expect(cluster.router.connections.map(({ target }) => target.password)).toEqual([
-      undefined,
-      undefined,
-    ]);
-    cluster.api.put(secrets, {
-      metadata: name,
-      type: "kubernetes.io/basic-auth",
-      data: { password: btoa("x".repeat(81)) },
-    });
-    await cluster.clock.advance(3_000);
-    expect(states()[0]).toMatchObject({
-      bgpStatus: "Established",
-      lastError: "The password in Secret password is longer than 80 bytes.",
-    });
-  });
-
-  it("logs when the session comes up and when it goes down, and not the attempts in between", async () => {
+  it("logs when the session goes up or down, but not each attempt", async () => {
     const lines = (): unknown[] =>
       cluster.logged
         .splice(0)
@@ -565,128 +473,5 @@ describe("a speaker with a BGP peer", () => {
     cluster.api.remove(bgpPeers, { name: "router", namespace });
     await cluster.clock.advance(3_000);
     expect(lines()).toEqual([]);
-  });
-
-  describe("and a BFD profile", () => {
-    const session = { address: "172.20.0.1", vrf: undefined };
-    const thread = (): FakePacketThread => {
-      const found = cluster.threads.get("node1");
-      if (found === undefined) throw new Error("node1 has no packet thread");
-      return found;
-    };
-    beforeEach(async () => {
-      cluster.api.put(bfdProfiles, {
-        metadata: { name: "fast", namespace },
-        spec: { receiveInterval: 50, transmitInterval: 50 },
-      });
-      cluster.api.put(bgpPeers, {
-        metadata: { name: "router", namespace },
-        spec: { ...spec, bfdProfile: "fast" },
-      });
-      await cluster.clock.advance(3_000);
-    });
-
-    it("watches the router, and reports what BFD says", async () => {
-      expect(thread().watched).toMatchObject([
-        { ...session, hops: "one", profile: { name: "fast", receiveIntervalMs: 50 } },
-      ]);
-      expect(states()).toMatchObject([
-        { bfdStatus: "Down", bgpStatus: "Established", lastError: "" },
-        { bfdStatus: "Down" },
-      ]);
-      await cluster.clock.advance(12_000);
-      expect(states()).toMatchObject([
-        { lastError: expect.stringMatching(/^The router doesn't answer BFD packets/) },
-        {},
-      ]);
-      thread().tell({ kind: "bfd", session: { ...session, state: "Up" }, isFailure: false });
-      await cluster.clock.advance(3_000);
-      expect(states()).toMatchObject([
-        { node: "node1", bfdStatus: "Up", lastError: "" },
-        { bfdStatus: "Down" },
-      ]);
-    });
-
-    it("ends the BGP session at once when the path fails, and connects again", async () => {
-      thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
-      expect(cluster.router.connections).toHaveLength(1);
-      await cluster.clock.advance(1_000);
-      expect(states()[0]).toMatchObject({
-        bgpStatus: "Idle",
-        bfdStatus: "Down",
-        lastError: "BFD reports that the path to the router is down.",
-      });
-      await cluster.clock.advance(10_000);
-      expect(cluster.router.connections).toHaveLength(2);
-    });
-
-    it("watches the former router until the node has replaced its session", async () => {
-      cluster.api.put(bgpPeers, {
-        metadata: { name: "router", namespace },
-        spec: { ...spec, bfdProfile: "fast", peerAddress: "172.20.0.2" },
-      });
-      const watched = (): unknown[] =>
-        [...cluster.threads.values()].map(({ watched: routers }) =>
-          routers.map(({ address }) => address),
-        );
-      await cluster.clock.advance(4_000);
-      expect(watched()).toEqual([["172.20.0.2"], ["172.20.0.1"]]);
-      await cluster.clock.advance(8_000);
-      expect(watched()).toEqual([["172.20.0.2"], ["172.20.0.2"]]);
-    });
-
-    it("keeps the BGP session when the router ends BFD on purpose", () => {
-      thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: false });
-      expect(cluster.router.connections).toHaveLength(2);
-    });
-
-    it("says what BFD can't do", async () => {
-      cluster.api.put(bfdProfiles, {
-        metadata: { name: "fast", namespace },
-        spec: { echoMode: true },
-      });
-      thread().tell({ kind: "bfd", session: { ...session, state: "Up" }, isFailure: false });
-      await cluster.clock.advance(3_000);
-      expect(states()[0]).toMatchObject({
-        bfdStatus: "Up",
-        lastError:
-          "BFD works, but without echo packets. Remove echoMode from BFDProfile fast, and choose the speed with receiveInterval and transmitInterval.",
-      });
-    });
-
-    it("watches the router on an interface as soon as it has answered", async () => {
-      cluster.api.put(bgpPeers, {
-        metadata: { name: "cable", namespace },
-        spec: { myASN: 64_512, peerASN: 64_513, interface: "eth1", bfdProfile: "fast" },
-      });
-      await cluster.clock.advance(3_000);
-      expect(thread().watched).toMatchObject([{ address: "fe80::1%eth1", hops: "one" }, session]);
-      thread().tell({
-        kind: "bfd",
-        session: { address: "fe80::1%eth1", vrf: undefined, state: "Down" },
-        isFailure: true,
-      });
-      expect(cluster.router.connections.map(({ target }) => target.device)).toEqual([
-        undefined,
-        undefined,
-        "eth1",
-      ]);
-    });
-
-    it("ends BFD after the connections when the speaker restarts, so that routers keep the routes", async () => {
-      cluster.api.put(pods, {
-        metadata: { name: "speaker-node1", namespace, deletionTimestamp: "2026-01-01T00:00:00Z" },
-      });
-      const stopped = cluster.speakers.get("node1")?.stop();
-      await cluster.clock.advance(50);
-      expect([
-        cluster.router.connections.length,
-        thread().watched.length,
-        thread().stopped,
-      ]).toEqual([1, 1, false]);
-      await cluster.clock.advance(2_000);
-      await stopped;
-      expect([thread().watched, thread().stopped]).toEqual([[], true]);
-    });
   });
 });
