@@ -1,7 +1,7 @@
 /**
- * Decides which configuration is in use. If an object has an error, its version before the error
- * stays in use. A configuration can lack an address that is announced now. Then the former pool
- * keeps it until the controller has moved that Service.
+ * The reconciler for the configuration. If an object has an error, its last valid version stays in
+ * use. If a new configuration lacks an address that is still announced, the former pool stays until
+ * the controller has moved that Service.
  */
 import {
   type Config,
@@ -22,6 +22,9 @@ import type { SharedMetrics } from "../../lib/server/metrics.ts";
 const DEBOUNCE_MS = 20;
 /** How often to check whether Services without a pool have moved (milliseconds). */
 const RECHECK_MS = 500;
+
+/** Maximum number of Services in a message. */
+const MAX_NAMES = 5;
 
 export interface ConfigReconcilerOptions {
   readonly clock: Clock;
@@ -74,18 +77,17 @@ export class ConfigReconciler {
       this.#options.metrics.configLoaded.set(1);
     }
     if (outside.length > 0) {
-      const named =
-        outside.slice(0, 5).join(", ") +
-        (outside.length > 5 ? ` and ${outside.length - 5} more` : "");
-      problems.push(`no pool holds the addresses of ${named}, which are still announced`);
+      problems.push(
+        `no pool holds the addresses of ${abbreviate(outside)}, which are still announced`,
+      );
       this.#reconcileIn(RECHECK_MS);
     }
     this.#conclude(problems);
   }
 
   /**
-   * They come after the present ones, because the first pool that contains an address counts. Their
-   * keys differ from all names.
+   * The pools of the running configuration. They go after the new ones, because the first pool that
+   * contains an address wins. Their keys contain a space, so they can't collide with a name.
    */
   #formerPools(): readonly (readonly [string, Pool])[] {
     return [...(this.#running?.pools.values() ?? [])].map((pool) => [
@@ -117,10 +119,18 @@ export class ConfigReconciler {
     this.#problems = text;
     if (problems.length > 0) {
       this.#options.log.error("configRefused", {
-        msg: "The configuration has errors. Herald uses the rest of it. Correct the objects that the reason names",
+        msg:
+          "The configuration has errors. Herald uses the rest of it. " +
+          "Correct the objects that the reason names",
         reason: problems.join("; "),
       });
     }
     this.#options.onProblems(problems);
   }
+}
+
+/** Lists the first few names, and counts the rest. */
+function abbreviate(names: readonly string[]): string {
+  const listed = names.slice(0, MAX_NAMES).join(", ");
+  return names.length > MAX_NAMES ? `${listed} and ${names.length - MAX_NAMES} more` : listed;
 }

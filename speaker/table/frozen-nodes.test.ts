@@ -4,9 +4,9 @@ import { silentLogger } from "../../lib/runtime/log.ts";
 import { probeKubelet } from "../linux/probes/tls-probe.ts";
 import { FrozenNodes } from "./frozen-nodes.ts";
 
-test("a kubelet is asked less and less often, and its port can be nonsense", async () => {
+test("a kubelet is probes less and less often, and its port can be nonsense", async () => {
   const clock = new FakeClock();
-  let asked = 0;
+  let probes = 0;
   const nodes = new FrozenNodes({
     clock,
     log: silentLogger,
@@ -17,13 +17,16 @@ test("a kubelet is asked less and less often, and its port can be nonsense", asy
         daemonEndpoints: { kubeletEndpoint: { Port: 99_999 } },
       },
     }),
-    probeKubelet: (host, port) => ((asked += 1), probeKubelet(host, port)),
+    probeKubelet: (host, port) => {
+      probes += 1;
+      return probeKubelet(host, port);
+    },
     onChange: () => expect.unreachable(),
   });
   nodes.take({ kind: "member", node: "node2", state: "away", before: "alive" });
   await clock.advance(3_600_000);
-  expect(asked).toBeGreaterThan(50);
-  expect(asked).toBeLessThan(70);
+  expect(probes).toBeGreaterThan(50);
+  expect(probes).toBeLessThan(70);
   nodes.stop();
 });
 

@@ -9,10 +9,10 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
 /**
- * Time to the next question to the same kubelet (milliseconds). It doubles up to the second value,
- * because all speakers ask.
+ * Time to the next probe of the same kubelet (milliseconds). It doubles up to the second value,
+ * because all speakers probe it.
  */
-const ASK_AGAIN_MS = { first: 2_000, longest: 60_000 } as const;
+const PROBE_AGAIN_MS = { first: 2_000, longest: 60_000 } as const;
 
 export interface FrozenNodesOptions {
   readonly clock: Clock;
@@ -46,9 +46,9 @@ export class FrozenNodes {
     this.#silences.delete(node);
     if (state === "alive") this.#note(node, false);
     if (state !== "away") return;
-    const silence: Silence = { waitMs: ASK_AGAIN_MS.first };
+    const silence: Silence = { waitMs: PROBE_AGAIN_MS.first };
     this.#silences.set(node, silence);
-    void this.#ask(node, silence);
+    void this.#probe(node, silence);
   }
 
   stop(): void {
@@ -56,7 +56,7 @@ export class FrozenNodes {
     this.#silences.clear();
   }
 
-  async #ask(node: string, silence: Silence): Promise<void> {
+  async #probe(node: string, silence: Silence): Promise<void> {
     const { clock, nodeOf, probeKubelet } = this.#options;
     const { addresses = [], daemonEndpoints } = nodeOf(node)?.status ?? {};
     const host = addresses.find(({ type }) => type === "InternalIP")?.address;
@@ -68,8 +68,8 @@ export class FrozenNodes {
       (await probeKubelet(host, port).catch(() => false));
     if (this.#silences.get(node) !== silence) return;
     this.#note(node, hangs);
-    silence.timer = clock.after(silence.waitMs, () => void this.#ask(node, silence));
-    silence.waitMs = Math.min(2 * silence.waitMs, ASK_AGAIN_MS.longest);
+    silence.timer = clock.after(silence.waitMs, () => void this.#probe(node, silence));
+    silence.waitMs = Math.min(2 * silence.waitMs, PROBE_AGAIN_MS.longest);
   }
 
   #note(node: string, isFrozen: boolean): void {
@@ -79,7 +79,9 @@ export class FrozenNodes {
     else this.#frozen.delete(node);
     if (isFrozen) {
       log.warn("nodeFrozen", {
-        msg: "The programs of this node hang, so Herald treats its pods as not ready. Check its disk and memory",
+        msg:
+          "The programs of this node hang, so Herald treats its pods as not ready. " +
+          "Check its disk and memory",
         node,
       });
     } else {

@@ -193,7 +193,7 @@ describe("peersOf", () => {
     ).toEqual([]);
   });
 
-  it("takes the address of the sockets' family, and the node's for a pod on its network that has none yet", () => {
+  it("uses the sockets' family, and the node's IP for a host network pod without one", () => {
     const dual: Pod = {
       ...pod("dual", "node2", "172.20.0.12"),
       status: { podIP: "172.20.0.12", podIPs: [{ ip: "172.20.0.12" }, { ip: "FD00:20::0012" }] },

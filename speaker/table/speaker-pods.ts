@@ -67,21 +67,16 @@ export class SpeakerPods {
    */
   mayRun(node: string): boolean {
     const startsSince = this.#options.clock.wallMs() - UNREACHABLE_AFTER_MS.absent;
-    return this.#informer
-      .list()
-      .some(
-        (pod) =>
-          pod.spec?.nodeName === node &&
-          (!isNotReady(pod) || Date.parse(pod.metadata.creationTimestamp ?? "") > startsSince),
-      );
+    const isStarting = ({ metadata }: Pod): boolean =>
+      Date.parse(metadata.creationTimestamp ?? "") > startsSince;
+    const onNode = this.#informer.list().filter((pod) => pod.spec?.nodeName === node);
+    return onNode.some((pod) => !isNotReady(pod) || isStarting(pod));
   }
 
   /** Whether this pod of a speaker is being deleted. */
   isDeleted(name: string): boolean {
-    return (
-      this.#informer.get(`${this.#options.namespace}/${name}`)?.metadata.deletionTimestamp !==
-      undefined
-    );
+    const pod = this.#informer.get(`${this.#options.namespace}/${name}`);
+    return pod?.metadata.deletionTimestamp !== undefined;
   }
 
   #review(): void {
@@ -111,7 +106,8 @@ export function peersOf(
   for (const pod of found) {
     const node = pod.spec?.nodeName;
     const address = addressOf(pod, own.family);
-    if (node === undefined || node === "" || node === own.node || address === undefined) continue;
+    const isOnOtherNode = node !== undefined && node !== "" && node !== own.node;
+    if (!isOnOtherNode || address === undefined) continue;
     if (pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") continue;
     const other = best.get(node);
     if (other === undefined || preference(pod) > preference(other.pod)) {
@@ -123,9 +119,10 @@ export function peersOf(
     .sort((a, b) => compareText(a.node, b.node));
 }
 
-/** Text to compare pods: those that stay come before those being deleted, then newer ones first. */
+/** A sort key. The greatest wins: a pod that isn't being deleted, then the newest one. */
 function preference({ metadata }: Pod): string {
-  return `${metadata.deletionTimestamp === undefined ? 1 : 0} ${metadata.creationTimestamp ?? ""} ${metadata.uid ?? ""}`;
+  const { deletionTimestamp, creationTimestamp = "", uid = "" } = metadata;
+  return `${deletionTimestamp === undefined ? 1 : 0} ${creationTimestamp} ${uid}`;
 }
 
 /**
@@ -137,7 +134,8 @@ function addressOf({ spec, status }: Pod, family: IpFamily): string | undefined 
     spec?.hostNetwork === true
       ? [status?.hostIP, ...(status?.hostIPs ?? []).map(({ ip }) => ip)]
       : [];
-  for (const text of [status?.podIP, ...(status?.podIPs ?? []).map(({ ip }) => ip), ...hostIps]) {
+  const podIps = [status?.podIP, ...(status?.podIPs ?? []).map(({ ip }) => ip)];
+  for (const text of [...podIps, ...hostIps]) {
     if (text === undefined || text === "") continue;
     try {
       const address = parseIpAddress(text);

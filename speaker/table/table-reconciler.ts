@@ -1,7 +1,7 @@
 /**
- * Keeps the packet thread's table up to date with the cluster. Collects the changes of one turn of
- * the event loop and checks them together. A change of a Service or its endpoints checks only that
- * Service. A change of a Node or the configuration checks all Services once.
+ * The reconciler for the packet thread's table: which VIPs exist, and which nodes can lead them. It
+ * batches changes. A change of a Service or its endpoints reconciles only that Service. A change of
+ * a Node or the configuration reconciles all Services.
  */
 import type { Config } from "../../lib/config/config.ts";
 import { type Change, type Informer } from "../../lib/kube/informer.ts";
@@ -49,7 +49,7 @@ export interface TableReconcilerOptions {
   /** See `LeaderStatuses`. */
   readonly nodeOfMetalLb: (service: string) => string | undefined;
   readonly send: (message: ToPacketThread) => void;
-  /** The announcements of these Services were checked again, and the packet thread has the changes. */
+  /** These Services were reconciled, and the changes were sent to the packet thread. */
   readonly onReconciled: (keys: readonly string[]) => void;
 }
 
@@ -129,16 +129,10 @@ export class TableReconciler {
       if (this.#nodes.delete(name)) this.#invalidateAll();
       return;
     }
-    const facts = nodeInfo(change.object);
+    const info = nodeInfo(change.object);
     const before = this.#nodes.get(name);
-    this.#nodes.set(name, facts);
-    if (
-      before === undefined ||
-      before.networkUnavailable !== facts.networkUnavailable ||
-      !sameLabels(before.labels, facts.labels)
-    ) {
-      this.#invalidateAll();
-    }
+    this.#nodes.set(name, info);
+    if (before === undefined || !isSameNode(before, info)) this.#invalidateAll();
   }
 
   /** Takes the nodes whose programs hang. */
@@ -185,20 +179,17 @@ export class TableReconciler {
    * @param overBgp keys of the Services that this node announces over BGP
    */
   servicesOutside(config: Config, overBgp: readonly string[]): string[] {
-    const outside = [...new Set([...this.#options.table.serviceKeys(), ...overBgp])].filter(
-      (key) => {
-        const service = this.#options.services.get(key);
-        if (service === undefined || service.spec.type !== "LoadBalancer") return false;
-        const facts = serviceInfo(service);
-        const addresses = parseIngress(facts.ingress);
-        return (
-          addresses !== undefined &&
-          addresses.length > 0 &&
-          poolOf(config, facts, addresses) === undefined
-        );
-      },
-    );
-    return outside.sort();
+    const announced = new Set([...this.#options.table.serviceKeys(), ...overBgp]);
+    return [...announced].filter((key) => this.#isOutside(key, config)).sort();
+  }
+
+  #isOutside(key: string, config: Config): boolean {
+    const service = this.#options.services.get(key);
+    if (service === undefined || service.spec.type !== "LoadBalancer") return false;
+    const info = serviceInfo(service);
+    const addresses = parseIngress(info.ingress);
+    if (addresses === undefined || addresses.length === 0) return false;
+    return poolOf(config, info, addresses) === undefined;
   }
 
   #invalidateAll(): void {
@@ -234,22 +225,20 @@ export class TableReconciler {
     this.#allDirty = false;
     this.#dirty.clear();
     const changes: TableChange[] = [];
-    const judged: string[] = [];
     for (const key of keys) {
       const eligibility = isNextHop(key) ? this.#nextHops.get(key) : this.#evaluate(key);
-      this.#note(key, eligibility);
+      this.#logOutcome(key, eligibility);
       changes.push([key, eligibility?.kind === "announce" ? eligibility : undefined]);
-      judged.push(key);
     }
     const { upsert, remove } = this.#options.table.apply(changes);
     if (this.#isFirst || upsert.length > 0 || remove.length > 0) {
-      // A new Service changes nothing until it has an address, some milliseconds later. The address
-      // mustn't wait.
+      // Only a real change starts a batch. Otherwise a new Service would delay its own address,
+      // which arrives a few milliseconds later.
       this.#flushedAt = this.#options.clock.now();
       this.#isFirst = false;
       this.#options.send({ kind: "table", upsert, remove });
     }
-    this.#options.onReconciled(judged);
+    this.#options.onReconciled([...keys]);
   }
 
   /** Undefined if there is no such Service, or no configuration yet. */
@@ -262,8 +251,8 @@ export class TableReconciler {
       this.#coverageOf(this.#config),
     );
     if (eligibility.kind !== "announce") return eligibility;
-    // During a migration, the address stays on its node, even if MetalLB is too slow to answer a
-    // question about it.
+    // During a migration, the address stays on its node, even if MetalLB is too slow to answer an
+    // ARP probe.
     const chosen = this.#options.nodeOfMetalLb(key);
     const kept = eligibility.candidates.filter(
       ({ node }) => node === chosen && !this.#notReady.has(node),
@@ -272,11 +261,8 @@ export class TableReconciler {
   }
 
   #coverageOf(config: Config): Coverage {
-    return (this.#coverage ??= new Coverage(
-      config,
-      this.#nodes.values(),
-      this.#options.eligibility,
-    ));
+    this.#coverage ??= new Coverage(config, this.#nodes.values(), this.#options.eligibility);
+    return this.#coverage;
   }
 
   /** Pods on frozen nodes count only if there are no others. */
@@ -287,7 +273,7 @@ export class TableReconciler {
   }
 
   /** Logs the result for a Service if it differs from the last one. */
-  #note(key: string, eligibility: Eligibility | undefined): void {
+  #logOutcome(key: string, eligibility: Eligibility | undefined): void {
     const { log } = this.#options;
     const before = this.#outcomes.get(key);
     if (eligibility === undefined) {
@@ -321,16 +307,14 @@ export class TableReconciler {
       });
     } else if (before === "announce") {
       log.info("serviceWithdrawn", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
-    }
-    // While the Service has no address, the controller reports the reason.
-    else if (outcome === "noIPAllocated") {
-      log.debug("serviceNotAnnounced", {
+    } else {
+      // While the Service has no address, the controller reports the reason.
+      const level = outcome === "noIPAllocated" ? "debug" : "info";
+      log[level]("serviceNotAnnounced", {
         msg: WITHDRAWN[eligibility.reason],
         key,
         reason: outcome,
       });
-    } else {
-      log.info("serviceNotAnnounced", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
     }
   }
 }
@@ -340,17 +324,24 @@ const WITHDRAWN: Readonly<Record<WithdrawReason, string>> = {
   otherLoadBalancerClass: "Herald doesn't handle this Service, because of its loadBalancerClass",
   notLoadBalancer: "This Service isn't of type LoadBalancer",
   noIPAllocated: "This Service has no address yet",
-  invalidIP: "The status of this Service contains something else than IP addresses",
+  invalidIP: "The status of this Service contains an invalid IP address",
   ipNotAllowed: "No pool contains all addresses of this Service",
   noEndpoints: "No node announces this Service, because it has no ready pod",
   noMatchingAdvertisement:
     "No L2Advertisement includes the pool and the labels of this Service. Create one",
   sharedIPWithServiceSelector:
-    "This Service can share its address, which doesn't work with serviceSelectors in the L2Advertisement",
+    "This Service can share its address, " +
+    "which doesn't work with serviceSelectors in the L2Advertisement",
   hasNextHops: "A router sends the traffic of this Service to next hops",
   noEligibleNode:
-    "No node can announce this Service. Check the node selectors of the L2Advertisement and the conditions of the nodes",
+    "No node can announce this Service. " +
+    "Check the node selectors of the L2Advertisement and the conditions of the nodes",
 };
+
+/** Whether two versions of a Node are the same for eligibility. */
+function isSameNode(a: NodeInfo, b: NodeInfo): boolean {
+  return a.networkUnavailable === b.networkUnavailable && sameLabels(a.labels, b.labels);
+}
 
 function sameLabels(
   a: Readonly<Record<string, string>>,
