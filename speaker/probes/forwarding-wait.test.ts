@@ -12,10 +12,10 @@ beforeEach(() => {
   forwarded = new Set([API_SERVER.address]);
   probed = [];
   wait = new ForwardingWait({
-    isForwarded: ({ address, from }) => (
-      probed.push(`${address} from ${from}`),
-      forwarded.has(address)
-    ),
+    isForwarded: ({ address, from }) => {
+      probed.push(`${address} from ${from}`);
+      return forwarded.has(address);
+    },
     apiServer: API_SERVER,
   });
 });
@@ -58,7 +58,7 @@ test("an address that is lost isn't probed about any more", () => {
   ]);
 });
 
-test("many addresses that are never forwarded don't hold up another one, and each waits for the same time", () => {
+test("unforwarded addresses don't delay another one, and all time out together", () => {
   const stuck = Array.from({ length: 50 }, (_, index) => `192.0.2.${index}`);
   for (const address of [...stuck, "192.0.2.80"]) wait.begin(address, WEB, 0);
   forwarded.add("192.0.2.80");
@@ -74,7 +74,7 @@ test("many addresses that are never forwarded don't hold up another one, and eac
   expect(new Set(stuck.map((address) => over.get(address)))).toEqual(new Set([WAIT_AT_MOST_MS]));
 });
 
-test("asks as a client that may use the Service, of the address's family", () => {
+test("probes as a client that may use the Service, of the address's family", () => {
   const sample = { ...WEB, clients: ["10.0.0.0", "fd00::"] };
   for (const address of ["192.0.2.80", "fd00:1::80"]) wait.begin(address, sample, 0);
   wait.begin("192.0.2.81", WEB, 0);

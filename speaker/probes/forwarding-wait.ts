@@ -9,13 +9,13 @@ import type { ClientSample } from "../../lib/placement/eligibility.ts";
 import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
 import { type Instant, isDue } from "../machine.ts";
 
-/** Time between two questions about the addresses that wait. */
+/** Time between two forwarding probes of the addresses that wait. */
 export const PROBE_INTERVAL_MS = 20;
 /** After this time, the address is announced anyway. */
 export const WAIT_AT_MOST_MS = 3_000;
 /**
- * kube-proxy writes the rules of many Services at once. So after some negative answers, the other
- * questions can wait.
+ * kube-proxy writes the rules of many Services at once. So after this many failed probes, the
+ * others wait for the next round.
  */
 const MAX_FAILED_PROBES = 8;
 /** Addresses for documentation, which no client has (RFC 5737, RFC 3849). */
@@ -38,6 +38,12 @@ export function apiServerOf({
   KUBERNETES_SERVICE_PORT: port,
 }: Readonly<Record<string, string | undefined>>): ForwardingWaitSystem["apiServer"] {
   return address === undefined ? undefined : { address, port: Number(port) || 443 };
+}
+
+/** An address whose wait is over. `isForwarded` is false if the wait timed out. */
+export interface Released {
+  readonly address: string;
+  readonly isForwarded: boolean;
 }
 
 interface Waiting {
@@ -71,10 +77,10 @@ export class ForwardingWait {
     this.#waiting.delete(address);
   }
 
-  /** Asks again, and returns the addresses that needn't wait any longer. */
-  timeout(now: Instant): { readonly address: string; readonly isForwarded: boolean }[] {
+  /** Probes again, and returns the addresses whose wait is over. */
+  timeout(now: Instant): Released[] {
     if (!isDue(this.#probeAt, now)) return [];
-    const over: { readonly address: string; readonly isForwarded: boolean }[] = [];
+    const over: Released[] = [];
     let refusals = 0;
     // A copy, because the loop moves entries to the end.
     const all = [...this.#waiting];
@@ -86,7 +92,7 @@ export class ForwardingWait {
         this.#waiting.delete(address);
         over.push({ address, isForwarded });
       } else if (isProbed) {
-        // Now it comes last, so the next questions are about the others.
+        // Move it to the end, so that the next round probes the others first.
         this.#waiting.delete(address);
         this.#waiting.set(address, waiting);
       }
@@ -101,12 +107,9 @@ export class ForwardingWait {
 
   #hasKubeProxy(): boolean {
     const { apiServer, isForwarded } = this.#system;
-    return (
-      apiServer !== undefined &&
-      isForwarded(
-        connectionTo(apiServer.address, { protocol: "TCP", port: apiServer.port, clients: [] }),
-      )
-    );
+    if (apiServer === undefined) return false;
+    const sample: ClientSample = { protocol: "TCP", port: apiServer.port, clients: [] };
+    return isForwarded(connectionTo(apiServer.address, sample));
   }
 }
 

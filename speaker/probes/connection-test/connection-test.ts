@@ -1,9 +1,9 @@
 /**
- * Connects to the address of a Service as a client would. It asks the local network who has the
- * address. Every machine that answers gets the first packet of a TCP connection. No application
- * notices the test, because it never completes the connection. RFC 826, RFC 4861, and RFC 9293.
+ * Connects to the address of a Service as a client would. It resolves the address with ARP or
+ * NDP, and sends a TCP SYN to every host that replies. No application notices the test, because it
+ * never completes the handshake. RFC 826, RFC 4861, and RFC 9293.
  *
- *     ask (up to 3 times) --(no answer)--> NoHost
+ *     resolve (up to 3 times) --(no answer)--> NoHost
  *         |
  *     connect (up to 3 times) --(silence)--> Silence
  *         |
@@ -31,7 +31,7 @@ import {
 export interface TestedAddress {
   readonly target: IpAddress;
   readonly port: number;
-  /** The router to use if the target isn't in a network of this node. "none" if there is no router. */
+  /** Undefined if the target is on-link. Otherwise the router, or "none" if there isn't one. */
   readonly router: IpAddress | "none" | undefined;
   /** The MAC address that should answer for the target. Undefined if any is right. */
   readonly leader: string | undefined;
@@ -47,11 +47,15 @@ export interface TestingInterface {
 }
 
 /**
- * `NoHost`: no machine has the address. `OtherHost`: another machine than the leader has it.
- * `NotForwarded`: the leader says that it can't reach a pod. `NoRoute`: the leader answers on this
- * network, to which the address doesn't belong, and no router leads to it. `Circle`: the packet
- * came back into this network, and could have circled. `OtherNetwork`: this node isn't in the
- * network of the address, and no router connects it. This and `Silence` prove nothing.
+ * The result of a test. `OtherNetwork` and `Silence` prove nothing.
+ *
+ * - `NoHost`: no host has the address.
+ * - `OtherHost`: a host other than the leader has it.
+ * - `NotForwarded`: the leader reports that it can't reach a pod.
+ * - `NoRoute`: the leader answers on this network, but the address is in another subnet, and no
+ *   router leads to it.
+ * - `Circle`: a routing loop. The packet came back into this network.
+ * - `OtherNetwork`: this node isn't in the network of the address, and no router connects it.
  */
 export type TestResult =
   | "Connected"
@@ -76,11 +80,9 @@ export type TestInput =
   | { readonly kind: "frame"; readonly bytes: Uint8Array }
   | { readonly kind: "timeout" };
 
-/**
- * When to ask who has the address while no machine answers, and until when answers of further
- * machines count.
- */
+/** When to send ARP or NDP requests, until a host replies. */
 const REQUESTS_AT_MS: readonly number[] = [0, 200, 500];
+/** How long replies from further hosts count. */
 const LISTEN_MS = 400;
 const NO_HOST_AFTER_MS = 1_000;
 /**
@@ -104,6 +106,12 @@ interface Host {
   attempts: number;
   answer: TcpAnswer | undefined;
   answeredAt: Instant;
+}
+
+/** When to send the next SYN to the host. Infinity if there is none to send. */
+function nextAttemptAt({ answer, since, attempts }: Host): Instant {
+  if (answer !== undefined) return Infinity;
+  return since + (ATTEMPTS_AT_MS[attempts] ?? Infinity);
 }
 
 /** Returns the frames to send. `outcome` is set when the test is over. */
@@ -135,12 +143,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const frames = input.kind === "frame" ? this.#read(input.bytes, now) : [];
     if (now >= this.#nextRequestAt(this.#began)) frames.push(...this.#resolve());
     for (const host of this.#hosts.values()) {
-      if (
-        host.answer === undefined &&
-        now >= host.since + (ATTEMPTS_AT_MS[host.attempts] ?? Infinity)
-      ) {
-        frames.push(this.#connect(host));
-      }
+      if (now >= nextAttemptAt(host)) frames.push(this.#connect(host));
     }
     if (now >= this.#endsAt()) this.outcome ??= this.#conclude();
     return frames;
@@ -149,9 +152,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   nextTimeout(): Instant | undefined {
     if (this.outcome !== undefined) return undefined;
     if (this.#began === undefined) return -Infinity;
-    const attempts = [...this.#hosts.values()]
-      .filter(({ answer }) => answer === undefined)
-      .map(({ since, attempts: count }) => since + (ATTEMPTS_AT_MS[count] ?? Infinity));
+    const attempts = [...this.#hosts.values()].map(nextAttemptAt);
     return Math.min(this.#endsAt(), this.#nextRequestAt(this.#began), ...attempts);
   }
 
@@ -175,11 +176,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     this.#requests += 1;
     const { target, router } = this.#address;
     const { mac, subnets } = this.#via;
-    const wanted = [
-      target,
-      ...(typeof router === "object" ? [router] : []),
-      ...(target.family === "IPv4" ? [parseIpAddress(CONTROL_ADDRESS)] : []),
-    ];
+    const wanted = [target];
+    if (typeof router === "object") wanted.push(router);
+    if (target.family === "IPv4") wanted.push(parseIpAddress(CONTROL_ADDRESS));
     return wanted.flatMap(
       (address) => encodeNeighborRequest({ target: address, mac, subnets, to: undefined }) ?? [],
     );
@@ -210,20 +209,17 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
       this.#readNeighborReply(bytes, now);
       return [];
     }
-    host.answeredAt = host.answer === undefined ? now : host.answeredAt;
-    host.answer ??= answer;
-    // The kernel also ends the connection, unless a firewall prevents that.
-    return answer.kind === "connected"
-      ? [
-          encodeTcpFrame({ ...attempt, sequence: (attempt.sequence + 1) >>> 0 }, RST, {
-            from: this.#via.mac,
-            to: host.mac,
-          }),
-        ]
-      : [];
+    if (host.answer === undefined) {
+      host.answer = answer;
+      host.answeredAt = now;
+    }
+    if (answer.kind !== "connected") return [];
+    // The kernel also resets the connection, unless a firewall prevents that.
+    const reset = { ...attempt, sequence: (attempt.sequence + 1) >>> 0 };
+    return [encodeTcpFrame(reset, RST, { from: this.#via.mac, to: host.mac })];
   }
 
-  /** A machine may say that it has the address. */
+  /** Reads the frame if it is an ARP reply or a neighbor advertisement. */
   #readNeighborReply(bytes: Uint8Array, now: Instant): void {
     const { target, router } = this.#address;
     const found = decodeNeighborReply(bytes, target.family === "IPv6");
@@ -233,14 +229,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (address === formatIpAddress(target) && found.mac === this.#address.leader) {
       this.#isLeaderHere = true;
     }
-    if (
-      router === "none" ||
-      address !== formatIpAddress(router ?? target) ||
-      this.#hosts.has(found.mac) ||
-      this.#hosts.size >= MAX_HOSTS
-    ) {
-      return;
-    }
+    if (router === "none" || address !== formatIpAddress(router ?? target)) return;
+    if (this.#hosts.has(found.mac) || this.#hosts.size >= MAX_HOSTS) return;
     this.#hosts.set(found.mac, {
       mac: found.mac,
       since: now,
@@ -267,18 +257,16 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     }
     if (host?.answer?.kind === "refused") return { result: "Refused" };
     if (host?.answer?.kind === "expired") {
-      return {
-        result:
-          ownAddressFor(this.#via.subnets, parseIpAddress(host.answer.from)) === undefined
-            ? "Silence"
-            : "Circle",
-      };
+      const lastHop = parseIpAddress(host.answer.from);
+      const isOnLink = ownAddressFor(this.#via.subnets, lastHop) !== undefined;
+      return { result: isOnLink ? "Circle" : "Silence" };
     }
     if (!isDirect && !this.#isLeaderHere) return { result: "OtherNetwork" };
     // A NetworkPolicy that rejects connections answers with the address of the Service.
     const isUnreachable =
       router === "none" ||
       (host?.answer !== undefined && host.answer.from !== formatIpAddress(target));
-    return { result: !isUnreachable ? "Silence" : isDirect ? "NotForwarded" : "NoRoute" };
+    if (!isUnreachable) return { result: "Silence" };
+    return { result: isDirect ? "NotForwarded" : "NoRoute" };
   }
 }

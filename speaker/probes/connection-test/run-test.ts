@@ -1,7 +1,7 @@
 /** Tests an address with real packets, from the interface that a client on this node would use. */
 import { type IpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { type Clock, sleep } from "../../../lib/runtime/clock.ts";
-import { ownAddressFor, subnetOf } from "../../layer2/neighbor-frames.ts";
+import { ownAddressFor, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { DefaultGateway } from "../../linux/network/routes.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
@@ -20,7 +20,7 @@ export interface TestSystem {
   readonly random: Random;
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
   /**
-   * One for the questions to the local network, and one for the answers of the address.
+   * One socket for ARP or NDP, and one for the target's replies to TCP.
    *
    * @throws SysError
    */
@@ -30,15 +30,24 @@ export interface TestSystem {
   ) => readonly [neighbors: PacketSocket, tcp: PacketSocket];
 }
 
-/** First and longest time between two looks for an answer, which usually comes within a millisecond. */
+/** First and longest polling interval. A reply usually arrives within a millisecond. */
 const POLL_MS = { first: 1, longest: 25 } as const;
 /** Most frames to read at a time. */
 const MAX_FRAMES = 64;
 const FRAME_BYTES = 2048;
 
+/** An interface that can send a test. */
+type Candidate = TestingInterface & Pick<NetworkInterface, "index" | "name">;
+
+interface Route {
+  readonly via: Candidate;
+  readonly router: TestedAddress["router"];
+}
+
 /**
- * @param address without the router, which follows from the routes of this node. Undefined if this
- *   node has no address of the family.
+ * Runs one test. The router follows from the routes of this node.
+ *
+ * @returns undefined if this node has no address of the target's family
  * @throws SysError
  */
 export async function runTest(
@@ -47,30 +56,16 @@ export async function runTest(
   system: TestSystem,
 ): Promise<TestOutcome | undefined> {
   const { clock, random, openTestSockets } = system;
-  const candidates = interfacesOf(interfaces, target.family);
-  const direct = candidates.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
-  // The best of several gateways can be behind a tunnel.
-  const gateway =
-    direct === undefined
-      ? system
-          .defaultGateways(target.family)
-          .find(({ interfaceName }) => candidates.some(({ name }) => name === interfaceName))
-      : undefined;
-  const throughRouter = candidates.find(({ name }) => name === gateway?.interfaceName);
-  const via = direct ?? throughRouter ?? candidates[0];
-  if (via === undefined) return undefined;
-  const router =
-    direct !== undefined
-      ? undefined
-      : throughRouter === undefined || gateway === undefined
-        ? "none"
-        : parseIpAddress(gateway.address);
+  const route = routeTo(target, interfacesOf(interfaces, target.family), system);
+  if (route === undefined) return undefined;
+  const { via, router } = route;
   const test = new ConnectionTest(
     { ...address, target, router },
     { ...via, own: ownAddressFor(via.subnets, target) ?? via.own },
     random,
   );
   const sockets = openTestSockets(via.index, target);
+  const [neighbors, tcp] = sockets;
   const buffer = new Uint8Array(FRAME_BYTES);
   try {
     for (let pollMs: number = POLL_MS.first; ; pollMs = Math.min(2 * pollMs, POLL_MS.longest)) {
@@ -79,7 +74,10 @@ export async function runTest(
         .flatMap((socket) => readAll(socket, buffer))
         .flatMap((bytes) => test.handle({ kind: "frame", bytes }, clock.now()));
       frames.push(...test.handle({ kind: "timeout" }, clock.now()));
-      for (const frame of frames) sockets[isIpv4(frame) ? 1 : 0].send(frame);
+      for (const frame of frames) {
+        const socket = isIpv4(frame) ? tcp : neighbors;
+        socket.send(frame);
+      }
       if (test.outcome !== undefined) return test.outcome;
       if (frames.length > 0) pollMs = POLL_MS.first;
       await sleep(clock, pollMs);
@@ -89,17 +87,29 @@ export async function runTest(
   }
 }
 
+/** How a client on this node would reach the target. Undefined if there is no interface. */
+function routeTo(
+  target: IpAddress,
+  candidates: readonly Candidate[],
+  system: TestSystem,
+): Route | undefined {
+  const direct = candidates.find(({ subnets }) => ownAddressFor(subnets, target) !== undefined);
+  if (direct !== undefined) return { via: direct, router: undefined };
+  // The best gateway can be behind a tunnel, which isn't a candidate.
+  for (const { address, interfaceName } of system.defaultGateways(target.family)) {
+    const via = candidates.find(({ name }) => name === interfaceName);
+    if (via !== undefined) return { via, router: parseIpAddress(address) };
+  }
+  const [first] = candidates;
+  return first === undefined ? undefined : { via: first, router: "none" };
+}
+
 /** The interfaces of this node that have an address of the family, other than a link-local one. */
-function interfacesOf(
-  interfaces: readonly NetworkInterface[],
-  family: IpFamily,
-): (TestingInterface & Pick<NetworkInterface, "index" | "name">)[] {
+function interfacesOf(interfaces: readonly NetworkInterface[], family: IpFamily): Candidate[] {
   return interfaces
     .filter(({ usable, isSecondary }) => usable && isSecondary !== true)
     .flatMap(({ index, name, mac, addresses = [] }) => {
-      const subnets = addresses.map(({ address, prefixLength }) =>
-        subnetOf(parseIpAddress(address), prefixLength),
-      );
+      const subnets = subnetsOf(addresses);
       const own = subnets.find(
         (subnet) => subnet.own.family === family && !isLinkLocal(subnet.own),
       )?.own;
@@ -107,7 +117,7 @@ function interfacesOf(
     });
 }
 
-/** A socket sends only frames of its own EtherType. Those for IPv6 have the same. */
+/** A socket sends only frames of its own EtherType. For IPv6, both sockets have the same one. */
 function isIpv4(frame: Uint8Array): boolean {
   return frame[12] === 0x08 && frame[13] === 0x00;
 }

@@ -23,13 +23,13 @@ export interface Attempt {
   readonly sourcePort: number;
   readonly port: number;
   readonly sequence: number;
-  /** Most machines that may forward the packet. */
+  /** The TTL, or hop limit. */
   readonly hops?: number | undefined;
 }
 
 /**
- * `unreachable`: a host on the way says so. `expired`: too many hosts forwarded the packet, and
- * this is the last one. `from` is its address as canonical text.
+ * `unreachable`: ICMP "destination unreachable". `expired`: ICMP "time exceeded". `from` is the
+ * sender of the ICMP message, as canonical text.
  */
 export type TcpAnswer = { readonly sourcePort: number } & (
   | { readonly kind: "connected" }
@@ -160,7 +160,8 @@ function readIpHeader(reader: ByteReader): IpPacket {
   reader.bytes(8);
   const protocol = reader.u8();
   reader.u16();
-  const [source, target] = [readAddress(reader, 4), readAddress(reader, 4)];
+  const source = readAddress(reader, 4);
+  const target = readAddress(reader, 4);
   reader.bytes(Math.max(0, (first & 0xf) * 4 - IPV4_HEADER_LENGTH));
   return { protocol, source, target, rest: reader };
 }
@@ -173,19 +174,15 @@ function readTcp(
   { source, target, rest }: IpPacket,
   attempts: ReadonlyMap<number, Attempt>,
 ): TcpAnswer | undefined {
-  const [port, sourcePort] = [rest.u16(), rest.u16()];
+  const port = rest.u16();
+  const sourcePort = rest.u16();
   rest.u32();
   const acknowledged = rest.u32();
   rest.u8();
   const flags = rest.u8();
   const attempt = attempts.get(sourcePort);
-  if (
-    attempt === undefined ||
-    port !== attempt.port ||
-    acknowledged !== (attempt.sequence + 1) >>> 0
-  ) {
-    return undefined;
-  }
+  if (attempt === undefined || port !== attempt.port) return undefined;
+  if (acknowledged !== (attempt.sequence + 1) >>> 0) return undefined;
   if (source !== formatIpAddress(attempt.target) || target !== formatIpAddress(attempt.source)) {
     return undefined;
   }
@@ -204,12 +201,7 @@ function readIcmpError(
   const sent = readIpHeader(rest);
   const sourcePort = sent.rest.u16();
   const attempt = attempts.get(sourcePort);
-  if (
-    attempt === undefined ||
-    sent.target !== formatIpAddress(attempt.target) ||
-    sent.rest.u16() !== attempt.port
-  ) {
-    return undefined;
-  }
+  if (attempt === undefined || sent.target !== formatIpAddress(attempt.target)) return undefined;
+  if (sent.rest.u16() !== attempt.port) return undefined;
   return { sourcePort, kind, from: source };
 }

@@ -1,7 +1,6 @@
 /**
- * Asks the local network of this node which hosts have these addresses: `node who-has.mjs
- * ADDRESS...`. Prints a list of `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the
- * pod of a speaker.
+ * `node who-has.mjs ADDRESS...` resolves the addresses with ARP or NDP, like arping, and prints a
+ * list of `{ address, mac }` as JSON. `kubectl herald who-has` runs it in the pod of a speaker.
  */
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";

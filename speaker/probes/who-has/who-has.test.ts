@@ -30,7 +30,7 @@ function link(index: number, ...addresses: string[]): LinkState {
 }
 
 /**
- * Asks on a network where each of these hosts (by MAC address) has an address. Also returns the
+ * Probes a network where each of these hosts (by MAC address) has an address. Also returns the
  * interfaces that were used.
  */
 function ask(
@@ -102,13 +102,13 @@ describe("asking the local network", () => {
     expect(on).toEqual([ETH0]);
   });
 
-  it("asks for IPv6 addresses too", () => {
+  it("probes IPv6 addresses too", () => {
     expect(ask(["2001:db8::80"], links, { "02:00:00:00:00:0a": "2001:db8::80" }).answers).toEqual([
       { address: "2001:db8::80", mac: "02:00:00:00:00:0a" },
     ]);
   });
 
-  it("asks on all interfaces with an address if none is in the subnet", () => {
+  it("probes on all interfaces with an address if none is in the subnet", () => {
     expect(
       ask(["203.0.113.80"], [...links, link(4)], { "02:00:00:00:00:0a": "203.0.113.80" }),
     ).toMatchObject({ answers: [{ address: "203.0.113.80" }], on: [ETH0, ETH1] });

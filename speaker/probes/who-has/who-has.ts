@@ -1,20 +1,12 @@
-/**
- * Asks the local network which hosts have an address, by ARP or NDP, and collects all answers for a
- * second.
- */
-import {
-  formatIpAddress,
-  type IpAddress,
-  type IpFamily,
-  parseIpAddress,
-} from "../../../lib/net/ip-address.ts";
+/** Sends ARP or NDP requests for addresses, like arping, and collects all replies for a second. */
+import { formatIpAddress, type IpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import {
   decodeNeighborReply,
   encodeNeighborRequest,
   ownAddressFor,
   type Subnet,
-  subnetOf,
+  subnetsOf,
 } from "../../layer2/neighbor-frames.ts";
 import {
   type NetworkInterface,
@@ -44,10 +36,10 @@ export interface WhoHasSystem {
   readonly openSocket: (interfaceIndex: number, family: IpFamily) => PacketSocket;
 }
 
-/** Every address is asked for three times, because frames can be lost. */
+/** Every address is probed three times, because frames can be lost. */
 const PROBE_INTERVAL_MS = 350;
 const LISTEN_FOR_MS = 1000;
-/** Most interfaces to ask on. */
+/** Maximum number of interfaces to probe on. */
 const MAX_INTERFACES = 8;
 const MAX_ANSWERS = 1000;
 const FRAME_BYTES = 2048;
@@ -59,7 +51,7 @@ interface ProbingInterface {
 }
 
 /**
- * @param targets the first one decides on which interfaces to ask
+ * @param targets the first one decides on which interfaces to probe
  * @throws SysError
  */
 export function whoHas(
@@ -69,20 +61,16 @@ export function whoHas(
 ): HostAnswer[] {
   const wanted = new Set(targets.map(formatIpAddress));
   const answers = new Map<string, HostAnswer>();
-  const sockets = interfacesFor(targets[0], networkInterfaces(links, [])).flatMap((via) =>
-    [...new Set(targets.map(({ family }) => family))].map((family) => ({
-      via,
-      family,
-      socket: openSocket(via.index, family),
-    })),
+  const families = [...new Set(targets.map(({ family }) => family))];
+  const interfaces = interfacesFor(targets[0], networkInterfaces(links, []));
+  const sockets = interfaces.flatMap((via) =>
+    families.map((family) => ({ via, family, socket: openSocket(via.index, family) })),
   );
   const buffer = new Uint8Array(FRAME_BYTES);
   const read = ({ via, family, socket }: (typeof sockets)[number]): void => {
     const length = socket.receive(buffer);
-    const answer =
-      length === undefined
-        ? undefined
-        : decodeNeighborReply(buffer.subarray(0, length), family === "IPv6");
+    if (length === undefined) return;
+    const answer = decodeNeighborReply(buffer.subarray(0, length), family === "IPv6");
     if (answer === undefined || answer.ethernetDestination !== via.mac) return;
     const address = formatIpAddress(answer.target);
     if (wanted.has(address) && answers.size < MAX_ANSWERS) {
@@ -91,17 +79,19 @@ export function whoHas(
   };
   for (const { socket } of sockets) poller.add(socket.fd);
   const end = clock.now() + LISTEN_FOR_MS;
-  for (let probeAt = clock.now(); clock.now() < end;) {
+  let probeAt = clock.now();
+  while (clock.now() < end) {
     if (clock.now() >= probeAt) {
       for (const { via, family, socket } of sockets) {
         for (const frame of requests(targets, family, via)) socket.send(frame);
       }
       probeAt += PROBE_INTERVAL_MS;
     }
-    const ready = new Set(
-      poller.wait(Math.max(0, Math.ceil(Math.min(probeAt, end) - clock.now()))),
-    );
-    for (const each of sockets) if (ready.has(each.socket.fd)) read(each);
+    const waitMs = Math.max(0, Math.ceil(Math.min(probeAt, end) - clock.now()));
+    const ready = new Set(poller.wait(waitMs));
+    for (const each of sockets) {
+      if (ready.has(each.socket.fd)) read(each);
+    }
   }
   for (const { socket } of sockets) socket.close();
   return [...answers.values()];
@@ -127,16 +117,12 @@ function interfacesFor(
     .map(({ index, mac, addresses = [] }) => ({
       index,
       mac: parseMacAddress(mac),
-      subnets: addresses.map(({ address, prefixLength }) =>
-        subnetOf(parseIpAddress(address), prefixLength),
-      ),
+      subnets: subnetsOf(addresses),
     }));
   const near = usable.filter(
     ({ subnets }) => target !== undefined && ownAddressFor(subnets, target) !== undefined,
   );
-  return (
-    near.length > 0
-      ? near
-      : usable.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)))
-  ).slice(0, MAX_INTERFACES);
+  if (near.length > 0) return near.slice(0, MAX_INTERFACES);
+  const withAddress = usable.filter(({ subnets }) => subnets.some(({ own }) => !isLinkLocal(own)));
+  return withAddress.slice(0, MAX_INTERFACES);
 }
