@@ -1,4 +1,4 @@
-/** Speakers with an in-memory API server, for tests. Their packet threads elect but send nothing. */
+/** Speakers with an in-memory API server, for tests. Their packet threads send no packets. */
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
 import {
   endpointSlices,
@@ -28,7 +28,7 @@ import { Speaker } from "./speaker.ts";
 /** Namespace of Herald. */
 export const namespace = "metallb-system";
 
-/** Elects by rank and reports facts as the packet thread does, but sends no packets. */
+/** Elects by rank and reports as the packet thread does, but sends no packets. */
 export class FakePacketThread {
   readonly tables: Extract<ToPacketThread, { kind: "table" }>[] = [];
   /** The lists of peers and the freshness messages, in order. */
@@ -188,8 +188,9 @@ export class Cluster {
   }
 
   async start(...names: string[]): Promise<void> {
-    const note = (event: string, fields?: LogFields): void =>
-      void this.logged.push({ event, fields });
+    const note = (event: string, fields?: LogFields): void => {
+      this.logged.push({ event, fields });
+    };
     for (const node of names) {
       const metrics = createSharedMetrics();
       const speaker = new Speaker({

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Deadlines } from "./deadlines.ts";
 
 describe("Deadlines", () => {
-  test("a moved deadline is due at its new time only, a cancelled one never", () => {
+  test("a moved deadline is due at its new time only, a canceled one never", () => {
     const deadlines = new Deadlines();
     deadlines.set("a", 10);
     deadlines.set("b", 20);
@@ -24,7 +24,7 @@ describe("Deadlines", () => {
     expect(deadlines.next()).toBe(5);
   });
 
-  test("comes out as a sorted map would, whatever is set, moved and cancelled", () => {
+  test("comes out as a sorted map would, whatever is set, moved and canceled", () => {
     const step = fc.record({
       key: fc.integer({ min: 0, max: 30 }).map(String),
       at: fc.integer({ min: 0, max: 50 }),

@@ -1,7 +1,6 @@
 /**
- * Named deadlines, with quick access to the earliest one. Moved and cancelled deadlines are skipped
- * when they reach the top of the queue, so thousands of groups never need a search through all of
- * them.
+ * Named deadlines in a priority queue with lazy deletion: moved and canceled deadlines are skipped
+ * when they reach the top, so no operation searches the whole queue.
  */
 import TinyQueue from "tinyqueue";
 import type { Instant } from "./machine.ts";
@@ -9,11 +8,11 @@ import type { Instant } from "./machine.ts";
 interface Entry<Key> {
   readonly at: Instant;
   readonly key: Key;
-  /** Counts the settings, so that equal times always come in the same order. */
+  /** Sequence number, which makes the order of equal times deterministic. */
   readonly order: number;
 }
 
-/** Most outdated entries of the queue, beyond twice the valid ones, before it is built again. */
+/** The queue is rebuilt when it has this many entries more than twice the live ones. */
 const STALE_SLACK = 64;
 
 export class Deadlines<Key extends string = string> {

@@ -12,8 +12,7 @@ const SAME_IN_JAVASCRIPT = /^\^?[\w-]*(?:\.\*)?\$?$/;
 /**
  * `test` returns whether the expression matches anywhere in a name.
  *
- * @throws Error that names the expression, if it's invalid
- * in Go too.
+ * @throws Error that names the expression, if it's invalid in Go too.
  */
 export async function compileInterfacePattern(expression: string): Promise<Pick<RegExp, "test">> {
   if (SAME_IN_JAVASCRIPT.test(expression)) return new RegExp(expression);
@@ -21,9 +20,9 @@ export async function compileInterfacePattern(expression: string): Promise<Pick<
   try {
     return RE2JS.compile(expression);
   } catch (error) {
-    throw new Error(
-      `the file of excluded interfaces has an invalid expression ${JSON.stringify(expression)}: ${error instanceof Error ? error.message : String(error)}`,
-      { cause: error },
-    );
+    const quoted = JSON.stringify(expression);
+    const reason = error instanceof Error ? error.message : String(error);
+    const problem = `the file of excluded interfaces has an invalid expression ${quoted}`;
+    throw new Error(`${problem}: ${reason}`, { cause: error });
   }
 }

@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(stops);
 });
 
-test("announces a Service whose address has no ipMode, as before Kubernetes 1.29, and logs this once", async () => {
+test("announces an address without ipMode (Kubernetes 1.28), and logs this once", async () => {
   const { api, clock } = cluster;
   addService(api, "svc1", "172.20.255.200");
   const service = api.peek(services, { namespace: "default", name: "svc1" });

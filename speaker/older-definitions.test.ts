@@ -23,7 +23,7 @@ afterEach(async () => {
   await Promise.all(stops);
 });
 
-test("announces Services in a cluster with the custom resource definitions of MetalLB 0.13, which lack ServiceL2Status", async () => {
+test("announces Services with the CRDs of MetalLB 0.13, which lack ServiceL2Status", async () => {
   const { api, clock } = cluster;
   addService(api, "svc1", "172.20.255.200");
   await cluster.start("node1", "node2", "node3");
@@ -31,7 +31,7 @@ test("announces Services in a cluster with the custom resource definitions of Me
   expect(cluster.leaders("172.20.255.200")).toHaveLength(1);
 });
 
-test("is only ready there when its BGP sessions are established, although BGP starts late", async () => {
+test("with these CRDs, it waits for its BGP sessions before it is ready", async () => {
   const { api, clock, router, speakers } = cluster;
   api.put(bgpPeers, {
     metadata: { name: "router", namespace },

@@ -53,7 +53,7 @@ describe("Speaker, when many Services change", () => {
   });
 });
 
-it("a few speakers delete the BGP session states of dead nodes, because a thousand would keep the API server busy", async () => {
+it("only a few speakers delete a dead node's session states, to spare the API server", async () => {
   const { api, clock, threads } = await started();
   api.put(bgpPeers, {
     metadata: { name: "router", namespace },
@@ -74,7 +74,7 @@ it("a few speakers delete the BGP session states of dead nodes, because a thousa
   assert.ok(deletions > 0 && deletions < 60, `${deletions} of ${dead.length * threads.size}`);
 });
 
-it("deletes nothing for the BGPPeers of other nodes when a node dies, because some networks have one for each node", async () => {
+it("deletes nothing for the BGPPeers of other nodes when a node dies", async () => {
   const { api, clock, threads } = await started();
   for (const node of ["node1", "node2", "dead"]) {
     api.put(nodes, { metadata: { name: node, labels: { name: node } } });

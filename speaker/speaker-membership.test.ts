@@ -43,7 +43,7 @@ describe("Speaker with membership", () => {
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
   });
 
-  it("is ready only when the packet thread knows the others: in a rolling update the next one stops then", async () => {
+  it("is ready only when it knows its peers, because a rolling update continues then", async () => {
     const { speakers, threads } = await started({ membership: true });
     expect(speakers.get("node1")?.readiness()).toMatch(/other speakers/);
     threads.get("node1")?.tell({ kind: "settled" });
@@ -264,7 +264,7 @@ describe("Speaker with membership", () => {
     ]);
   });
 
-  it("hands nothing over if its pod is being replaced, even if the API server hangs then", async () => {
+  it("hands nothing over if its pod is being replaced, even if the API server hangs", async () => {
     const { api, clock, speakers } = await started({ membership: true });
     const labels = { "app.kubernetes.io/component": "speaker" };
     api.put(pods, {

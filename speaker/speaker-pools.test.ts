@@ -14,7 +14,7 @@ afterEach(async () => {
   await Promise.all(stops);
 });
 
-it("keeps the BGP route of a Service without a pool until the Service has moved, also without an L2Advertisement", async () => {
+it("keeps the BGP route of a Service without a pool until the Service has moved", async () => {
   const { api, clock, router } = cluster;
   api.remove(l2Advertisements, { namespace, name: "my-l2-advertise" });
   api.put(bgpPeers, {

@@ -77,7 +77,7 @@ describe("Speaker", () => {
     expect(cluster.eventsOf("nodeAssigned"), "no node announces them any more").toHaveLength(soFar);
   });
 
-  it("counts the endpoints of all slices, whatever their address type, and follows a slice from Service to Service", async () => {
+  it("counts slices of all address types, and follows a slice to another Service", async () => {
     const { api, clock } = await started();
     const endpoints = [
       {
@@ -112,7 +112,7 @@ describe("Speaker", () => {
     expect(cluster.leaders("172.20.255.201")).toEqual(["node3"]);
   });
 
-  it("withdraws a Service whose address became a hostname, or another address, and says so in its status", async () => {
+  it("withdraws an address that changed or became a hostname, and updates the status", async () => {
     const { api, clock } = await started();
     const service = api.peek(services, { namespace: "default", name: "svc1" });
     if (service === undefined) throw new Error("no Service");
@@ -136,7 +136,7 @@ describe("Speaker", () => {
     });
   });
 
-  it("says in its log why a Service that has an address is not announced, once for each reason", async () => {
+  it("logs why a Service with an address isn't announced, once for each reason", async () => {
     const { api, clock } = await started();
     const lines = (): unknown[] =>
       cluster.logged
@@ -219,7 +219,7 @@ describe("Speaker", () => {
     ).toMatchObject({ result: "Valid" });
   });
 
-  it("says announceFailed when the elected node lacks the interfaces, and writes no status", async () => {
+  it("records announceFailed and no status if the leader lacks the interfaces", async () => {
     const { api, clock } = await started();
     api.put(l2Advertisements, {
       metadata: { name: "my-l2-advertise", namespace },
@@ -237,7 +237,9 @@ describe("Speaker", () => {
     const leader = cluster.theLeader("172.20.255.200");
     for (const [node, { registry }] of cluster.metrics) {
       const text = await registry.metrics();
-      const line = `metallb_speaker_announced{service="default/svc1",protocol="layer2",node="${node}",ip="172.20.255.200"} 1`;
+      const line =
+        'metallb_speaker_announced{service="default/svc1",protocol="layer2",' +
+        `node="${node}",ip="172.20.255.200"} 1`;
       expect(text.includes(line)).toBe(node === leader);
       expect(text.includes('metallb_layer2_gratuitous_sent{ip="172.20.255.200"} 5')).toBe(
         node === leader,
@@ -247,7 +249,7 @@ describe("Speaker", () => {
     }
   });
 
-  it("logs the interfaces when those that announce change, not for each that comes with a pod", async () => {
+  it("logs changes of usable interfaces, but not those of pod interfaces", async () => {
     await started();
     const eth0 = { name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true };
     const pod = {
@@ -327,7 +329,7 @@ describe("Speaker", () => {
     ).toEqual([]);
   });
 
-  it("warns on a pool that contains the node's default gateway, as long as it is true", async () => {
+  it("warns as long as a pool contains the node's default gateway", async () => {
     cluster = new Cluster();
     const { api, clock } = cluster;
     const gateways = ["172.20.0.1", "fe80::1"];
@@ -357,7 +359,7 @@ describe("Speaker", () => {
     expect(warnings()).toEqual([3]);
   });
 
-  it("a change of interfaces shows in the status, and leaves why and since when the node announces", async () => {
+  it("updates the interfaces in the status, and keeps its reason and time", async () => {
     const { api, clock } = await started();
     const thread = cluster.threads.get(cluster.theLeader("172.20.255.200"));
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:77", usable: true }];
@@ -383,7 +385,7 @@ describe("Speaker", () => {
     });
   });
 
-  it("labels its ConfigurationState with what a label may hold, however long the Node's name is", async () => {
+  it("gives its ConfigurationState a valid label, however long the Node's name is", async () => {
     cluster = new Cluster();
     const node = `${"n".repeat(80)}.example`;
     await cluster.start(node);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { HANDOVER_MS } from "./election/claims/group-keeper.ts";
 import { STOP_MS, STOP_STEPS_MS } from "./stop-times.ts";
 
-test("a clean stop ends before Kubernetes kills the speaker, and leaves time to hand over the addresses", () => {
+test("a graceful shutdown fits in the grace period, and leaves time for the handover", () => {
   const chart = readFileSync(
     new URL("../charts/herald/templates/speaker/daemonset.yaml", import.meta.url),
     "utf8",

@@ -1,7 +1,6 @@
 /**
- * Longest times for the steps of a clean stop, in their order (milliseconds). A step that takes
- * longer is cut off. Kubernetes ends the speaker after the `terminationGracePeriodSeconds` of its
- * pod.
+ * Timeouts for the steps of a graceful shutdown, in order (milliseconds). Kubernetes kills the
+ * speaker after the `terminationGracePeriodSeconds` of its pod.
  */
 export const STOP_STEPS_MS = {
   /** The API server says whether another speaker follows on this node. */

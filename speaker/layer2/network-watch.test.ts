@@ -52,13 +52,13 @@ function answer(mac: MacAddress): Uint8Array {
 }
 
 /** Where the probes go that are sent now. */
-function asked(now: number): string[] {
+function probed(now: number): string[] {
   return watch.probeGateway(now).map(({ interfaceIndex, bytes }) => {
     const { ethernetDestination, senderProtocolAddress, targetProtocolAddress } =
       decodeArpPacket(bytes);
     const sender = formatIpAddress(senderProtocolAddress);
     const target = formatIpAddress(targetProtocolAddress);
-    return `${interfaceIndex} ${sender} asks ${ethernetDestination} for ${target}`;
+    return `${interfaceIndex} ${sender} probes ${ethernetDestination} for ${target}`;
   });
 }
 
@@ -66,29 +66,29 @@ describe("the gateway", () => {
   beforeEach(() => watch.setGateway({ interfaceIndex: ETH0, address: GATEWAY }));
 
   test("is probed by broadcast, then by unicast, and by broadcast when it's silent", () => {
-    const toAll = `2 10.9.0.1 asks ${BROADCAST_MAC} for ${GATEWAY}`;
-    expect(asked(0)).toEqual([toAll]);
+    const toAll = `2 10.9.0.1 probes ${BROADCAST_MAC} for ${GATEWAY}`;
+    expect(probed(0)).toEqual([toAll]);
     watch.frame(ETH0, answer(GATEWAY_MAC), 1);
     for (let count = 1; count <= BROADCAST_AFTER; count++) {
-      expect(asked(1000 * count)).toEqual([`2 10.9.0.1 asks ${GATEWAY_MAC} for ${GATEWAY}`]);
+      expect(probed(1000 * count)).toEqual([`2 10.9.0.1 probes ${GATEWAY_MAC} for ${GATEWAY}`]);
     }
-    expect(asked(50_000)).toEqual([toAll]);
+    expect(probed(50_000)).toEqual([toAll]);
   });
 
-  test("is asked once a second, and earlier if needed, but never too often", () => {
+  test("is probed once a second, and earlier if needed, but never too often", () => {
     expect(watch.nextTimeout()).toBe(-Infinity);
-    expect(asked(0)).toHaveLength(1);
+    expect(probed(0)).toHaveLength(1);
     expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS);
-    expect(asked(MIN_GATEWAY_INTERVAL_MS - 1)).toEqual([]);
-    expect(asked(MIN_GATEWAY_INTERVAL_MS)).toHaveLength(1);
+    expect(probed(MIN_GATEWAY_INTERVAL_MS - 1)).toEqual([]);
+    expect(probed(MIN_GATEWAY_INTERVAL_MS)).toHaveLength(1);
   });
 
-  test("is no longer asked when it's gone", () => {
+  test("is no longer probed when it's gone", () => {
     watch.setGateway(undefined);
-    expect([asked(0), watch.nextTimeout()]).toEqual([[], undefined]);
+    expect([probed(0), watch.nextTimeout()]).toEqual([[], undefined]);
   });
 
-  test("is asked by neighbor discovery if it has an IPv6 address", () => {
+  test("is probed by neighbor discovery if it has an IPv6 address", () => {
     watch.setGateway({ interfaceIndex: ETH0, address: "fe80::fe" });
     const destinations = (now: number): MacAddress[] =>
       watch.probeGateway(now).map(({ bytes }) => decodeNeighborMessage(bytes).ethernetDestination);

@@ -17,7 +17,7 @@ export interface SpeakerMetricsOptions {
   /** Number of addresses that some node should announce with layer 2. */
   readonly layer2Addresses: () => number;
   /**
-   * Asks the packet thread for its counters. Returns the last known ones if it doesn't answer in
+   * Fetches the packet thread's counters. Returns the last known ones if it doesn't answer in
    * time, or undefined if it never answered.
    */
   readonly counters: () => Promise<PacketCounters | undefined>;

@@ -30,7 +30,7 @@ export class ScriptedElector implements Elector {
   }
 }
 
-/** The membership's sockets: what waits in them, and what they were asked to do. */
+/** In-memory election sockets: the queued inputs, and the outputs that were performed. */
 export class FakeElectionIo implements ElectionIo {
   readonly waiting: ElectionInput[] = [];
   readonly performed: string[] = [];

@@ -176,12 +176,12 @@ function received(): ArpPacket[] {
 }
 
 /** Everything that was sent, as text: answers, announcements and probes. */
-function said(): string[] {
+function sentFrames(): string[] {
   return received().map(({ operation, senderProtocolAddress, targetProtocolAddress }) => {
     const sender = formatIpAddress(senderProtocolAddress);
     const target = formatIpAddress(targetProtocolAddress);
     if (sender === target) return `announce ${sender}`;
-    return operation === ArpOperation.reply ? `answer ${sender}` : `ask ${target}`;
+    return operation === ArpOperation.reply ? `answer ${sender}` : `probe ${target}`;
   });
 }
 
@@ -194,7 +194,7 @@ const dropped = (): Readonly<Record<string, number>> => counters.collect().dropp
 describe("loop with membership", () => {
   test("a turn handles peers, then timeouts, then ARP, then the table", () => {
     conclude(led);
-    said();
+    sentFrames();
     story = [];
     ask();
     electionIo.waiting.push(datagram());
@@ -203,15 +203,15 @@ describe("loop with membership", () => {
     loop.turn();
     // The client's own frame, received for the first time.
     expect(story).toEqual(["datagram", "timeout", "frame", "fresh"]);
-    expect(said()).toEqual(["answer 192.0.2.80"]);
+    expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
   });
 
   test("what a peer said just before decides whether a request is answered", () => {
     conclude(led);
-    said();
+    sentFrames();
     ask();
     conclude(lost);
-    expect(said()).toEqual([]);
+    expect(sentFrames()).toEqual([]);
     expect(dropped()["notOwner"]).toBe(1);
   });
 
@@ -274,33 +274,33 @@ describe("loop with membership", () => {
     loop.turn();
     loop.turn();
     now += MIN_GATEWAY_INTERVAL_MS;
-    said();
+    sentFrames();
     conclude({ kind: "ask", address: PEER.address }, { kind: "ask", address: "192.0.2.3" });
-    expect(said()).toEqual(["ask 192.0.2.254"]);
+    expect(sentFrames()).toEqual(["probe 192.0.2.254"]);
     expect(electionIo.performed).toEqual(["ask", "ask"]);
   });
 
   test("while handing over it answers, and announces nothing more", () => {
     conclude(led, { kind: "handingOver", address: VIP, to: "node2" });
-    expect(said()).toEqual(["announce 192.0.2.80"]);
+    expect(sentFrames()).toEqual(["announce 192.0.2.80"]);
     expect(posted.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
     for (let turn = 0; turn < 200; turn++) loop.turn();
     ask();
     loop.turn();
-    expect(said()).toEqual(["answer 192.0.2.80"]);
+    expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
     conclude(lost);
     ask();
     loop.turn();
-    expect(said()).toEqual([]);
+    expect(sentFrames()).toEqual([]);
   });
 
   test("reannouncing restarts the schedule, but only for this node's addresses", () => {
     conclude(led);
     for (let turn = 0; turn < 100; turn++) loop.turn();
-    expect(said()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
+    expect(sentFrames()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
     conclude({ kind: "reannounce", address: VIP }, { kind: "reannounce", address: "192.0.2.81" });
     for (let turn = 0; turn < 100; turn++) loop.turn();
-    expect(said()).toEqual(Array.from(ANNOUNCE_SCHEDULE_MS, () => "announce 192.0.2.80"));
+    expect(sentFrames()).toEqual(Array.from(ANNOUNCE_SCHEDULE_MS, () => "announce 192.0.2.80"));
   });
 });
 
@@ -328,7 +328,7 @@ test("the gateway is probed on its interface, and the elector learns of the repl
   });
   loop.turn();
   loop.turn();
-  expect(said()).toEqual(["ask 192.0.2.254"]);
+  expect(sentFrames()).toEqual(["probe 192.0.2.254"]);
   client.send(
     encodeArpPacket({
       ethernetDestination: MAC,
@@ -375,7 +375,7 @@ describe("after the process was paused", () => {
 
   test("after a pause within a turn, it reads what it missed before it answers", () => {
     conclude(led);
-    said();
+    sentFrames();
     ask();
     elector.script.set("datagram", [
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
@@ -387,12 +387,12 @@ describe("after the process was paused", () => {
     };
     electionIo.waiting.push(datagram());
     loop.turn();
-    expect(said().filter((what) => what.startsWith("answer"))).toEqual([]);
+    expect(sentFrames().filter((what) => what.startsWith("answer"))).toEqual([]);
     story = [];
     elector.script.set("woke", [lost]);
     loop.turn();
     expect(story.slice(0, 2)).toEqual(["woke", "reported lost"]);
-    expect(said().filter((what) => what.startsWith("answer"))).toEqual([]);
+    expect(sentFrames().filter((what) => what.startsWith("answer"))).toEqual([]);
   });
 });
 
@@ -405,10 +405,10 @@ describe("stopping", () => {
   test("it answers and listens until the election is done with its goodbye", () => {
     conclude(led);
     expect(stop()).toBe(true);
-    said();
+    sentFrames();
     ask();
     loop.turn();
-    expect(said()).toContain("answer 192.0.2.80");
+    expect(sentFrames()).toContain("answer 192.0.2.80");
     expect(conclude(lost, { kind: "stopped" })).toBe(false);
     expect(posted.slice(-2)).toEqual([
       { kind: "lost", address: VIP, reason: "HandedOver" },
