@@ -69,7 +69,7 @@ async function measure(cidr: string, how: "automatic" | "by request"): Promise<v
 }
 
 /**
- * Makes the text one piece in memory. Otherwise V8 does that later, and it would count as the
+ * Flattens the string. Otherwise V8 does that later, and it would count as the
  * allocator's memory.
  */
 function flat(text: string): string {

@@ -1,6 +1,6 @@
 /**
- * Sends ARP or NDP requests for the benchmark of the answers. It's a separate process, so that a
- * busy speaker doesn't stop the clock. Arguments: namespace, address, number of requests,
+ * Sends ARP or NDP requests for the ARP latency benchmark. It's a separate process, so that a
+ * busy speaker doesn't distort the measurement. Arguments: namespace, address, number of requests,
  * milliseconds between them. Prints one JSON line.
  */
 

@@ -1,8 +1,9 @@
 /**
  * Time from an ARP or NDP request to its answer, between two network namespaces. The packet thread
  * answers, first with an idle main thread, and then with a main thread that is busy for 50 ms of
- * every 100. For comparison, the kernel answers too. Needs root. Usage: node bench/arp-latency.ts
- * [requests]
+ * every 100. For comparison, the kernel answers too. Needs root.
+ *
+ * Usage: `node bench/arp-latency.ts [requests]`
  */
 
 import { execFile } from "node:child_process";

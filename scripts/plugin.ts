@@ -24,7 +24,7 @@ try {
     JSON.stringify({ main: "plugin.cjs", output: program, disableExperimentalSEAWarning: true }),
   );
   run(process.execPath, "--build-sea", "plugin.json");
-  // macOS refuses to start a program without a signature. The one without a name is enough.
+  // macOS refuses to start a program without a signature. An ad hoc signature is enough.
   if (process.platform === "darwin") run("codesign", "--sign", "-", "--force", program);
   run(join(folder, program), "--version");
   copyFileSync(join(root, "LICENSE"), join(folder, "LICENSE"));

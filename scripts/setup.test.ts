@@ -1,6 +1,6 @@
 /**
- * `scripts/setup` gets Kubernetes and helm from a server on loopback that stands for their
- * publishers. A script stands for micromamba.
+ * `scripts/setup` gets Kubernetes and helm from a server on loopback that fakes their publishers. A
+ * script fakes micromamba.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";

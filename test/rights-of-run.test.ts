@@ -1,5 +1,5 @@
 /**
- * Compares the permissions in the chart with the requests that Herald sent on kind, which are in
+ * Compares the chart's RBAC permissions with the requests that Herald sent on kind, which are in
  * test-results/audit. Runs after the tests on kind. Afterwards, `vitest run --project rights`
  * repeats only this.
  */

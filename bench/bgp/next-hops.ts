@@ -1,5 +1,5 @@
 /**
- * Connections over healthy nodes that break when another node loses its power and returns: with
+ * Connections over healthy nodes that break when another node loses power and returns: with
  * next hops, and with BGP to FRR.
  */
 import assert from "node:assert/strict";

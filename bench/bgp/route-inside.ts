@@ -1,8 +1,9 @@
 /**
  * Measures the time until a route is in the kernel of FRR and BIRD. First it begins when the
  * address appears in the status of a Service, and then when a plain session of this process sends
- * the same route. The difference is Herald's part. Usage: node route-inside.ts NAMESPACE_OF_FRR
- * NAMESPACE_OF_BIRD
+ * the same route. The difference is Herald's part.
+ *
+ * Usage: `node route-inside.ts NAMESPACE_OF_FRR NAMESPACE_OF_BIRD`
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { services } from "../../lib/kube/objects.ts";

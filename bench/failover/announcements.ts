@@ -6,7 +6,7 @@ export interface Announcement {
   readonly address: string;
 }
 
-/** Finds the announcements in the output of tcpdump (`-e -n -tt`). */
+/** Finds gratuitous ARP in the output of tcpdump (`-e -n -tt`). */
 export function announcementsIn(lines: readonly string[]): Announcement[] {
   return lines.flatMap((line) => {
     const [, seconds = "", mac = "", rest = ""] = /^(\S+) (\S+) > (.*)$/.exec(line) ?? [];

@@ -1,7 +1,8 @@
 /**
  * Sends ARP requests for an address on the client's eth0. Prints `[begun]` at the start, and then
- * `[answered, mac]` per answer, in Unix ms. Usage: node arp-program.ts ADDRESS OWN_ADDRESS
- * INTERVAL_MS
+ * `[answered, mac]` per answer, in Unix ms.
+ *
+ * Usage: `node arp-program.ts ADDRESS OWN_ADDRESS INTERVAL_MS`
  */
 import { setPriority } from "node:os";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";

@@ -1,7 +1,4 @@
-/**
- * Becomes MetalLB's speaker. The lab runs JavaScript programs as pods, and this one replaces
- * itself.
- */
+/** Execs MetalLB's speaker, because the lab can only run JavaScript programs as pods. */
 import { join } from "node:path";
 import { cacheFolder } from "../../test/lab/programs.ts";
 import { metalLbVersion } from "../../test/peers/metallb/images.ts";

@@ -1,8 +1,7 @@
 /**
  * Draws docs/images/failover.svg, the picture of the README: a client opens connections while the
- * node that answers loses its power, with Herald and with MetalLB. Run it again when failover
- * changes: `node bench/failover/picture.ts`, as root, after `scripts/setup light peers` and `npm
- * run build`.
+ * leader loses power, with Herald and with MetalLB. Run it again when failover changes: `node
+ * bench/failover/picture.ts`, as root, after `scripts/setup light peers` and `npm run build`.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

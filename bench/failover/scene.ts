@@ -6,7 +6,7 @@ import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
 import { metricOf } from "../../test/lab/observers/metrics.ts";
 
 /**
- * The scene of the failover benchmarks: three nodes, and a Service. Its pods run on a separate
+ * The fixture of the failover benchmarks: three nodes, and a Service. Its pods run on a separate
  * host, so that they survive the failure of a node.
  */
 export interface Scene {
@@ -15,7 +15,7 @@ export interface Scene {
   readonly address: string;
   readonly tcpPort: number;
   readonly udpPort: number;
-  /** The node that answers for the address. */
+  /** The leader of the VIP. */
   leader(): Promise<string>;
   /** Waits until every node is Ready, every speaker knows all others, and one node answers. */
   whole(): Promise<void>;

@@ -38,7 +38,7 @@ export interface ApiServer {
   readonly url: string;
   /** Bearer token of a cluster admin (system:masters). */
   readonly token: string;
-  /** Bearer token of an authenticated user without any rights. */
+  /** Bearer token of an authenticated user without any RBAC permissions. */
   readonly powerlessToken: string;
   /** PEM to trust the server by. */
   readonly certificateAuthority: string;

@@ -14,7 +14,7 @@ import {
 
 /** The client under test. Suites run one after the other. */
 let client: KubeClient;
-/** Each try of a test has its own. */
+/** Each attempt of a test has its own namespace. */
 let namespace = "";
 let tries = 0;
 

@@ -18,8 +18,8 @@ const missing = found.kind === "missing";
 const host = "127.0.0.1";
 
 /**
- * Herald's own account can ask for reviews. The account prometheus can read metrics. The account
- * outsider has no rights.
+ * Herald's own account can create token and access reviews. The account prometheus can read
+ * metrics. The account outsider has no RBAC permissions.
  */
 const MANIFEST = [
   ...["herald", "prometheus", "outsider"].map((name) => ({

@@ -1,5 +1,5 @@
 /**
- * The alerts of the chart, checked with Prometheus' own tool: each one starts for its problem, and
+ * The alerts of the chart, checked with Prometheus' own tool: each one fires for its problem, and
  * none for a healthy cluster.
  */
 import assert from "node:assert/strict";

@@ -18,7 +18,7 @@ const hasHelm = findProgram("helm") !== undefined;
 const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
 
 /**
- * The output for the snapshots. It has no custom resource definitions, which another test compares
+ * The output for the snapshots. It has no CRDs, which another test compares
  * with crds/, and no version.
  */
 function snapshotOf(text: string): string {

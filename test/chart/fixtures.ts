@@ -2,7 +2,7 @@
 
 export const NAMESPACE = "metallb-system";
 
-/** Minimal definitions of the monitors' kinds, which belong to the Prometheus Operator. */
+/** Minimal CRDs for the kinds of the Prometheus Operator. */
 export function monitoringDefinition(kind: string, plural: string): unknown {
   return {
     apiVersion: "apiextensions.k8s.io/v1",

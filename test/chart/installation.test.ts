@@ -293,7 +293,7 @@ describe.skipIf(missing !== undefined)(
             "json",
           ),
         ) as { webhooks: { clientConfig: object }[] };
-        // Any authority works, because nothing is called.
+        // Any CA works, because nothing is called.
         const caBundle = Buffer.from(server.certificateAuthority).toString("base64");
         const registered = webhooks.map((webhook) => ({
           ...webhook,
@@ -404,7 +404,7 @@ describe.skipIf(missing !== undefined)(
             .stdout,
         );
 
-      /** A definition with MetalLB's conversion webhook, as in its chart and manifests. */
+      /** A CRD with MetalLB's conversion webhook, as in its chart and manifests. */
       async function leaveDefinition(): Promise<void> {
         // An earlier test may have left it.
         await server.kubectl(["create", "-f", join(CHART, "../../crds/bgppeer.yaml")]);

@@ -1,6 +1,6 @@
 /**
- * Compares the permissions that a chart gives to Herald's programs with their requests to the API
- * server. Pure.
+ * Compares the RBAC permissions that a chart grants to Herald's programs with their requests to the
+ * API server. Pure.
  */
 import type { AuditedRequest } from "../kind/audit-trail.ts";
 import type { Rendered } from "./objects.ts";

@@ -44,7 +44,7 @@ const PREFIX = "metallb.io/";
 const FORMER = "metallb.universe.tf/";
 const OF_POOL = `${PREFIX}ip-allocated-from-pool`;
 
-/** Returns what is wrong, or nothing. */
+/** Returns the violated invariants. */
 export function findViolations(world: World): string[] {
   return new EndStateChecker(world).violations();
 }
@@ -444,12 +444,12 @@ function isOurs({ spec }: Service): boolean {
   return spec.type === "LoadBalancer" && spec.loadBalancerClass === undefined;
 }
 
-/** Today's annotation counts if it is there, even if it is empty. */
+/** The current annotation takes precedence, even if it's empty. */
 function asked({ annotations }: Service["metadata"], suffix: string): string {
   return annotations?.[PREFIX + suffix] ?? annotations?.[FORMER + suffix] ?? "";
 }
 
-/** A text is the reason why it can't have any. */
+/** The request of a Service, or the reason why it can't have an IP. */
 function ipRequestOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): IpRequest | string {
   const families = (spec.clusterIPs ?? []).filter((text) => text !== "None").map(familyOf);
   if (families.length === 0) return "NoClusterIp";
@@ -475,7 +475,7 @@ function isOlder(a: Service, b: Service): boolean {
   return (a.metadata.creationTimestamp ?? "") < (b.metadata.creationTimestamp ?? "");
 }
 
-/** Whether these two may be on one address. */
+/** Whether these two Services can share an IP. */
 export function mayShare(a: Service, b: Service): boolean {
   const key = ({ metadata }: Service): string => asked(metadata, "allow-shared-ip");
   const backend = ({ spec }: Service): string =>

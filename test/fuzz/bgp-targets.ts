@@ -6,8 +6,8 @@ import { loadVectors } from "../vectors/load.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 
 /**
- * Most answers to one input: a KEEPALIVE, the routes of two families, their ends, and a
- * NOTIFICATION for each message.
+ * Maximum number of outputs for one input: a KEEPALIVE, the routes of two families, their ends, and
+ * a NOTIFICATION for each message.
  */
 const MAX_OUTPUTS = 200;
 

@@ -4,6 +4,6 @@ export interface FuzzTarget {
   readonly seeds: () => readonly Uint8Array[];
   /** Tries one input. DecodeError means that the input is invalid. Any other error is a bug. */
   readonly run: (bytes: Uint8Array) => void;
-  /** A target with a bug on purpose. It shows that the fuzzer can find bugs. */
+  /** A target with a deliberate bug. It shows that the fuzzer can find bugs. */
   readonly isCanary?: boolean;
 }

@@ -86,7 +86,7 @@ export interface ServiceUse {
   readonly answers: AnswersSeen;
   /**
    * Nodes that answered, in order. Nodes that gave way after a moment are left out, because during
-   * a planned move both answer. If the address didn't move, it's one node.
+   * a handover both answer. If the address didn't move, it's one node.
    */
   readonly turns: readonly string[];
 }

@@ -10,7 +10,7 @@ import { service } from "../lab/walkthrough/manifests.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
 
-/** Number of Services that wait for an address when the leading controller fails. */
+/** Number of Services that wait for an address when the active controller fails. */
 const PENDING = 50;
 /** Number of Services that have an address by then, and keep it. */
 const SERVED = 10;

@@ -11,7 +11,7 @@ const LOGS = `${CHECKOUT}/test-results/kind`;
  * other resources.
  *
  * @param options `name` is for the group's logs. With `herald: false`, Herald isn't installed, nor
- *   are its definitions.
+ *   are its CRDs.
  * @param define declares the tests.
  */
 export function describeOnKind(

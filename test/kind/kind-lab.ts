@@ -104,7 +104,7 @@ class KindCluster extends Cluster {
 
 /**
  * The kind cluster that all tests in this directory share: three workers, and a client outside of
- * the cluster. It has the functions of the lab.
+ * the cluster. It has the same API as the lab.
  */
 export class KindLab extends Lab {
   override readonly bridge = NAME;
@@ -151,7 +151,7 @@ export class KindLab extends Lab {
       "3m",
       ...(image === undefined ? [] : ["--image", image]),
     );
-    // Reached from the client too, and so not by the port on Docker's host.
+    // The client needs the API server too, and can't reach the port on Docker's host.
     const address = (
       await docker(
         "inspect",
@@ -407,7 +407,7 @@ function kindConfig(folder: LabFolder): object {
   const extraVolumes = [
     { name: "audit", hostPath: AUDIT_FOLDER, mountPath: AUDIT_FOLDER, readOnly: false },
   ];
-  // Which version kind writes depends on that of Kubernetes.
+  // The config version that kind writes depends on the Kubernetes version.
   const patches = [
     ["v1beta3", flags],
     ["v1beta4", Object.entries(flags).map(([name, value]) => ({ name, value }))],

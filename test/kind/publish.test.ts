@@ -30,7 +30,7 @@ describeOnKind("Herald from a registry", { name: "registry", herald: false }, (l
   const folder = mkdtempSync(join(tmpdir(), "herald-registry-"));
   let registry: ChildProcess | undefined;
   beforeAll(async () => {
-    // The commands of the lab are Go programs, and these trust the authorities in this file.
+    // The commands of the lab are Go programs, and these trust the CAs in this file.
     process.env["SSL_CERT_FILE"] = join(folder, "tls.crt");
     registry = await startRegistry(lab, folder);
     const trust =

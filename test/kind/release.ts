@@ -69,7 +69,7 @@ async function whyNotReady(kubectl: Kubectl): Promise<string> {
   return asked.join("\n");
 }
 
-/** The youngest archive of Herald's image for this machine. */
+/** The newest archive of Herald's image for this machine. */
 export function heraldImage(): string {
   const folder = process.env["HERALD_IMAGES"] ?? join(CHECKOUT, "dist/image");
   const found = existsSync(folder)

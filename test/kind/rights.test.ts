@@ -29,10 +29,7 @@ import { NODE1 } from "./kind-lab.ts";
 /** Starting pods, and whatever goes through kubectl, takes its time on a busy machine. */
 const BUDGET = { timeoutMs: 180_000 } as const;
 
-/**
- * For this time, a node gives a new address back if another machine answers. Then no node should
- * answer.
- */
+/** For this time, conflict detection releases a new VIP that another host uses. */
 const GIVES_BACK_MS = 5_000;
 
 /** The processes of a program on all nodes. The nodes are containers, so this machine sees them. */

@@ -7,7 +7,7 @@ import { programPath } from "./programs.ts";
 const REQUEST_INTERVAL = "0.1";
 
 /**
- * During a planned move, or if two nodes claim an address at the same time, both answer until one
+ * During a handover, or if two nodes claim an address at the same time, both answer until one
  * receives the other's claim. A node that answered for less than this time doesn't count as a
  * leader. Milliseconds.
  */
@@ -19,7 +19,7 @@ export interface AnswerSeen {
   readonly mac: string;
 }
 
-/** The answers while the client asked for an address all the time. */
+/** The answers to the client's continuous ARP requests. */
 export interface AnswersSeen {
   readonly answers: number;
   /** Every MAC that answered. */
@@ -33,7 +33,7 @@ export interface AnswersSeen {
   readonly longestGapMs: number;
 }
 
-/** Asks for an address ten times a second from the client, and captures the answers. */
+/** Sends ten ARP requests a second from the client, and captures the answers. */
 export class AnswerWatch {
   readonly #asker: ChildProcess;
   readonly #capture: Capture;
@@ -55,11 +55,11 @@ export class AnswerWatch {
     return new AnswerWatch(asker, capture);
   }
 
-  /** Stops asking. */
+  /** Stops sending requests. */
   async stop(): Promise<AnswersSeen> {
     this.#asker.kill("SIGKILL");
     const frames = (await this.#capture.stop()).map((line) => {
-      // The MAC address in the payload counts. A speaker that answers for another one sends the
+      // The MAC address in the payload counts. A proxy responder sends the
       // frame from its own address.
       const mac = / is-at ([0-9a-f:]+)/.exec(line)?.[1];
       return {
@@ -98,7 +98,7 @@ export function longestGapMs(
 
 /**
  * The leaders of the address, in order: the first node that answered, all nodes that answered for
- * longer than a contest, and the last one.
+ * longer than `CONTEST_MS`, and the last one.
  */
 export function turnsOf(begun: readonly AnswerSeen[], contestMs = CONTEST_MS): string[] {
   const had = begun

@@ -242,7 +242,7 @@ export class Lab {
     return host.mac;
   }
 
-  /** Applies Herald's definitions and workloads, and waits until every pod of them is Ready. */
+  /** Applies Herald's CRDs and workloads, and waits until every pod of them is Ready. */
   async startHerald(
     options: HeraldOptions = {},
     say: (line: string) => void = () => undefined,

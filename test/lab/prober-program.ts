@@ -4,7 +4,9 @@
  * sent, answered]` per attempt, in Unix ms. `answered` is null if there was no answer within a
  * second (0.9 s for TCP, because the kernel's second SYN comes later). A later UDP answer is
  * printed too, because it was slow and not lost. If this program was paused, it prints `["stall",
- * from, to]`. Usage: node prober-program.ts ADDRESS TCP_PORT UDP_PORT [UDP_SOCKETS [UDP_HUNDREDS]]
+ * from, to]`.
+ *
+ * Usage: `node prober-program.ts ADDRESS TCP_PORT UDP_PORT [UDP_SOCKETS [UDP_HUNDREDS]]`
  */
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";

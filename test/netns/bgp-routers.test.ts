@@ -16,8 +16,8 @@ import { encodeNotification } from "../../speaker/bgp/notification-message.ts";
 import { BgpSessions, type SessionPlan } from "../../speaker/io/bgp/bgp-sessions.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
 /**
- * BGP sessions with GoBGP, OpenBGPD, and odd routers at the same time. None of them may concern the
- * others. The lab has FRR and BIRD.
+ * BGP sessions with GoBGP, OpenBGPD, and misbehaving routers at the same time. None of them may
+ * affect the others. The lab has FRR and BIRD.
  */
 import { withSkipReason } from "../skip-reason.ts";
 import { inNetworkNamespace } from "./network-namespace.ts";
@@ -71,7 +71,7 @@ passive-mode = true
     "127.0.0.1:50051",
   );
   const socket = join(folder, "control");
-  // OpenBGPD locks itself in here. systemd usually creates it.
+  // OpenBGPD uses this directory as its chroot. systemd usually creates it.
   mkdirSync("/run/openbgpd", { recursive: true });
   start(
     "openbgpd.conf",

@@ -28,7 +28,7 @@ export interface Attack {
 
 const WEBHOOKS = 9443;
 const METRICS = 9120;
-/** Requests at once. */
+/** Number of concurrent requests. */
 const LOOPS = 16;
 const agent = new Agent({ keepAlive: true, maxSockets: LOOPS, rejectUnauthorized: false });
 

@@ -20,7 +20,7 @@ export interface Assignment {
   readonly tookMs: number;
 }
 
-/** Time between two looks at a Service. */
+/** Interval at which a Service is polled. */
 const PAUSE_MS = 50;
 /** The user gives up after this time, and reports it as the wait. */
 export const ASSIGN_TIMEOUT_MS = 40_000;

@@ -12,7 +12,7 @@ test.skipIf(reason !== undefined)(
     const pair = makeVethPair("router");
     onTestFinished(() => pair.remove());
     const ends = [pair.speaker, pair.client].map((node, index) => {
-      // Without it, the interface can't send before the check for duplicates ends.
+      // Without it, the interface can't send before duplicate address detection ends.
       pair.ip(node, "address", "add", `fe80::${index + 1}/64`, "dev", "eth0", "nodad");
       return search(node);
     });

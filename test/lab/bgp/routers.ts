@@ -32,7 +32,7 @@ export function fileOfGuide(title: string): string {
   return Object.entries(IN_LAB).reduce((all, [word, inLab]) => all.replaceAll(word, inLab), text);
 }
 
-/** The next hops of the route to an address in a host's kernel, sorted. */
+/** The ECMP next hops of the route to an address in a host's kernel, sorted. */
 export async function nextHops(lab: Lab, host: string, address: string): Promise<string[]> {
   const { stdout } = await lab.exec(host, ["ip", "-json", "route", "show", address]);
   const [route] = JSON.parse(stdout || "[]") as {
@@ -79,7 +79,7 @@ export class Frr {
       ]);
       if (code !== 0) throw new Error(`${daemon} didn't start: ${stderr}`);
     }
-    // Loaded by vtysh, because each daemon alone stumbles over the lines of the others.
+    // Loaded by vtysh, because each daemon rejects the lines meant for the others.
     await this.#vtysh(["-f", file]);
   }
 

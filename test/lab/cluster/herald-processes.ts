@@ -29,7 +29,7 @@ export interface LeadingController {
   readonly acquiredAtMs: number;
 }
 
-/** The leading controller, from the Lease. Undefined if there is none. */
+/** The active controller, from the Lease. Undefined if there is none. */
 export async function leadingController(lab: Lab): Promise<LeadingController | undefined> {
   const { spec } = (await lab.get("lease", "metallb-system", "herald-controller")) as {
     spec: { holderIdentity?: string | null; acquireTime?: string };

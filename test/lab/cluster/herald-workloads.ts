@@ -30,13 +30,13 @@ export const MEMBERSHIP_PORT = 7947;
 const SECRET_NAME = "memberlist";
 const SECRET_PATH = "/etc/ml_secret_key";
 
-/** Directory of the custom resource definitions. */
+/** Directory of the CRDs. */
 export const CRD_FOLDER = join(CHECKOUT, "crds");
 
 /**
  * Checks that Herald can be started.
  *
- * @throws LabUnavailable when Herald isn't built or the definitions are missing.
+ * @throws LabUnavailable when Herald isn't built or the CRDs are missing.
  */
 export function checkHeraldBuilt(): void {
   const folder = process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist");
@@ -52,7 +52,7 @@ export function checkHeraldBuilt(): void {
   }
 }
 
-/** Herald's namespace. Its other objects come after the definitions. */
+/** Herald's namespace. Its other objects come after the CRDs. */
 export function heraldNamespace(): unknown {
   return { apiVersion: "v1", kind: "Namespace", metadata: { name: HERALD_NAMESPACE } };
 }

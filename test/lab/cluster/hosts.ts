@@ -75,7 +75,7 @@ function host(name: string, suffix: number): Host {
     name,
     ipv4: `172.20.0.${suffix}`,
     ipv6: `fd00:20::${suffix}`,
-    // A locally administered address whose end shows the host.
+    // A locally administered MAC address whose last bytes identify the host.
     mac: `02:00:ac:14:00:${suffix.toString(16).padStart(2, "0")}`,
   };
 }

@@ -13,9 +13,9 @@ const run = promisify(execFile);
 
 /**
  * Creates the network of a lab. A namespace `switch` contains a bridge, and each host has its own
- * namespace with a veth to it. The veth is called eth0 inside, and like the host on the switch.
- * Each node also has a namespace for its pods. Nothing is connected to the machine's own namespace,
- * so no packet can leave.
+ * namespace with a veth to it. The veth is called eth0 inside, and has the host's name on the
+ * switch. Each node also has a namespace for its pods. Nothing is connected to the machine's own
+ * namespace, so no packet can leave.
  */
 export async function buildNetwork(lab: string, hosts: readonly Host[]): Promise<void> {
   const names = [
@@ -91,8 +91,8 @@ export async function reconfigureHost(
 }
 
 /**
- * Deletes the state that a machine loses without power: packet filter rules, connections, and
- * neighbors.
+ * Deletes the state that a machine loses without power: netfilter rules, conntrack entries, and the
+ * neighbor cache.
  */
 export async function forgetState(lab: string, host: string): Promise<void> {
   const enter = [`--net=/run/netns/${namespaceOf(lab, host)}`];

@@ -116,7 +116,7 @@ function settledOf(server: EventEmitter, endpoint: BackendEndpoint): Promise<voi
     server.once("listening", () => resolve());
     server.on("error", (error: Error) => {
       console.error(`${keyOf(endpoint)}: ${error.message}`);
-      // The next order tries again.
+      // The next command retries.
       open.delete(keyOf(endpoint));
       resolve();
     });

@@ -1,7 +1,8 @@
 /**
  * Keeps TCP connections to a web server open, and uses each of them every two seconds. Prints
- * `ConnectionsSeen` every second. Ends with its standard input. Usage: node connections-program.ts
- * ADDRESS PORT COUNT
+ * `ConnectionsSeen` every second. Ends with its standard input.
+ *
+ * Usage: `node connections-program.ts ADDRESS PORT COUNT`
  */
 import { connect } from "node:net";
 

@@ -271,7 +271,7 @@ async function speakerPods(lab: Lab): Promise<string[]> {
     .filter((line) => line !== "");
 }
 
-/** How often a speaker found a node dead. */
+/** How often a failure detector declared a node dead. */
 async function deaths(lab: Lab): Promise<number> {
   const counts = await Promise.all(
     lab.nodes.map((node) =>

@@ -1,6 +1,8 @@
 /**
  * Sends small datagrams of garbage. Prints `{ sent }`, the number so far, every second. Ends with
- * its standard input. Usage: node flood-program.ts ADDRESS PORT RATE, where RATE is the number per
+ * its standard input.
+ *
+ * Usage: `node flood-program.ts ADDRESS PORT RATE`, where RATE is the number per
  * second.
  */
 import { randomBytes } from "node:crypto";

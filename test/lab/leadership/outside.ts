@@ -12,8 +12,8 @@ const run = promisify(execFile);
 /** Longer than a connection may be silent. */
 const SETTLED_MS = 15_000;
 /**
- * Between namespaces of one machine, packets keep a hash that the sender changes at each timeout.
- * This policy of the router ignores it.
+ * Packets between namespaces keep the sender's flow hash, which changes at each retransmission
+ * timeout. This ECMP hash policy ignores it.
  */
 export const HASH_POLICY =
   "sysctl -w net.ipv4.fib_multipath_hash_policy=3 net.ipv4.fib_multipath_hash_fields=55";

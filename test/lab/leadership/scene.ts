@@ -1,5 +1,5 @@
 /**
- * Common parts of the tests about leadership: six Services whose pods survive the failure of any
+ * The fixture of the leader election tests: six Services whose pods survive the failure of any
  * node, and checks of their leaders.
  */
 import assert from "node:assert/strict";
@@ -123,7 +123,7 @@ export interface Move {
   readonly from: string;
   readonly to: string;
   /**
-   * Maximum silence of a speaker. It distinguishes Herald's own detection from memberlist's
+   * Maximum silence of a speaker. It distinguishes Herald's failure detector from memberlist's
    * suspicion, which takes more than five seconds.
    */
   readonly longestGapMs?: number;
@@ -131,9 +131,9 @@ export interface Move {
 
 /**
  * Two nodes that claim the same address both answer until one receives the other's claim. It
- * arrives at once, or with the next heartbeat. After a split, they must find each other first, for
- * which the simulation proves one second (docs/contributing/leadership.md). The longest measured
- * time is 25 ms.
+ * arrives at once, or with the next heartbeat. After a split brain, they must find each other
+ * first, for which the simulation proves one second (docs/contributing/leadership.md). The longest
+ * measured time is 25 ms.
  */
 const CONTEST_LIMIT_MS = 1000;
 

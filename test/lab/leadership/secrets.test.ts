@@ -106,7 +106,7 @@ describeOnLab(
         assert.equal(await membersOf(lab(), "node3", "alive"), 0);
         await expectDropped(lab(), "node3", here);
         await expectDropped(lab(), "node1", there);
-        // They don't exchange messages, so the network decides. It has one answer for each address.
+        // They don't exchange messages, so only conflict detection keeps one leader per VIP.
         for (const name of NAMES) {
           const address = await addressOfService(lab(), name);
           await eventually(

@@ -1,5 +1,5 @@
 /**
- * Debian's Chromium without a window, on a host of a lab. It's controlled with the DevTools
+ * Debian's Chromium in headless mode, on a host of a lab. It's controlled with the DevTools
  * protocol over two pipes.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";

@@ -1,7 +1,9 @@
 /**
  * Keeps TCP connections to a Service open, and uses each of them twice a second (HTTP with
  * keep-alive). Prints `["open", number]` when all are open, and `["closed", number, code]` for each
- * one that closes early. Usage: node connections-program.ts ADDRESS PORT COUNT
+ * one that closes early.
+ *
+ * Usage: `node connections-program.ts ADDRESS PORT COUNT`
  */
 import { connect } from "node:net";
 import type { ConnectionEvent } from "./connections.ts";

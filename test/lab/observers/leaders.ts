@@ -61,7 +61,7 @@ export async function settledLeaders(
 }
 
 /**
- * Waits until statuses and answers agree, while both can still change.
+ * Waits until statuses and ARP replies match, while both can still change.
  *
  * @returns the leaders then
  */

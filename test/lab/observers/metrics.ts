@@ -10,7 +10,7 @@ type Program = { readonly node: string; readonly program: keyof typeof METRICS_P
 
 /**
  * The complete /metrics of a program, read in its node's namespace with the lab's own token, which
- * has all rights.
+ * is a cluster admin.
  *
  * @throws Error when there is no answer, or an error.
  */

@@ -15,7 +15,7 @@ import { type AppOptions, deployment, service } from "../walkthrough/manifests.t
 import type { ConnectionTried } from "./waiting-client-program.ts";
 
 /**
- * The client looks for an address for this many seconds. Then "no route to host" can only come from
+ * The client retries ARP and NDP for this many seconds. Then "no route to host" can only come from
  * a node.
  */
 const MAX_SOLICITATIONS = 100;

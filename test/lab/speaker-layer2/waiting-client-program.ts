@@ -1,6 +1,8 @@
 /**
  * Connects to each address until that works, and prints a `ConnectionTried` for each attempt. Ends
- * with its standard input. Usage: node waiting-client-program.ts PORT ADDRESS..
+ * with its standard input.
+ *
+ * Usage: `node waiting-client-program.ts PORT ADDRESS..`
  */
 import { connect } from "node:net";
 

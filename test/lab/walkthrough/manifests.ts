@@ -6,7 +6,7 @@ import { BACKEND_IMAGE } from "../images.ts";
 export const POOL_FILE = new URL("./pool.yaml", import.meta.url);
 
 /**
- * Without a share of the CPU, a pod on a busy node can stand still for ten seconds. Then clients
+ * Without a share of the CPU, a pod on a busy node can be paused for ten seconds. Then clients
  * lose requests, whatever Herald does.
  */
 export const RESOURCES = { requests: { cpu: "200m" } } as const;
