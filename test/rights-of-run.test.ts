@@ -7,12 +7,12 @@ import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { renderedObjects } from "./chart/objects.ts";
-import { compareRights, distinct, type Excuse, rightsOf } from "./chart/rights.ts";
+import { compareRights, distinct, type Exemption, rightsOf } from "./chart/rights.ts";
 import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
 import { HERALD_NAMESPACE } from "./lab/kubelet/pods.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
-const EXCUSES: readonly Excuse[] = [];
+const EXEMPTIONS: readonly Exemption[] = [];
 
 test("the chart has the permissions that Herald needs, and no others", () => {
   const ran = existsSync(TRAIL_FOLDER)
@@ -31,10 +31,12 @@ test("the chart has the permissions that Herald needs, and no others", () => {
       rightsOf(renderedObjects({ values, namespace: HERALD_NAMESPACE })),
     ),
   );
-  expect(compareRights({ rights, requests, home: HERALD_NAMESPACE, excuses: EXCUSES })).toEqual({
+  expect(
+    compareRights({ rights, requests, home: HERALD_NAMESPACE, exemptions: EXEMPTIONS }),
+  ).toEqual({
     missing: [],
     surplus: [],
-    idleExcuses: [],
+    idleExemptions: [],
   });
 });
 

@@ -113,7 +113,7 @@ describe("rights that objects give", () => {
 
 describe("rights against requests", () => {
   it("meet when each right was needed and each need was met", () => {
-    assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], idleExcuses: [] });
+    assert.deepEqual(compare(REQUESTS), { missing: [], surplus: [], idleExemptions: [] });
   });
 
   it.each(
@@ -164,7 +164,7 @@ describe("rights against requests", () => {
           request === secret ? { ...secret, user: "prometheus" } : request,
         ),
       ),
-      { missing: [], surplus: [`c: get secrets in ${HOME} named key`], idleExcuses: [] },
+      { missing: [], surplus: [`c: get secrets in ${HOME} named key`], idleExemptions: [] },
     );
   });
 
@@ -175,21 +175,23 @@ describe("rights against requests", () => {
     assert.deepEqual(compare(refused), {
       missing: ["c: get /version, refused"],
       surplus: ["c: get /version"],
-      idleExcuses: [],
+      idleExemptions: [],
     });
   });
 
-  it("let a right go unused that is excused, and no longer than that", () => {
-    const excuses = [{ right: "c: get /version", why: "for this test" }];
+  it("let a right go unused that is exempt, and no longer than that", () => {
+    const exemptions = [{ right: "c: get /version", why: "for this test" }];
     assert.deepEqual(
       compare(
         REQUESTS.filter(({ url }) => url === undefined),
         OBJECTS,
-        { excuses },
+        { exemptions },
       ),
-      { missing: [], surplus: [], idleExcuses: [] },
+      { missing: [], surplus: [], idleExemptions: [] },
     );
-    assert.deepEqual(compare(REQUESTS, OBJECTS, { excuses }).idleExcuses, ["c: get /version"]);
+    assert.deepEqual(compare(REQUESTS, OBJECTS, { exemptions }).idleExemptions, [
+      "c: get /version",
+    ]);
   });
 });
 
@@ -221,7 +223,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
         code: 200,
       };
     });
-    assert.deepEqual(compare(requests, objects), { missing: [], surplus: [], idleExcuses: [] });
+    assert.deepEqual(compare(requests, objects), { missing: [], surplus: [], idleExemptions: [] });
     const wider = objects.map((object) =>
       object.kind === "Role" && object.metadata.name === "herald-speaker"
         ? {
@@ -238,7 +240,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
     assert.deepEqual(compare(requests, wider), {
       missing: [],
       surplus: [`herald-speaker: delete pods in ${HOME}`],
-      idleExcuses: [],
+      idleExemptions: [],
     });
     const narrower = objects.map((object) =>
       object.kind === "Role" && object.metadata.name === "herald-speaker"

@@ -24,7 +24,7 @@ export interface Right {
 }
 
 /** A permission that can be unused, and the reason. `right` has the format of `describeRight`. */
-export interface Excuse {
+export interface Exemption {
   readonly right: string;
   readonly why: string;
 }
@@ -123,7 +123,7 @@ export interface RightsComparison {
    */
   readonly surplus: readonly string[];
   /** Exceptions for permissions that were used, or that don't exist. */
-  readonly idleExcuses: readonly string[];
+  readonly idleExemptions: readonly string[];
 }
 
 /**
@@ -136,12 +136,12 @@ export function compareRights({
   rights,
   requests,
   home,
-  excuses = [],
+  exemptions = [],
 }: {
   readonly rights: readonly Right[];
   readonly requests: readonly AuditedRequest[];
   readonly home: string;
-  readonly excuses?: readonly Excuse[];
+  readonly exemptions?: readonly Exemption[];
 }): RightsComparison {
   const users = new Set(rights.map(({ user }) => user));
   const needs = requests.filter(({ user }) => users.has(user)).flatMap(needsOf);
@@ -160,11 +160,11 @@ export function compareRights({
       )
       .map(describeRight),
   );
-  const excused = new Set(excuses.map(({ right }) => right));
+  const exempt = new Set(exemptions.map(({ right }) => right));
   return {
     missing: [...new Set(missing.map(describeNeed))].toSorted(),
-    surplus: [...unused].filter((right) => !excused.has(right)).toSorted(),
-    idleExcuses: [...excused].filter((right) => !unused.has(right)).toSorted(),
+    surplus: [...unused].filter((right) => !exempt.has(right)).toSorted(),
+    idleExemptions: [...exempt].filter((right) => !unused.has(right)).toSorted(),
   };
 }
 

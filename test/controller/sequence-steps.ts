@@ -208,7 +208,7 @@ const events = [
   { weight: 1, arbitrary: restart },
 ] as const;
 
-const misfortunes = [
+const faults = [
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("kill" as const) }) },
   {
     weight: 2,
@@ -253,5 +253,5 @@ const misfortunes = [
 /** One event without failures. */
 export const calmStep = fc.oneof(...events);
 /** One event, a failure, or a pause. */
-export const step = fc.oneof(...events, ...misfortunes);
+export const step = fc.oneof(...events, ...faults);
 export type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;

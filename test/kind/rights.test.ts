@@ -30,7 +30,7 @@ import { NODE1 } from "./kind-lab.ts";
 const BUDGET = { timeoutMs: 180_000 } as const;
 
 /** For this time, conflict detection releases a new VIP that another host uses. */
-const GIVES_BACK_MS = 5_000;
+const CONFLICT_WINDOW_MS = 5_000;
 
 /** The processes of a program on all nodes. The nodes are containers, so this machine sees them. */
 function processesOf(program: "controller" | "speaker"): number[] {
@@ -244,7 +244,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
       async () =>
         assert.ok(
           Date.now() - Date.parse((await l2StatusesOf(lab, "metrics"))[0]?.status?.since ?? "") >
-            GIVES_BACK_MS,
+            CONFLICT_WINDOW_MS,
         ),
       { ...BUDGET, what: "an address that is no longer new" },
     );

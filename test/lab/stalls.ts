@@ -12,7 +12,7 @@ import { pause } from "./poll.ts";
  * (docs/contributing/leadership.md, the profile `default`). Below this limit, nothing moves.
  * Milliseconds.
  */
-const FORGIVEN_SILENCE_MS = 900;
+const TOLERATED_SILENCE_MS = 900;
 
 /** Maximum delay of tcpdump. */
 const CATCH_UP_MS = 10_000;
@@ -72,7 +72,7 @@ export class Heartbeats {
       if (silences.length === 0) {
         throw new Error(
           `${message} (and no speaker${except.length > 0 ? ` but ${except.join(", ")}` : ""} ` +
-            `was silent for more than ${FORGIVEN_SILENCE_MS} ms)`,
+            `was silent for more than ${TOLERATED_SILENCE_MS} ms)`,
           { cause: error },
         );
       }
@@ -122,7 +122,7 @@ export function silencesIn(
   let endMs = 0;
   const note = (node: string, atMs: number): void => {
     const lastMs = lastSeen.get(node);
-    if (lastMs !== undefined && atMs - lastMs > FORGIVEN_SILENCE_MS) {
+    if (lastMs !== undefined && atMs - lastMs > TOLERATED_SILENCE_MS) {
       found.push({ node, fromMs: lastMs, ms: atMs - lastMs });
     }
   };

@@ -27,7 +27,7 @@ const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SPEAKERS = ["-n", "metallb-system", "-l", "app.kubernetes.io/component=speaker"] as const;
 
 /** The parts of the plugin's results that the test reads. */
-interface Told {
+interface PluginOutput {
   readonly healthy?: boolean;
   readonly layer2?: { readonly node: string; readonly why: string };
   readonly moves?: readonly {
@@ -94,10 +94,10 @@ describeOnLab(
     });
 
     test("kubectl herald predicts a failover, and explains it afterwards", async () => {
-      const ask = async (...words: string[]): Promise<Told> => {
+      const ask = async (...words: string[]): Promise<PluginOutput> => {
         const { stdout, stderr } = await lab().herald([...words, "--output=json"]);
         assert.equal(stderr, "");
-        return JSON.parse(stdout) as Told;
+        return JSON.parse(stdout) as PluginOutput;
       };
       await eventually(
         async () =>

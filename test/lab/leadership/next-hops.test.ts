@@ -24,7 +24,7 @@ const CONNECTIONS = 1000;
 const HOPS = 16;
 const UNUSED = "10.97.99.77";
 
-interface Told {
+interface PluginOutput {
   readonly nextHops: readonly NextHop[];
   readonly commands: readonly string[];
 }
@@ -121,8 +121,8 @@ describeOnLab(
   },
 );
 
-async function tell(lab: Lab): Promise<Told> {
-  return JSON.parse((await lab.herald(["next-hops", "--output", "json"])).stdout) as Told;
+async function tell(lab: Lab): Promise<PluginOutput> {
+  return JSON.parse((await lab.herald(["next-hops", "--output", "json"])).stdout) as PluginOutput;
 }
 
 async function onRouter(lab: Lab, commands: readonly string[]): Promise<void> {
