@@ -65,8 +65,8 @@ const HEALTHY: Series = {
   [`herald_speakers_unreachable{${OF.speaker1}}`]: "0x20",
   [`herald_node_deaths_total{${OF.speaker1}}`]: "3x20",
 };
-const SECOND_ADDRESS =
-  "metallb_speaker_announced" + `{${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"}`;
+const SECOND_LABELS = `${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"`;
+const SECOND_ADDRESS = `metallb_speaker_announced{${SECOND_LABELS}}`;
 const speaker = { ...LABELS, container: "speaker", pod: "speaker-1" };
 const controller = { ...LABELS, container: "controller", pod: "controller-1" };
 const inUse = (count: number): Series => ({

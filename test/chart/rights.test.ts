@@ -179,7 +179,7 @@ describe("rights against requests", () => {
     });
   });
 
-  it("let a right go unused that is exempt, and no longer than that", () => {
+  it("allow an exempt permission to be unused, and report stale exemptions", () => {
     const exemptions = [{ right: "c: get /version", why: "for this test" }];
     assert.deepEqual(
       compare(

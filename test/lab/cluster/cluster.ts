@@ -338,8 +338,9 @@ export class Cluster {
 
   /** Sends a command to the kubelet simulator, and waits until it's done. */
   async #order(order: KubeletCommand): Promise<void> {
-    if (!existsSync(this.folder.kubeletSocket))
-      throw new Error("the lab's kubelet simulator does not run");
+    if (!existsSync(this.folder.kubeletSocket)) {
+      throw new Error("the lab's kubelet simulator isn't running");
+    }
     const answer = await new Promise<string>((resolve, reject) => {
       const call = request(
         { socketPath: this.folder.kubeletSocket, method: "POST", path: "/" },
