@@ -6,7 +6,7 @@ import type { ObjectMeta } from "../kube/objects.ts";
 
 /** The current prefix: Herald reads it first, and writes no other. */
 export const ANNOTATION_PREFIX = "metallb.io/";
-/** The former prefix: Herald reads it when the current one is absent, and reports it as deprecated. */
+/** The deprecated prefix: Herald reads it if the current one is absent, and warns. */
 export const LEGACY_ANNOTATION_PREFIX = "metallb.universe.tf/";
 
 /** Take the address from this pool only. */
@@ -15,10 +15,7 @@ export const ADDRESS_POOL = "address-pool";
 export const LOAD_BALANCER_IPS = "loadBalancerIPs";
 /** Sharing key: Services with equal keys may share an address. */
 export const ALLOW_SHARED_IP = "allow-shared-ip";
-/**
- * Layer 2: this node answers for the Service if it may, before all nodes that an L2Advertisement
- * prefers.
- */
+/** Layer 2: the preferred leader for the Service. It overrides an L2Advertisement's preferences. */
 export const PREFERRED_NODE = `${ANNOTATION_PREFIX}preferred-node`;
 /** The controller writes the name of the address's pool here. */
 export const IP_ALLOCATED_FROM_POOL = `${ANNOTATION_PREFIX}ip-allocated-from-pool`;
@@ -95,24 +92,24 @@ export function unknownKey(annotations: Readonly<Record<string, string>>): strin
   );
 }
 
-/**
- * Which annotation has no effect, and which one the user may mean, in two sentences. Undefined if
- * there is none.
- */
+/** A warning about a misspelled annotation, with a suggestion. Undefined if there is none. */
 export function unknownAnnotation({
   annotations = {},
 }: Pick<ObjectMeta, "annotations">): string | undefined {
   const key = unknownKey(annotations);
   if (key === undefined) return undefined;
-  const pairs = (text: string): string[] =>
-    [...text.slice(text.indexOf("/") + 1).toLowerCase()].map(
-      (letter, index, all) => letter + (all[index + 1] ?? ""),
-    );
-  const wanted = pairs(key);
-  const score = (known: string): number =>
-    pairs(known).filter((pair) => wanted.includes(pair)).length;
-  const known = ANNOTATIONS_READ.filter(
+  const written = bigrams(key);
+  const similarity = (known: string): number =>
+    bigrams(known).filter((pair) => written.includes(pair)).length;
+  const candidates = ANNOTATIONS_READ.filter(
     (each) => each.startsWith(ANNOTATION_PREFIX) && each !== IP_ALLOCATED_FROM_POOL,
   );
-  return `The annotation ${key} has no effect. Did you mean ${known.toSorted((a, b) => score(b) - score(a))[0]}?`;
+  const [closest] = candidates.toSorted((a, b) => similarity(b) - similarity(a));
+  return `The annotation ${key} has no effect. Did you mean ${closest}?`;
+}
+
+/** The pairs of adjacent letters in a key, without its prefix. */
+function bigrams(key: string): string[] {
+  const letters = [...key.slice(key.indexOf("/") + 1).toLowerCase()];
+  return letters.map((letter, index) => letter + (letters[index + 1] ?? ""));
 }

@@ -1,11 +1,10 @@
 /** Reads BFDProfile resources: the timers and modes of a BFD session (RFC 5880). */
 import {
-  fieldOf,
-  readBoolean,
-  readInteger,
-  readObject,
   type Field,
   type FieldErrors,
+  readBoolean,
+  readInteger,
+  readSpec,
 } from "./field-errors.ts";
 
 /**
@@ -36,15 +35,13 @@ const ECHO: Bounds = { ...INTERVAL, absent: 50 };
 const MULTIPLIER: Bounds = { min: 2, max: 255, absent: 3 };
 const TTL: Bounds = { min: 1, max: 254, absent: 254 };
 
-/** Reads the spec of a profile. Adds errors to `errors`, and uses the default for invalid fields. */
+/** Reads the spec of a profile. An invalid field adds an error and gets its default. */
 export function readBfdProfile(
   object: { readonly name: string; readonly spec: unknown },
   errors: FieldErrors,
 ): BfdProfile {
-  const field: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(field) ?? {};
-  const number = (name: string, bounds: Bounds): number =>
-    readBounded(fieldOf(spec, name, field), bounds);
+  const field = readSpec(object, errors);
+  const number = (name: string, bounds: Bounds): number => readBounded(field(name), bounds);
   // Herald sends no echo packets, but reports an invalid interval as MetalLB does.
   number("echoInterval", ECHO);
   return {
@@ -52,8 +49,8 @@ export function readBfdProfile(
     receiveIntervalMs: number("receiveInterval", RECEIVE),
     transmitIntervalMs: number("transmitInterval", TRANSMIT),
     detectMultiplier: number("detectMultiplier", MULTIPLIER),
-    echoMode: readBoolean(fieldOf(spec, "echoMode", field), false),
-    passiveMode: readBoolean(fieldOf(spec, "passiveMode", field), false),
+    echoMode: readBoolean(field("echoMode"), false),
+    passiveMode: readBoolean(field("passiveMode"), false),
     minimumTtl: number("minimumTtl", TTL),
   };
 }

@@ -12,16 +12,14 @@ import {
 } from "./community.ts";
 import type { LabelSelector } from "./config.ts";
 import {
-  fieldOf,
   readBoolean,
   readInteger,
-  readObject,
+  readSpec,
   readString,
   readList,
   readUniqueStrings,
   type Field,
   type FieldErrors,
-  type JsonObject,
 } from "./field-errors.ts";
 import { readPools, type SelectablePool } from "./l2-advertisement.ts";
 import { readSelectors } from "./label-selector.ts";
@@ -37,7 +35,7 @@ export interface BgpAdvertisement {
   readonly aggregationLength: Readonly<Record<IpFamily, number>>;
   /** LOCAL_PREF of the routes, 0 to 4294967295. 0 means none. */
   readonly localPref: number;
-  /** How many extra times our own number is in the AS_PATH, 0 to 10. */
+  /** How many extra times the local ASN is in the AS_PATH, 0 to 10. */
   readonly asPathPrepend: number;
   /** Sorted by text, without duplicates. */
   readonly communities: readonly BgpCommunity[];
@@ -52,7 +50,7 @@ export interface BgpAdvertisement {
   readonly serviceSelectors: readonly LabelSelector[];
 }
 
-/** A pool, as far as an advertisement needs it. */
+/** The fields of a pool that an advertisement needs. */
 export interface AdvertisedPool extends SelectablePool {
   readonly ranges: readonly IpRange[];
 }
@@ -83,16 +81,12 @@ export function readBgpAdvertisement(
   errors: FieldErrors,
   context: AdvertisementContext,
 ): BgpAdvertisement {
-  const specField: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(specField) ?? {};
-  const pools = readPools(spec, specField, context.pools);
-  const serviceSelectors = readSelectors(
-    fieldOf(spec, "serviceSelectors", specField),
-    "serviceSelectors",
-  );
+  const field = readSpec(object, errors);
+  const pools = readPools(field, context.pools);
+  const serviceSelectors = readSelectors(field("serviceSelectors"), "serviceSelectors");
   const aggregationLength = {
-    IPv4: readLength(spec, specField, "IPv4"),
-    IPv6: readLength(spec, specField, "IPv6"),
+    IPv4: readLength(field(LENGTH_FIELD.IPv4), "IPv4"),
+    IPv6: readLength(field(LENGTH_FIELD.IPv6), "IPv6"),
   };
   for (const family of ["IPv4", "IPv6"] as const) {
     const path = `spec.${LENGTH_FIELD[family]}`;
@@ -107,17 +101,13 @@ export function readBgpAdvertisement(
   return {
     name: object.name,
     pools: pools.map((pool) => pool.name).sort(),
-    peers: readUniqueStrings(fieldOf(spec, "peers", specField), "peers"),
+    peers: readUniqueStrings(field("peers"), "peers"),
     aggregationLength,
-    localPref: readUpTo(MAX_LOCAL_PREF, fieldOf(spec, "localPref", specField), "local preference"),
-    asPathPrepend: readUpTo(
-      MAX_AS_PATH_PREPEND,
-      fieldOf(spec, "asPathPrepend", specField),
-      "AS path prepend",
-    ),
-    communities: readCommunities(fieldOf(spec, "communities", specField), context.communityNames),
-    weightByPods: readBoolean(fieldOf(spec, "weightByPods", specField), false),
-    nodeSelectors: readSelectors(fieldOf(spec, "nodeSelectors", specField), "nodeSelectors"),
+    localPref: readUpTo(MAX_LOCAL_PREF, field("localPref"), "local preference"),
+    asPathPrepend: readUpTo(MAX_AS_PATH_PREPEND, field("asPathPrepend"), "AS path prepend"),
+    communities: readCommunities(field("communities"), context.communityNames),
+    weightByPods: readBoolean(field("weightByPods"), false),
+    nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
     serviceSelectors,
   };
 }
@@ -145,8 +135,7 @@ export function checkAggregates(
   }
 }
 
-function readLength(spec: JsonObject, parent: Field, family: IpFamily): number {
-  const field = fieldOf(spec, LENGTH_FIELD[family], parent);
+function readLength(field: Field, family: IpFamily): number {
   const max = Number(familyBits(family));
   const length = readInteger(field) ?? max;
   if (length >= MIN_LENGTH[family] && length <= max) return length;
@@ -200,19 +189,20 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
 /** Prefix length of the largest CIDR when the range is split into as few CIDRs as possible. */
 export function shortestPrefix(range: IpRange): number {
   const bits = familyBits(range.family);
-  let hostBits = 0n;
-  for (let first = range.first; first <= range.last;) {
-    let size = 0n;
-    // The largest aligned block that starts here and ends within the range.
-    while (
-      size < bits &&
-      (first & ((1n << (size + 1n)) - 1n)) === 0n &&
-      first + (1n << (size + 1n)) - 1n <= range.last
-    ) {
-      size++;
-    }
-    if (size > hostBits) hostBits = size;
-    first += 1n << size;
+  let largest = 0n;
+  let first = range.first;
+  while (first <= range.last) {
+    // Find the largest aligned block that starts here and ends within the range.
+    let hostBits = 0n;
+    while (hostBits < bits && isBlockWithin(first, hostBits + 1n, range)) hostBits++;
+    if (hostBits > largest) largest = hostBits;
+    first += 1n << hostBits;
   }
-  return Number(bits - hostBits);
+  return Number(bits - largest);
+}
+
+/** Whether a CIDR with this many host bits can start at `first` and end within the range. */
+function isBlockWithin(first: bigint, hostBits: bigint, range: IpRange): boolean {
+  const size = 1n << hostBits;
+  return first % size === 0n && first + size - 1n <= range.last;
 }

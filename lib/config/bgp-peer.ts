@@ -17,7 +17,8 @@ import {
   readOptionalString,
   type Field,
   type FieldErrors,
-  type JsonObject,
+  type Fields,
+  readSpec,
 } from "./field-errors.ts";
 import { readSelectors } from "./label-selector.ts";
 
@@ -30,8 +31,8 @@ export type BgpEndpoint =
   | { readonly kind: "interface"; readonly name: string };
 
 /**
- * The peer's number. With "internal" and "external", the speaker reads it from the OPEN message.
- * "internal" must equal our number, and "external" must differ.
+ * The peer's ASN. With "internal" and "external", the speaker reads it from the OPEN message.
+ * "internal" must equal the local ASN, and "external" must differ.
  */
 export type PeerAsn = number | "internal" | "external";
 
@@ -40,7 +41,7 @@ export type BgpPassword =
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "secret"; readonly name: string; readonly namespace: string | undefined };
 
-/** A validated peer. Numbers of autonomous systems are 1 to 4294967295. */
+/** A validated peer. ASNs are 1 to 4294967295. */
 export interface BgpPeer {
   readonly name: string;
   readonly myAsn: number;
@@ -94,17 +95,15 @@ export function readBgpPeer(
   object: { readonly name: string; readonly spec: unknown },
   errors: FieldErrors,
 ): BgpPeer | undefined {
-  const specField: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(specField) ?? {};
-  const field = (name: string): Field => fieldOf(spec, name, specField);
+  const field = readSpec(object, errors);
   const before = errors.list.length;
   const myAsn = readAsn(field("myASN"));
   if (myAsn === undefined && errors.list.length === before) {
     errors.add("spec.myASN", "missing local ASN: must be from 1 to 4294967295");
   }
-  const peerAsn = readPeerAsn(spec, specField);
+  const peerAsn = readPeerAsn(field, errors);
   const localAsn = readAsn(field("localASN"));
-  const endpoint = readEndpoint(spec, specField);
+  const endpoint = readEndpoint(field, errors);
   const ebgpMultiHop = readBoolean(field("ebgpMultiHop"), false);
   if (ebgpMultiHop && myAsn !== undefined && peerAsn === myAsn) {
     errors.add("spec.ebgpMultiHop", "invalid for an iBGP peer: the peer's ASN is our own");
@@ -116,7 +115,7 @@ export function readBgpPeer(
     routerId: readRouterId(field("routerID")),
     connectTimeSeconds: readConnectTime(field("connectTime")),
     nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
-    password: readPassword(spec, specField),
+    password: readPassword(field, errors),
     bfdProfile: readOptionalString(field("bfdProfile")),
     gracefulRestart: readBoolean(field("enableGracefulRestart"), false),
     vrf: readInterfaceName(field("vrf"), "VRF"),
@@ -144,23 +143,20 @@ function readAsn(field: Field): number | undefined {
   return undefined;
 }
 
-function readPeerAsn(spec: JsonObject, parent: Field): PeerAsn | undefined {
-  const dynamicField = fieldOf(spec, "dynamicASN", parent);
-  const before = parent.errors.list.length;
-  const number = readAsn(fieldOf(spec, "peerASN", parent));
+function readPeerAsn(field: Fields, errors: FieldErrors): PeerAsn | undefined {
+  const dynamicField = field("dynamicASN");
+  const before = errors.list.length;
+  const number = readAsn(field("peerASN"));
   const dynamic = readOptionalString(dynamicField);
-  if (parent.errors.list.length > before) return undefined;
+  if (errors.list.length > before) return undefined;
   if (dynamic !== undefined && dynamic !== "internal" && dynamic !== "external") {
-    parent.errors.add(
-      dynamicField.path,
-      `must be internal or external, not ${JSON.stringify(dynamic)}`,
-    );
+    errors.add(dynamicField.path, `must be internal or external, not ${JSON.stringify(dynamic)}`);
     return undefined;
   }
   if (number !== undefined && dynamic !== undefined) {
-    parent.errors.add(dynamicField.path, "set either peerASN or dynamicASN, not both");
+    errors.add(dynamicField.path, "set either peerASN or dynamicASN, not both");
   } else if (number === undefined && dynamic === undefined) {
-    parent.errors.add(
+    errors.add(
       "spec.peerASN",
       "missing peer ASN: exactly one of peerASN and dynamicASN must be set",
     );
@@ -170,20 +166,20 @@ function readPeerAsn(spec: JsonObject, parent: Field): PeerAsn | undefined {
   return undefined;
 }
 
-function readEndpoint(spec: JsonObject, parent: Field): BgpEndpoint | undefined {
-  const addressField = fieldOf(spec, "peerAddress", parent);
-  const before = parent.errors.list.length;
+function readEndpoint(field: Fields, errors: FieldErrors): BgpEndpoint | undefined {
+  const addressField = field("peerAddress");
+  const before = errors.list.length;
   const address = readAddress(addressField, "invalid BGPPeer address");
-  const name = readInterfaceName(fieldOf(spec, "interface", parent), "interface");
-  if (parent.errors.list.length > before) return undefined;
+  const name = readInterfaceName(field("interface"), "interface");
+  if (errors.list.length > before) return undefined;
   if (address !== undefined && name !== undefined) {
-    parent.errors.add("spec.interface", "set either peerAddress or interface, not both");
+    errors.add("spec.interface", "set either peerAddress or interface, not both");
   } else if (address !== undefined) {
     return { kind: "address", address };
   } else if (name !== undefined) {
     return { kind: "interface", name };
   } else {
-    parent.errors.add(addressField.path, "exactly one of peerAddress and interface must be set");
+    errors.add(addressField.path, "exactly one of peerAddress and interface must be set");
   }
   return undefined;
 }
@@ -212,17 +208,18 @@ function readRouterId(field: Field): IpAddress | undefined {
 
 function readInterfaceName(field: Field, what: string): string | undefined {
   const name = readOptionalString(field);
-  if (
-    name === undefined ||
-    (name.length <= MAX_INTERFACE_NAME && !/[\s/:]/.test(name) && name !== "." && name !== "..")
-  ) {
-    return name;
-  }
+  if (name === undefined || isInterfaceName(name)) return name;
   field.errors.add(
     field.path,
     `invalid ${what} ${JSON.stringify(name)}: not a valid name of a Linux interface`,
   );
   return undefined;
+}
+
+/** The rules of Linux's dev_valid_name(). */
+function isInterfaceName(name: string): boolean {
+  if (name === "." || name === "..") return false;
+  return name.length <= MAX_INTERFACE_NAME && !/[\s/:]/.test(name);
 }
 
 function readPort(field: Field): number {
@@ -233,19 +230,19 @@ function readPort(field: Field): number {
   return DEFAULT_PORT;
 }
 
-function readPassword(spec: JsonObject, parent: Field): BgpPassword | undefined {
-  const field = fieldOf(spec, "password", parent);
-  const text = readOptionalString(field);
-  const secretField = fieldOf(spec, "passwordSecret", parent);
+function readPassword(field: Fields, errors: FieldErrors): BgpPassword | undefined {
+  const textField = field("password");
+  const text = readOptionalString(textField);
+  const secretField = field("passwordSecret");
   const secret = readObject(secretField) ?? {};
   const name = readOptionalString(fieldOf(secret, "name", secretField));
   const namespace = readOptionalString(fieldOf(secret, "namespace", secretField));
   if (text !== undefined && name !== undefined) {
-    parent.errors.add(secretField.path, "set either password or passwordSecret, not both");
+    errors.add(secretField.path, "set either password or passwordSecret, not both");
   }
   if (text !== undefined && new TextEncoder().encode(text).length > MAX_PASSWORD_BYTES) {
-    parent.errors.add(
-      field.path,
+    errors.add(
+      textField.path,
       `longer than the ${MAX_PASSWORD_BYTES} bytes that a TCP MD5 key may have`,
     );
   }
@@ -264,7 +261,8 @@ function readTimers(
   );
   // With a keepalive time of 0, the router would end the session after each hold time.
   const keepalive = Math.trunc(given ?? 0) || Math.trunc(hold / KEEPALIVES_PER_HOLD);
-  if ((hold !== 0 && hold < MIN_HOLD_SECONDS) || hold > MAX_SECONDS) {
+  const isTooShort = hold !== 0 && hold < MIN_HOLD_SECONDS;
+  if (isTooShort || hold > MAX_SECONDS) {
     holdField.errors.add(
       holdField.path,
       `invalid hold time of ${hold} s: must be 0 or from ${MIN_HOLD_SECONDS} to ${MAX_SECONDS} s`,
@@ -289,7 +287,7 @@ function readConnectTime(field: Field): number {
   return seconds;
 }
 
-/** A duration in Go's format, in seconds. Undefined if it's absent or invalid, which is an error. */
+/** A duration in Go's format, in seconds. Undefined if it's absent, or after an error. */
 function readSeconds(field: Field): number | undefined {
   const text = readOptionalString(field);
   if (text === undefined) return undefined;

@@ -1,32 +1,49 @@
 /**
- * Checks each object by itself, so that an error costs only the object that has it. The version
- * before the error stays in use. A program that has just started knows no such version, and leaves
- * the object out, or uses its `fallback`. Pure.
+ * Validates each resource separately, so that an invalid one doesn't affect the others. Its last
+ * valid version stays in use. After a restart there is no such version, so the resource is left out
+ * or replaced by its `fallback`. Pure.
  */
 import { compareText } from "../compare-text.ts";
 import type { Condition, CustomResource } from "../kube/objects.ts";
 import { type FieldError, isSameConfig } from "./config.ts";
 import { FieldErrors } from "./field-errors.ts";
 
+/** The parts of a resource that a reader needs. */
+interface ResourceInput {
+  readonly name: string;
+  readonly spec: unknown;
+  readonly annotations: Readonly<Record<string, string>>;
+}
+
 export interface CheckOptions<T> {
   readonly kind: string;
   readonly objects: readonly CustomResource[];
-  /** What was in use before, by name. */
+  /** The versions that are in use, by name. */
   readonly previous?: ReadonlyMap<string, T> | undefined;
-  readonly read: (
-    object: {
-      readonly name: string;
-      readonly spec: unknown;
-      readonly annotations: Readonly<Record<string, string>>;
-    },
-    errors: FieldErrors,
-  ) => T | undefined;
-  /** What to use if nothing fits. `value` is undefined if the object has an error. */
+  readonly read: (object: ResourceInput, errors: FieldErrors) => T | undefined;
+  /** Used if no version fits. `value` is undefined if the object is invalid. */
   readonly fallback?: (name: string, value: T | undefined, others: readonly T[]) => T | undefined;
-  /** The part of an object that can conflict with others; by default, all of it. */
+  /** The part of an object that can conflict with others. By default, all of it. */
   readonly claims?: (value: T) => unknown;
-  /** Compares an object with those that come before it. Returns what can be used of it. */
+  /** Checks an object for conflicts with those accepted before it. Returns its usable part. */
   readonly fit?: (value: T, errors: FieldErrors, others: readonly T[]) => T | undefined;
+}
+
+export interface CheckResult<T> {
+  /** By name, sorted. */
+  readonly valid: ReadonlyMap<string, T>;
+  readonly errors: readonly FieldError[];
+}
+
+interface Candidate<T> {
+  readonly name: string;
+  readonly errors: FieldErrors;
+  /** The version that is in use. */
+  readonly before: T | undefined;
+  /** The new version, or `before` if the new one is invalid. */
+  readonly value: T | undefined;
+  /** A sort key. The lower one wins a conflict. */
+  readonly rank: string;
 }
 
 /** The condition of pools that says whether Herald uses them as they are. */
@@ -41,68 +58,43 @@ function statusRank({ metadata: { generation }, status }: CustomResource): numbe
   const valid = conditions?.find(
     (condition) => condition.type === VALID && condition.status === "True",
   );
-  return valid === undefined ? 2 : Number(valid.observedGeneration !== generation);
+  if (valid === undefined) return 2;
+  return valid.observedGeneration === generation ? 0 : 1;
 }
 
-/**
- * If two objects conflict, the one that changed is wrong, or the one that was created later.
- * `valid` is in the order of names.
- */
-export function checkEach<T>({
-  kind,
-  objects,
-  previous,
-  read,
-  fallback,
-  claims = (value) => value,
-  fit = (value) => value,
-}: CheckOptions<T>): {
-  readonly valid: ReadonlyMap<string, T>;
-  readonly errors: readonly FieldError[];
-} {
-  const candidates = objects.map((object) => {
-    const {
-      metadata: { name, creationTimestamp = "", annotations = {} },
-      spec,
-    } = object;
-    const errors = new FieldErrors({ kind, name });
-    const before = previous?.get(name);
-    const found = read({ name, spec, annotations }, errors);
-    const value = errors.list.length === 0 ? found : before;
-    return {
-      name,
-      errors,
-      before,
-      value,
-      rank: [
-        !(
-          value !== undefined &&
-          before !== undefined &&
-          isSameConfig(claims(value), claims(before))
-        ),
-        statusRank(object),
-        creationTimestamp,
-        name,
-      ].join(" "),
-    };
-  });
+function readCandidate<T>(object: CustomResource, options: CheckOptions<T>): Candidate<T> {
+  const { kind, previous, read, claims = (value) => value } = options;
+  const { name, creationTimestamp = "", annotations = {} } = object.metadata;
+  const errors = new FieldErrors({ kind, name });
+  const before = previous?.get(name);
+  const parsed = read({ name, spec: object.spec, annotations }, errors);
+  const value = errors.list.length === 0 ? parsed : before;
+  const isUnchanged =
+    value !== undefined && before !== undefined && isSameConfig(claims(value), claims(before));
+  const rank = [isUnchanged ? 0 : 1, statusRank(object), creationTimestamp, name].join(" ");
+  return { name, errors, before, value, rank };
+}
+
+/** Validates resources of one kind. In a conflict, the one that changed or is newer loses. */
+export function checkEach<T>(options: CheckOptions<T>): CheckResult<T> {
+  const { kind, objects, fallback, fit = (value) => value } = options;
+  const candidates = objects.map((object) => readCandidate(object, options));
+  const byRank = candidates.toSorted((a, b) => compareText(a.rank, b.rank));
   const valid = new Map<string, T>();
-  for (const { name, errors, before, value } of candidates.toSorted((a, b) =>
-    compareText(a.rank, b.rank),
-  )) {
+  for (const { name, errors, before, value } of byRank) {
     if (valid.has(name)) {
       errors.add("metadata.name", `duplicate definition of ${kind} ${JSON.stringify(name)}`);
     }
     const others = [...valid.values()];
-    const fitting = value === undefined ? undefined : fit(value, errors, others);
-    const used =
-      fitting ??
-      (before === undefined ? undefined : fit(before, new FieldErrors({ kind, name }), others)) ??
-      fallback?.(name, value, others);
+    let used: T | undefined;
+    if (value !== undefined) used = fit(value, errors, others);
+    if (before !== undefined) used ??= fit(before, new FieldErrors({ kind, name }), others);
+    used ??= fallback?.(name, value, others);
     if (used !== undefined) valid.set(name, used);
   }
-  const errors = candidates
-    .toSorted((a, b) => compareText(a.name, b.name))
-    .flatMap((each) => each.errors.list);
-  return { valid: new Map([...valid].toSorted(([a], [b]) => compareText(a, b))), errors };
+  const byName = candidates.toSorted((a, b) => compareText(a.name, b.name));
+  return {
+    valid: new Map([...valid].toSorted(([a], [b]) => compareText(a, b))),
+    errors: byName.flatMap(({ errors }) => errors.list),
+  };
 }

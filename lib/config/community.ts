@@ -6,17 +6,14 @@
 import {
   fieldOf,
   readList,
-  readObject,
+  readSpec,
   readRequiredObject,
   readString,
   type Field,
   type FieldErrors,
 } from "./field-errors.ts";
 
-/**
- * How the text of each kind begins, how many numbers follow, and the largest one. Later kinds come
- * first if several match.
- */
+/** The syntax of each kind: a prefix, how many numbers follow, and their maximum. */
 const KINDS = {
   standard: { prefix: "", count: 2, max: 0xffff },
   large: { prefix: "large:", count: 3, max: 0xffff_ffff },
@@ -48,9 +45,8 @@ export function readCommunity(
   errors: FieldErrors,
 ): CommunityNames {
   const names = new Map<string, BgpCommunity>();
-  const specField: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(specField) ?? {};
-  for (const element of readList(fieldOf(spec, "communities", specField))) {
+  const field = readSpec(object, errors);
+  for (const element of readList(field("communities"))) {
     const entry = readRequiredObject(element);
     if (entry === undefined) continue;
     const nameField = fieldOf(entry, "name", element);
@@ -68,14 +64,11 @@ export function readCommunity(
   return names;
 }
 
-/** A community in text form, or undefined with an error noted. */
+/** A community in text form, or undefined after an error. */
 export function readCommunityValue(field: Field): BgpCommunity | undefined {
   const text = readString(field);
   if (text === undefined) return undefined;
-  // The keys of a constant object are exactly those of its type.
-  const kind =
-    (Object.keys(KINDS) as Kind[]).findLast((each) => text.startsWith(KINDS[each].prefix)) ??
-    "standard";
+  const kind: Kind = text.startsWith(KINDS.large.prefix) ? "large" : "standard";
   const { prefix, count, max } = KINDS[kind];
   const sections = text.slice(prefix.length).split(":");
   const numbers = sections.map((section) =>

@@ -34,9 +34,9 @@ export interface Pool {
   readonly name: string;
   /** In the order of the spec. They overlap neither each other nor those of other pools. */
   readonly ranges: readonly IpRange[];
-  /** What the spec contains, if another pool has a part of it. */
+  /** The ranges in the spec. Set only if they overlap another pool. */
   readonly declared?: readonly IpRange[];
-  /** Its ranges are unknown. The Services that have its addresses keep them. */
+  /** The spec is invalid, so its ranges are unknown. Services that have its addresses keep them. */
   readonly hasError?: true;
   readonly autoAssign: boolean;
   /** Skip IPv4 addresses that end in .0 or .255. */
@@ -62,8 +62,8 @@ export interface L2Advertisement {
   readonly interfaces: readonly string[];
   readonly preferredNodes: readonly PreferredNodes[];
   /**
-   * Canonical texts. A router sends the traffic of the pools to these addresses, so nodes answer
-   * for them instead of for those of Services.
+   * Canonical IP addresses. A router sends the pools' traffic to them with ECMP, so nodes answer
+   * ARP and NDP for them instead of for the VIPs.
    */
   readonly nextHops?: readonly string[];
   /**
@@ -81,7 +81,7 @@ export interface Config {
 
 /** One error in one object. */
 export interface FieldError {
-  /** The object conflicts with another one. A change of either can solve it, so both may be stored. */
+  /** A conflict with another object. Changing either can resolve it, so both are admitted. */
   readonly isConflict?: true;
   /** Kind of the resource, e.g. "IPAddressPool". */
   readonly kind: string;
@@ -93,7 +93,7 @@ export interface FieldError {
   readonly message: string;
 }
 
-/** What can be used of the resources, and what is wrong with the rest. */
+/** The valid part of the resources, and the errors in the rest. */
 export interface ParseResult<T> {
   readonly config: T;
   /** Sorted by kind, name, and field. */
@@ -101,15 +101,16 @@ export interface ParseResult<T> {
 }
 
 /**
- * Whether two parts of a configuration are equal. The same parser made them, so that their fields
- * have the same order.
+ * Whether two parts of a configuration are equal. Both must come from the same parser, so that
+ * their fields have the same order.
  */
 export function isSameConfig(a: unknown, b: unknown): boolean {
-  const text = (part: unknown): string =>
-    JSON.stringify(part, (_key, value: unknown) =>
-      typeof value === "bigint" ? String(value) : value instanceof Map ? [...value] : value,
-    );
-  return text(a) === text(b);
+  return JSON.stringify(a, toJson) === JSON.stringify(b, toJson);
+}
+
+function toJson(_key: string, value: unknown): unknown {
+  if (typeof value === "bigint") return String(value);
+  return value instanceof Map ? [...value] : value;
 }
 
 /** One error with its object, for the user: `IPAddressPool "a": spec.addresses[0]: ...`. */

@@ -1,7 +1,7 @@
 /**
  * Reads untyped JSON field by field. For any input, a function returns a value of the expected
  * type, or adds an error with the field's path. None throws. null counts as absent, as in the API
- * server.
+ * server. Decision 0007 explains why this isn't valibot.
  */
 import type { FieldError } from "./config.ts";
 
@@ -58,6 +58,16 @@ export interface Field {
   readonly errors: FieldErrors;
 }
 
+/** Returns the field of an object with the given name. */
+export type Fields = (name: string) => Field;
+
+/** The fields of a resource's spec. An absent spec counts as empty. */
+export function readSpec(resource: { readonly spec: unknown }, errors: FieldErrors): Fields {
+  const parent: Field = { value: resource.spec, path: "spec", errors };
+  const spec = readObject(parent) ?? {};
+  return (name) => fieldOf(spec, name, parent);
+}
+
 /** The field `name` of an object. Undefined if it's absent. Inherited properties don't count. */
 export function fieldOf(
   object: JsonObject,
@@ -71,11 +81,12 @@ export function fieldOf(
   };
 }
 
-function isAbsent(value: unknown): value is null | undefined {
+/** Whether a field is missing or null. */
+export function isAbsent(value: unknown): value is null | undefined {
   return value === null || value === undefined;
 }
 
-/** The field as an object. Undefined if it's absent, or if it has another type, which is an error. */
+/** The field as an object, or undefined. A value of another type is an error. */
 export function readObject(field: Field): JsonObject | undefined {
   if (isAbsent(field.value)) return undefined;
   if (typeof field.value === "object" && !Array.isArray(field.value)) {
@@ -92,19 +103,19 @@ export function readRequiredObject(field: Field): JsonObject | undefined {
 }
 
 /**
- * The elements of a list as fields. Empty if it's absent. Another type, or more than `most`
+ * The elements of a list as fields. Empty if it's absent. Another type, or more than `maxEntries`
  * elements, is an error.
  */
-export function readList(field: Field, most = MAX_ENTRIES): Field[] {
+export function readList(field: Field, maxEntries = MAX_ENTRIES): Field[] {
   if (isAbsent(field.value)) return [];
   if (!Array.isArray(field.value)) {
     field.errors.add(field.path, `must be a list, not ${typeName(field.value)}`);
     return [];
   }
-  if (field.value.length > most) {
+  if (field.value.length > maxEntries) {
     field.errors.add(
       field.path,
-      `has ${field.value.length} entries, but at most ${most} are allowed`,
+      `has ${field.value.length} entries, but at most ${maxEntries} are allowed`,
     );
     return [];
   }
@@ -164,10 +175,8 @@ export function readBoolean(field: Field, absent: boolean): boolean {
 export function readInteger(field: Field): number | undefined {
   if (isAbsent(field.value)) return undefined;
   if (typeof field.value === "number" && Number.isSafeInteger(field.value)) return field.value;
-  field.errors.add(
-    field.path,
-    `must be a whole number, not ${typeof field.value === "number" ? String(field.value) : typeName(field.value)}`,
-  );
+  const actual = typeof field.value === "number" ? String(field.value) : typeName(field.value);
+  field.errors.add(field.path, `must be a whole number, not ${actual}`);
   return undefined;
 }
 

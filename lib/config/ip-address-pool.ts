@@ -3,6 +3,8 @@ import { AddressError, formatIpRange, parseIpRange, type IpRange } from "../net/
 import { isSameConfig, type Pool, type ServiceAllocation } from "./config.ts";
 import {
   fieldOf,
+  isAbsent,
+  readSpec,
   readBoolean,
   readInteger,
   readList,
@@ -20,22 +22,21 @@ export function readIpAddressPool(
   object: { readonly name: string; readonly spec: unknown },
   errors: FieldErrors,
 ): Pool {
-  const specField: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(specField) ?? {};
-  const ranges = readAddresses(fieldOf(spec, "addresses", specField));
-  const serviceAllocation = readServiceAllocation(fieldOf(spec, "serviceAllocation", specField));
+  const field = readSpec(object, errors);
+  const ranges = readAddresses(field("addresses"));
+  const serviceAllocation = readServiceAllocation(field("serviceAllocation"));
   return {
     name: object.name,
     ranges,
-    autoAssign: readBoolean(fieldOf(spec, "autoAssign", specField), true),
-    avoidBuggyIps: readBoolean(fieldOf(spec, "avoidBuggyIPs", specField), false),
+    autoAssign: readBoolean(field("autoAssign"), true),
+    avoidBuggyIps: readBoolean(field("avoidBuggyIPs"), false),
     ...(serviceAllocation === undefined ? {} : { serviceAllocation }),
   };
 }
 
 /**
- * The pool without the addresses that other pools have already. `defined` contains those, and then
- * this pool's too.
+ * Removes the addresses that belong to earlier pools. `defined` contains their ranges, and this
+ * function adds the pool's own.
  */
 export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeSet<string>): Pool {
   const ranges = pool.ranges.flatMap((range, index) => {
@@ -57,10 +58,7 @@ export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeS
 
 function readAddresses(field: Field): IpRange[] {
   const entries = readList(field);
-  const isEmpty =
-    field.value === null ||
-    field.value === undefined ||
-    (Array.isArray(field.value) && field.value.length === 0);
+  const isEmpty = isAbsent(field.value) || (Array.isArray(field.value) && field.value.length === 0);
   if (isEmpty) {
     field.errors.add(
       field.path,

@@ -5,13 +5,14 @@ import {
   fieldOf,
   readInteger,
   readList,
-  readObject,
+  readSpec,
+  isAbsent,
   readRequiredObject,
   readStrings,
   readUniqueStrings,
   type Field,
   type FieldErrors,
-  type JsonObject,
+  type Fields,
 } from "./field-errors.ts";
 import { readSelector, readSelectors, selectorMatches } from "./label-selector.ts";
 import { readNextHops } from "./next-hops.ts";
@@ -26,8 +27,8 @@ export interface SelectablePool {
 }
 
 /**
- * In `ipAddressPools`: all pools. MetalLB knows no such name, so during a migration, only Herald
- * uses the advertisement.
+ * In `ipAddressPools`: all pools. MetalLB doesn't support this wildcard, so during a migration,
+ * only Herald uses the advertisement.
  */
 const EVERY_POOL = "*";
 
@@ -41,23 +42,19 @@ export function readL2Advertisement(
   errors: FieldErrors,
   pools: readonly SelectablePool[],
 ): L2Advertisement {
-  const specField: Field = { value: object.spec, path: "spec", errors };
-  const spec = readObject(specField) ?? {};
+  const field = readSpec(object, errors);
   const movedNextHop = object.annotations[PREFERRED_NODE];
-  const nextHops = readNextHops(fieldOf(spec, "nextHops", specField));
+  const nextHops = readNextHops(field("nextHops"));
   return {
     name: object.name,
-    pools: readPools(spec, specField, pools)
+    pools: readPools(field, pools)
       .map((pool) => pool.name)
       .sort(),
-    nodeSelectors: readSelectors(fieldOf(spec, "nodeSelectors", specField), "nodeSelectors"),
-    serviceSelectors: readSelectors(
-      fieldOf(spec, "serviceSelectors", specField),
-      "serviceSelectors",
-    ),
+    nodeSelectors: readSelectors(field("nodeSelectors"), "nodeSelectors"),
+    serviceSelectors: readSelectors(field("serviceSelectors"), "serviceSelectors"),
     // Duplicate names of interfaces are harmless.
-    interfaces: [...new Set(readStrings(fieldOf(spec, "interfaces", specField)))],
-    preferredNodes: readPreferredNodes(fieldOf(spec, "preferredNodeSelectors", specField)),
+    interfaces: [...new Set(readStrings(field("interfaces")))],
+    preferredNodes: readPreferredNodes(field("preferredNodeSelectors")),
     ...(nextHops.length === 0 ? {} : { nextHops }),
     ...(movedNextHop === undefined ? {} : { movedNextHop }),
   };
@@ -67,18 +64,9 @@ export function readL2Advertisement(
  * The pools that an advertisement includes: by name and by label, or all if both lists are empty.
  * Names of missing pools are ignored, because they can be created later.
  */
-export function readPools<T extends SelectablePool>(
-  spec: JsonObject,
-  specField: Field,
-  pools: readonly T[],
-): T[] {
-  const names = new Set(
-    readUniqueStrings(fieldOf(spec, "ipAddressPools", specField), "ipAddressPools"),
-  );
-  const selectors = readSelectors(
-    fieldOf(spec, "ipAddressPoolSelectors", specField),
-    "ipAddressPoolSelectors",
-  );
+export function readPools<T extends SelectablePool>(field: Fields, pools: readonly T[]): T[] {
+  const names = new Set(readUniqueStrings(field("ipAddressPools"), "ipAddressPools"));
+  const selectors = readSelectors(field("ipAddressPoolSelectors"), "ipAddressPoolSelectors");
   const hasAll = names.has(EVERY_POOL) || (names.size === 0 && selectors.length === 0);
   return pools.filter(
     (pool) =>
@@ -101,7 +89,7 @@ function readPreferredNodes(field: Field): PreferredNodes[] {
 function readWeight(field: Field): number | undefined {
   const weight = readInteger(field);
   if (weight !== undefined && weight >= MIN_WEIGHT && weight <= MAX_WEIGHT) return weight;
-  const absent = field.value === undefined || field.value === null;
+  const absent = isAbsent(field.value);
   if (weight !== undefined || absent) {
     field.errors.add(
       field.path,

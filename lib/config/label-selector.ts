@@ -172,13 +172,17 @@ function checkLabelKey(field: Field, key: string): void {
   const name = key.slice(slash + 1);
   const prefixOk =
     prefix === undefined || (prefix.length <= MAX_LABEL_PREFIX && DNS_NAME.test(prefix));
-  if (!prefixOk || name.length > MAX_LABEL_NAME || !LABEL_NAME.test(name)) {
+  if (!prefixOk || !isLabelName(name)) {
     field.errors.add(field.path, `invalid label key ${JSON.stringify(key)}`);
   }
 }
 
+function isLabelName(text: string): boolean {
+  return text.length <= MAX_LABEL_NAME && LABEL_NAME.test(text);
+}
+
 function checkLabelValue(field: Field, value: string): void {
-  if (value !== "" && (value.length > MAX_LABEL_NAME || !LABEL_NAME.test(value))) {
+  if (value !== "" && !isLabelName(value)) {
     field.errors.add(field.path, `invalid label value ${JSON.stringify(value)}`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Reads the next hops of an L2Advertisement: addresses that a router sends the traffic of its pools
- * to.
+ * Reads the next hops of an L2Advertisement: the IP addresses to which a router sends the pools'
+ * traffic with ECMP.
  */
 import {
   formatIpAddress,
@@ -13,10 +13,10 @@ import type { L2Advertisement, Pool } from "./config.ts";
 import { type Field, type FieldErrors, readList } from "./field-errors.ts";
 import { readRange } from "./ip-address-pool.ts";
 
-/** Routers use at most this many ways to a destination, and most of them fewer. */
+/** Routers support at most this many ECMP paths, and most support fewer. */
 const MAX_NEXT_HOPS = 64;
 
-/** Canonical texts, in the order of the spec. */
+/** Canonical IP addresses, in the order of the spec. */
 export function readNextHops(field: Field): string[] {
   const hops = new Set<string>();
   for (const entry of readList(field)) {

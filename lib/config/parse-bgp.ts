@@ -1,5 +1,5 @@
 /**
- * Turns the BGP resources into the BgpConfig that they make together, and a list of errors. Pure,
+ * Parses the BGP resources into a BgpConfig and a list of errors. Pure,
  * and never throws. Unknown fields are ignored.
  */
 import type { CustomResource } from "../kube/objects.ts";
@@ -11,10 +11,10 @@ import {
   type BgpAdvertisement,
 } from "./bgp-advertisement.ts";
 import { type BgpPeer, describePeer, readBgpPeer } from "./bgp-peer.ts";
-import { checkEach } from "./check-each.ts";
-import { readCommunity } from "./community.ts";
+import { checkEach, type CheckResult } from "./check-each.ts";
+import { type CommunityNames, readCommunity } from "./community.ts";
 import { isSameConfig, type Labels, type LabelSelector, type ParseResult } from "./config.ts";
-import { FieldErrors, fieldOf, readObject } from "./field-errors.ts";
+import { FieldErrors, readSpec } from "./field-errors.ts";
 import { readIpAddressPool } from "./ip-address-pool.ts";
 import { matchesAny, readSelectors } from "./label-selector.ts";
 import { withDeletedPools } from "./parse-config.ts";
@@ -54,13 +54,8 @@ export interface BgpConfig {
 export function ofNode(resources: BgpResources, labels: Labels): BgpResources {
   const concerns = ({ metadata: { name }, spec }: CustomResource): boolean => {
     const errors = new FieldErrors({ kind: "", name });
-    const selectors = readSelectors(
-      fieldOf(readObject({ value: spec, path: "spec", errors }) ?? {}, "nodeSelectors", {
-        path: "spec",
-        errors,
-      }),
-      "nodeSelectors",
-    );
+    const field = readSpec({ spec }, errors);
+    const selectors = readSelectors(field("nodeSelectors"), "nodeSelectors");
     return errors.list.length > 0 || matchesAny(selectors, labels);
   };
   return {
@@ -73,103 +68,25 @@ export function ofNode(resources: BgpResources, labels: Labels): BgpResources {
 /**
  * Reads the BGP part of the configuration.
  *
- * @param previous the one in use, which decides in conflicts.
+ * @param previous The configuration in use. Its objects win conflicts.
  */
 export function parseBgp(
   resources: BgpResources,
   nodes: ConfiguredNodes,
   previous?: BgpConfig,
 ): ParseResult<BgpConfig> {
-  const communities = checkEach({
-    kind: "Community",
-    objects: resources.communities ?? [],
-    read: readCommunity,
-    fit: (names, errors, others) => {
-      const isTaken = (name: string): boolean => others.some((other) => other.has(name));
-      for (const name of names.keys()) {
-        if (isTaken(name)) {
-          errors.addConflict(
-            "spec.communities",
-            `duplicate definition of community ${JSON.stringify(name)}`,
-          );
-        }
-      }
-      return new Map([...names].filter(([name]) => !isTaken(name)));
-    },
-  });
-  const communityNames =
-    resources.communities === undefined
-      ? undefined
-      : new Map([...communities.valid.values()].flatMap((names) => [...names]));
+  const communities = checkCommunities(resources.communities ?? []);
+  const definitions = [...communities.valid.values()].flatMap((names) => [...names]);
+  const communityNames = resources.communities === undefined ? undefined : new Map(definitions);
   const profiles = checkEach({
     kind: "BFDProfile",
     objects: resources.bfdProfiles ?? [],
     previous: previous?.bfdProfiles,
     read: readBfdProfile,
   });
-  const pools = (resources.pools ?? []).map(
-    ({ metadata: { name, labels }, spec }): AdvertisedPool => ({
-      name,
-      labels,
-      ranges: readIpAddressPool({ name, spec }, new FieldErrors({ kind: "IPAddressPool", name }))
-        .ranges,
-    }),
-  );
-  const advertisements = checkEach({
-    kind: "BGPAdvertisement",
-    objects: resources.advertisements ?? [],
-    previous: new Map(
-      previous?.advertisements.map((advertisement) => [advertisement.name, advertisement]),
-    ),
-    read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
-    claims: (own) => ({ ...own, communities: [], weightByPods: false }),
-    fit: (advertisement, errors, others) => {
-      checkAggregates(advertisement, errors, pools);
-      return unlessConflicting(
-        withDeletedPools(advertisement, previous?.advertisements, resources.pools),
-        errors,
-        { others, nodes, pools },
-      );
-    },
-    // After a restart, the other advertisement can be the wrong one. So this one keeps the pools
-    // that only it has.
-    fallback: (name, own, others) =>
-      own && {
-        ...own,
-        pools: own.pools.filter(
-          (pool) =>
-            unlessConflicting(
-              { ...own, pools: [pool] },
-              new FieldErrors({ kind: "BGPAdvertisement", name }),
-              { others, nodes, pools },
-            ) !== undefined,
-        ),
-      },
-  });
-  const peers = checkEach({
-    kind: "BGPPeer",
-    objects: resources.peers ?? [],
-    previous: previous?.peers,
-    read: readBgpPeer,
-    claims: (peer) => [sessionOf(peer), peer.nodeSelectors],
-    fit: (peer, errors, others) => {
-      const isUnknown =
-        peer.bfdProfile !== undefined &&
-        resources.bfdProfiles !== undefined &&
-        !profiles.valid.has(peer.bfdProfile);
-      if (isUnknown) {
-        errors.addConflict(
-          "spec.bfdProfile",
-          `unknown BFDProfile ${JSON.stringify(peer.bfdProfile)}`,
-        );
-      }
-      const found = unlessDuplicate(peer, errors, others, nodes);
-      return isUnknown ? undefined : found;
-    },
-    // A session without BFD is better than none.
-    fallback: (name, peer, others) =>
-      peer && unlessDuplicate(peer, new FieldErrors({ kind: "BGPPeer", name }), others, nodes),
-  });
+  const context = { resources, nodes, previous };
+  const advertisements = checkAdvertisements(context, communityNames);
+  const peers = checkPeers(context, profiles.valid);
   // A peer whose profile was deleted continues to use it.
   const deleted = [...(previous?.bfdProfiles ?? [])].filter(
     ([name]) =>
@@ -184,6 +101,95 @@ export function parseBgp(
     },
     errors: [communities, profiles, advertisements, peers].flatMap(({ errors }) => errors),
   };
+}
+
+/** The arguments of parseBgp. */
+interface ParseContext {
+  readonly resources: BgpResources;
+  readonly nodes: ConfiguredNodes;
+  readonly previous: BgpConfig | undefined;
+}
+
+function checkCommunities(objects: readonly CustomResource[]): CheckResult<CommunityNames> {
+  return checkEach({
+    kind: "Community",
+    objects,
+    read: readCommunity,
+    fit: (names, errors, others) => {
+      const isTaken = (name: string): boolean => others.some((other) => other.has(name));
+      for (const name of [...names.keys()].filter(isTaken)) {
+        errors.addConflict(
+          "spec.communities",
+          `duplicate definition of community ${JSON.stringify(name)}`,
+        );
+      }
+      return new Map([...names].filter(([name]) => !isTaken(name)));
+    },
+  });
+}
+
+function advertisedPool({ metadata: { name, labels }, spec }: CustomResource): AdvertisedPool {
+  const ignored = new FieldErrors({ kind: "IPAddressPool", name });
+  const { ranges } = readIpAddressPool({ name, spec }, ignored);
+  return { name, labels, ranges };
+}
+
+function checkAdvertisements(
+  { resources, nodes, previous }: ParseContext,
+  communityNames: CommunityNames | undefined,
+): CheckResult<BgpAdvertisement> {
+  const kind = "BGPAdvertisement";
+  const pools = (resources.pools ?? []).map(advertisedPool);
+  return checkEach({
+    kind,
+    objects: resources.advertisements ?? [],
+    previous: new Map(previous?.advertisements.map((each) => [each.name, each])),
+    read: (object, errors) => readBgpAdvertisement(object, errors, { pools, communityNames }),
+    claims: (own) => ({ ...own, communities: [], weightByPods: false }),
+    fit: (advertisement, errors, others) => {
+      checkAggregates(advertisement, errors, pools);
+      const own = withDeletedPools(advertisement, previous?.advertisements, resources.pools);
+      return unlessConflicting(own, errors, { others, nodes, pools });
+    },
+    // After a restart, the other advertisement can be the invalid one. So this one keeps the pools
+    // that have no conflict.
+    fallback: (name, own, others) => {
+      if (own === undefined) return undefined;
+      const ignored = new FieldErrors({ kind, name });
+      const context = { others, nodes, pools };
+      const hasNoConflict = (pool: string): boolean =>
+        unlessConflicting({ ...own, pools: [pool] }, ignored, context) !== undefined;
+      return { ...own, pools: own.pools.filter(hasNoConflict) };
+    },
+  });
+}
+
+function checkPeers(
+  { resources, nodes, previous }: ParseContext,
+  profiles: ReadonlyMap<string, BfdProfile>,
+): CheckResult<BgpPeer> {
+  const kind = "BGPPeer";
+  const isUnknownProfile = (name: string): boolean =>
+    resources.bfdProfiles !== undefined && !profiles.has(name);
+  return checkEach({
+    kind,
+    objects: resources.peers ?? [],
+    previous: previous?.peers,
+    read: readBgpPeer,
+    claims: (peer) => [sessionOf(peer), peer.nodeSelectors],
+    fit: (peer, errors, others) => {
+      const { bfdProfile } = peer;
+      const lacksProfile = bfdProfile !== undefined && isUnknownProfile(bfdProfile);
+      if (lacksProfile) {
+        errors.addConflict("spec.bfdProfile", `unknown BFDProfile ${JSON.stringify(bfdProfile)}`);
+      }
+      const unique = unlessDuplicate(peer, errors, others, nodes);
+      return lacksProfile ? undefined : unique;
+    },
+    // A session without BFD is better than none.
+    fallback: (name, peer, others) =>
+      peer && unlessDuplicate(peer, new FieldErrors({ kind, name }), others, nodes),
+  });
 }
 
 function sessionOf({ endpoint, port, vrf, sourceAddress }: BgpPeer): unknown {

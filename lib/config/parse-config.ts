@@ -1,5 +1,5 @@
 /**
- * Turns custom resources into the Config that they make together, and a list of errors. Unknown
+ * Parses IPAddressPools and L2Advertisements into a Config and a list of errors. Unknown
  * fields are ignored. Pure, and never throws.
  */
 import type { CustomResource } from "../kube/objects.ts";
@@ -19,7 +19,7 @@ export interface ConfigResources {
 /**
  * Reads the configuration.
  *
- * @param previous the one in use, which decides in conflicts.
+ * @param previous The configuration in use. Its objects win conflicts.
  */
 export function parseConfig(resources: ConfigResources, previous?: Config): ParseResult<Config> {
   const defined = new RangeSet<string>();
@@ -58,8 +58,8 @@ export function parseConfig(resources: ConfigResources, previous?: Config): Pars
 }
 
 /**
- * The advertisement with the deleted pools that it included before. Services can have their
- * addresses for some time.
+ * Keeps deleted pools in the advertisement that included them, because Services keep their
+ * addresses during a grace period.
  */
 export function withDeletedPools<
   T extends { readonly name: string; readonly pools: readonly string[] },

@@ -19,15 +19,7 @@ export class RangeSet<Note> {
     note: Note,
   ): { readonly free: readonly IpRange[]; readonly overlapped: Note | undefined } {
     const list = this.#sorted[range.family];
-    let low = 0;
-    let high = list.length;
-    // Number of ranges that end before this range.
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const member = list[middle];
-      if (member !== undefined && member.range.last < range.first) low = middle + 1;
-      else high = middle;
-    }
+    const low = countBefore(list, range.first);
     const free: IpRange[] = [];
     const members: Member<Note>[] = [];
     let { first } = range;
@@ -37,18 +29,30 @@ export class RangeSet<Note> {
       members.push({ range: { ...range, first, last }, note });
     };
     let end = low;
-    for (
-      let member = list[end];
-      member !== undefined && member.range.first <= range.last;
-      member = list[++end]
-    ) {
+    while (end < list.length) {
+      const member = list[end];
+      if (member === undefined || member.range.first > range.last) break;
       take(member.range.first - 1n);
       members.push(member);
       first = member.range.last + 1n;
+      end += 1;
     }
     take(range.last);
     const overlapped = list[low];
     list.splice(low, end - low, ...members);
     return { free, overlapped: end > low ? overlapped?.note : undefined };
   }
+}
+
+/** How many of the sorted members end before the address. A binary search. */
+function countBefore(members: readonly Member<unknown>[], address: bigint): number {
+  let low = 0;
+  let high = members.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const member = members[middle];
+    if (member !== undefined && member.range.last < address) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
