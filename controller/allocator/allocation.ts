@@ -1,17 +1,17 @@
-/** Requests to the allocator, and its answers. */
+/** Requests to the allocator, and their results. */
 import type { Pool } from "../../lib/config/config.ts";
 import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import type { SharingTerms } from "./sharing.ts";
 
-/** Which addresses a Service may have at all. */
+/** The constraints on the addresses of a Service. */
 export interface KeepRequest {
   /** `namespace/name` of the Service. */
   readonly service: string;
   /** One family, or both, the primary one first. */
   readonly families: readonly IpFamily[];
-  /** For two families: whether one address is an acceptable answer (PreferDualStack). */
+  /** For two families: whether one address is acceptable (PreferDualStack). */
   readonly oneIsEnough: boolean;
-  /** Absent: the Service without a sharing keys addresses. */
+  /** Absent if the Service has no sharing key. */
   readonly sharing?: SharingTerms;
   /** Whether the pool's serviceAllocation includes this Service. */
   readonly admits: (pool: Pool) => boolean;

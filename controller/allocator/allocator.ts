@@ -1,6 +1,5 @@
 /**
- * The allocator decides which Service has which addresses. It is pure: no clock, no randomness, no
- * API server.
+ * IP address management (IPAM): decides which Service has which addresses. Pure.
  *
  * Automatic assignment first tries the pools whose serviceAllocation includes the Service, by
  * priority and then by name. Then it tries the pools without serviceAllocation, by name
@@ -14,11 +13,9 @@
 import type { Pool } from "../../lib/config/config.ts";
 import {
   compareIpAddresses,
-  formatIpAddress,
   includesAddress,
   type IpAddress,
   type IpFamily,
-  parseIpAddress,
 } from "../../lib/net/ip-address.ts";
 import type {
   AllocationRequest,
@@ -28,10 +25,12 @@ import type {
   Refusal,
 } from "./allocation.ts";
 import { Avoided } from "./avoided.ts";
+import { Occupancy } from "./occupancy.ts";
 import { type AddressCount, PoolSet } from "./pool-set.ts";
 import {
-  addressList,
-  refuse,
+  refuseDifferentPools,
+  refuseFamily,
+  refuseOtherPool,
   refuseAddress,
   refuseExhausted,
   refusePool,
@@ -39,30 +38,30 @@ import {
   refuseUnknownPool,
   refuseWithoutPools,
 } from "./refusals.ts";
-import { Occupants, sameTerms, type SharingConflict, type SharingTerms } from "./sharing.ts";
+import { sameTerms, type SharingTerms } from "./sharing.ts";
 
 const FAMILIES: readonly IpFamily[] = ["IPv4", "IPv6"];
+
+interface AdoptOptions {
+  readonly sharing?: SharingTerms | undefined;
+  /** The pool that Herald assigned the addresses from, if it did. */
+  readonly pool?: string | undefined;
+}
 
 export class Allocator {
   #pools = new PoolSet(new Map());
   readonly #holdings = new Map<string, Holding>();
   /** By Service: addresses that it gave up, but may still show in its status. */
   readonly #leaving = new Map<string, readonly IpAddress[]>();
-  /** By address. A Service that has an address for itself is stored by its name, to save memory. */
-  readonly #occupants = new Map<string, string | Occupants>();
-  /** By sharing key, then by text: the addresses that are shared with it. */
-  readonly #shared = new Map<string, Map<string, IpAddress>>();
-  /** The Services whose addresses are in no pool any more. They will need others. */
+  readonly #occupancy = new Occupancy();
+  /** The Services whose addresses are no longer in any pool. They will need new ones. */
   readonly #orphans = new Set<string>();
   readonly avoided = new Avoided();
 
-  /**
-   * Replaces the pools. Services hold what they have, also if no pool has it any more, until the
-   * next request.
-   */
+  /** Replaces the pools. Services keep their addresses until their next request. */
   setPools(pools: ReadonlyMap<string, Pool>): void {
     this.#pools = new PoolSet(pools);
-    for (const address of this.#occupants.keys()) this.#countIn(parseIpAddress(address));
+    this.#occupancy.setPools(this.#pools);
     for (const service of this.#holdings.keys()) this.#updateOrphan(service);
   }
 
@@ -93,7 +92,11 @@ export class Allocator {
 
   /** The first Services that hold the address or are leaving it, sorted. */
   occupantsOf(address: IpAddress, limit = Infinity): readonly string[] {
-    return this.#on(address).names(limit);
+    return this.#occupancy.on(address).names(limit);
+  }
+
+  #held(service: string): readonly IpAddress[] {
+    return this.#holdings.get(service)?.addresses ?? [];
   }
 
   /** The addresses that the Service gave up and may still show. */
@@ -103,7 +106,7 @@ export class Allocator {
 
   /** Whether another Service is leaving the address and may still show it. */
   isLeftByOthers(address: IpAddress, service: string): boolean {
-    return this.#on(address).isLeftByOthers(service);
+    return this.#occupancy.on(address).isLeftByOthers(service);
   }
 
   /** Why the Service can't have the address because of others; undefined when it could. */
@@ -112,16 +115,11 @@ export class Allocator {
     service: string,
     terms: SharingTerms | undefined,
   ): Refusal | undefined {
-    const occupants = this.#on(address);
-    const conflict = this.#conflict(
-      address,
-      service,
-      terms,
-      occupants.isHeldBy(service) ? "stay" : "join",
-    );
-    return conflict === undefined
-      ? undefined
-      : refuseAddress({ address, occupants, service, terms }, conflict);
+    const occupants = this.#occupancy.on(address);
+    const mode = occupants.isHeldBy(service) ? "stay" : "join";
+    const conflict = this.#occupancy.conflict(address, service, terms, mode);
+    if (conflict === undefined) return undefined;
+    return refuseAddress({ address, occupants, service, terms }, conflict);
   }
 
   /**
@@ -132,28 +130,21 @@ export class Allocator {
   adopt(
     service: string,
     shown: readonly IpAddress[],
-    {
-      sharing,
-      pool: former,
-    }: { readonly sharing?: SharingTerms | undefined; readonly pool?: string | undefined } = {},
+    { sharing, pool: former }: AdoptOptions = {},
   ): void {
     const adopted: IpAddress[] = [];
     for (const address of shown) {
       const pool = this.poolOf(address);
-      const fits =
-        former !== undefined ||
-        (pool !== undefined &&
-          adopted.every((other) => this.poolOf(other) === pool) &&
-          this.#conflict(address, service, sharing, "stay") === undefined);
-      if (fits && adopted.every((other) => other.family !== address.family)) adopted.push(address);
+      if (adopted.some((other) => other.family === address.family)) continue;
+      const isOfSamePool =
+        pool !== undefined && adopted.every((other) => this.poolOf(other) === pool);
+      const fits = isOfSamePool && this.#canStay(address, service, sharing);
+      if (former !== undefined || fits) adopted.push(address);
     }
     this.#hold(service, adopted, sharing, former);
   }
 
-  /**
-   * Why the Service can't have these addresses, by default those that it holds. Undefined when it
-   * can.
-   */
+  /** Why the Service can't have these addresses (by default its own), or undefined if it can. */
   validate(
     request: KeepRequest & Pick<AllocationRequest, "pool">,
     addresses = this.#heldOf(request),
@@ -163,17 +154,9 @@ export class Allocator {
     const outside = addresses.find((address) => this.#poolOfAll(service, [address]) === undefined);
     if (outside !== undefined) return refuseOutsidePools(outside, [...this.pools.values()]);
     const pool = this.#poolOfAll(service, addresses);
-    if (pool === undefined) {
-      return refuse(
-        "AddressesInDifferentPools",
-        `${addressList(addresses)} are in different pools. Request two addresses of the same pool.`,
-      );
-    }
+    if (pool === undefined) return refuseDifferentPools(addresses);
     if (named !== undefined && named !== pool.name) {
-      return refuse(
-        "AddressNotInRequestedPool",
-        `The requested pool "${named}" doesn't contain ${addressList(addresses)}. Pool "${pool.name}" does. Correct the request.`,
-      );
+      return refuseOtherPool(addresses, named, pool);
     }
     if (!admits(pool)) return refusePool(pool);
     return addresses
@@ -181,26 +164,17 @@ export class Allocator {
       .find((refusal) => refusal !== undefined);
   }
 
-  /** The Service keeps what it holds, although there is a violation. */
+  /** The Service keeps what it holds, even if `validate` rejects it. */
   forceKeep(request: KeepRequest): void {
-    this.#hold(
-      request.service,
-      this.#heldOf(request),
-      request.sharing,
-      this.#holdings.get(request.service)?.pool,
-    );
+    const pool = this.#holdings.get(request.service)?.pool;
+    this.#hold(request.service, this.#heldOf(request), request.sharing, pool);
   }
 
   #heldOf({ service, families }: KeepRequest): readonly IpAddress[] {
-    return (this.#holdings.get(service)?.addresses ?? []).filter(({ family }) =>
-      families.includes(family),
-    );
+    return this.#held(service).filter(({ family }) => families.includes(family));
   }
 
-  /**
-   * The Service keeps what it holds and may keep, on the terms of the request, and gives up the
-   * rest.
-   */
+  /** Keeps the addresses that the request allows, and gives up the rest. */
   keep(request: KeepRequest): void {
     this.#hold(request.service, this.#keepable(request), request.sharing);
   }
@@ -228,24 +202,21 @@ export class Allocator {
    * them.
    */
   guard(service: string, shown: readonly IpAddress[]): void {
-    const known = [...(this.#holdings.get(service)?.addresses ?? []), ...this.#left(service)];
+    const known = [...this.#held(service), ...this.#left(service)];
     const more = shown.filter((address) => !includesAddress(known, address));
-    for (const address of more) this.#change(address, (occupants) => occupants.leave(service));
+    for (const address of more)
+      this.#occupancy.change(address, (occupants) => occupants.leave(service));
     this.#setLeaving(service, [...this.#left(service), ...more]);
   }
 
-  /**
-   * Takes the Service off the addresses that it gave up and doesn't show any more. Returns these
-   * addresses.
-   */
+  /** Frees and returns the addresses that the Service gave up and no longer shows. */
   settle(service: string, shown: readonly IpAddress[] = []): readonly IpAddress[] {
     const leaving = this.#left(service);
     const left = leaving.filter((address) => !includesAddress(shown, address));
-    for (const address of left) this.#change(address, (occupants) => occupants.remove(service));
-    this.#setLeaving(
-      service,
-      leaving.filter((address) => includesAddress(shown, address)),
-    );
+    for (const address of left)
+      this.#occupancy.change(address, (occupants) => occupants.remove(service));
+    const stillShown = leaving.filter((address) => includesAddress(shown, address));
+    this.#setLeaving(service, stillShown);
     return left;
   }
 
@@ -264,17 +235,11 @@ export class Allocator {
       request.addresses.length > 0 ? this.#findRequested(request) : this.#findAutomatic(request);
     if ("kind" in found) return found;
     this.#hold(request.service, found, request.sharing);
-    return {
-      kind: "assigned",
-      addresses: found,
-      pool: this.#holdings.get(request.service)?.pool ?? "",
-    };
+    const pool = this.#holdings.get(request.service)?.pool ?? "";
+    return { kind: "assigned", addresses: found, pool };
   }
 
-  /**
-   * If other machines use what the Service holds, it gets something else. It keeps what it holds if
-   * there is nothing better.
-   */
+  /** Moves the Service off addresses that other machines use, if the pools have better ones. */
   avoidConflicts(request: AllocationRequest): void {
     const held = this.#holdings.get(request.service);
     if (held?.addresses.some((address) => this.avoided.has(address)) !== true) return;
@@ -295,14 +260,8 @@ export class Allocator {
   swap(a: AllocationRequest, b: AllocationRequest): boolean {
     const forA = this.#holdings.get(b.service);
     const forB = this.#holdings.get(a.service);
-    if (
-      forA === undefined ||
-      forB === undefined ||
-      !this.#isRequested(forA, a) ||
-      !this.#isRequested(forB, b)
-    ) {
-      return false;
-    }
+    if (forA === undefined || forB === undefined) return false;
+    if (!this.#isRequested(forA, a) || !this.#isRequested(forB, b)) return false;
     this.#hold(a.service, forA.addresses, a.sharing);
     this.#hold(b.service, forB.addresses, b.sharing);
     return true;
@@ -311,16 +270,13 @@ export class Allocator {
   /** Whether the request is met by exactly what one other Service holds alone. */
   #isRequested({ addresses, pool: name }: Holding, request: AllocationRequest): boolean {
     const pool = this.pools.get(name);
-    const isMeant = addresses.every((address) => includesAddress(request.addresses, address));
-    const fits =
-      addresses.length === request.families.length &&
-      addresses.every(({ family }) => request.families.includes(family));
-    return (
-      isMeant &&
-      fits &&
-      pool !== undefined &&
-      request.admits(pool) &&
-      addresses.every((address) => this.#on(address).size === 1)
+    if (pool === undefined || !request.admits(pool)) return false;
+    if (addresses.length !== request.families.length) return false;
+    return addresses.every(
+      (address) =>
+        includesAddress(request.addresses, address) &&
+        request.families.includes(address.family) &&
+        this.#occupancy.on(address).size === 1,
     );
   }
 
@@ -334,32 +290,24 @@ export class Allocator {
     const before = this.#holdings.get(service);
     const held = before?.addresses ?? [];
     const hasSameTerms = sameTerms(before?.sharing, sharing);
-    if (
-      held.length === addresses.length &&
-      addresses.every((address) => includesAddress(held, address)) &&
-      before?.pool === pool &&
-      hasSameTerms
-    ) {
-      return;
-    }
+    if (sameAddresses(addresses, held) && before?.pool === pool && hasSameTerms) return;
     const given = held.filter((address) => !includesAddress(addresses, address));
-    for (const address of given) this.#change(address, (occupants) => occupants.leave(service));
+    for (const address of given)
+      this.#occupancy.change(address, (occupants) => occupants.leave(service));
     for (const address of addresses) {
       if (!hasSameTerms || !includesAddress(held, address)) {
-        this.#change(address, (occupants) => occupants.hold(service, sharing));
+        this.#occupancy.change(address, (occupants) => occupants.hold(service, sharing));
       }
     }
-    this.#setLeaving(service, [
-      ...given,
-      ...this.#left(service).filter((address) => !includesAddress(addresses, address)),
-    ]);
+    const stillLeaving = this.#left(service).filter((left) => !includesAddress(addresses, left));
+    this.#setLeaving(service, [...given, ...stillLeaving]);
     if (pool === undefined || addresses.length === 0) this.#holdings.delete(service);
     else this.#holdings.set(service, { addresses, pool, sharing });
     this.#updateOrphan(service);
   }
 
   #updateOrphan(service: string): void {
-    const held = this.#holdings.get(service)?.addresses ?? [];
+    const held = this.#held(service);
     if (held.some((address) => this.#poolOfAll(service, [address]) === undefined)) {
       this.#orphans.add(service);
     } else {
@@ -379,62 +327,9 @@ export class Allocator {
     else this.#leaving.delete(service);
   }
 
-  /** The Services on the address. */
-  #on(address: IpAddress): Occupants {
-    const known = this.#occupants.get(formatIpAddress(address));
-    if (known instanceof Occupants) return known;
-    const occupants = new Occupants();
-    if (known !== undefined) occupants.hold(known, undefined);
-    return occupants;
-  }
-
-  /** Changes who is on the address. Keeps the counts and the list of shared addresses up to date. */
-  #change(address: IpAddress, change: (occupants: Occupants) => void): void {
-    const text = formatIpAddress(address);
-    const occupants = this.#on(address);
-    const { key: keyBefore = "", size: sizeBefore } = occupants;
-    change(occupants);
-    const { key = "", size } = occupants;
-    if (size > 0) this.#occupants.set(text, occupants.soleOwner ?? occupants);
-    else this.#occupants.delete(text);
-    if (sizeBefore === 0 && size > 0) this.#countIn(address);
-    if (sizeBefore > 0 && size === 0) this.#pools.rangeOf(address)?.free(address.value);
-    if (key === keyBefore) return;
-    const shared = this.#shared.get(keyBefore);
-    shared?.delete(text);
-    if (shared?.size === 0) this.#shared.delete(keyBefore);
-    if (key !== "") {
-      this.#shared.set(
-        key,
-        (this.#shared.get(key) ?? new Map<string, IpAddress>()).set(text, address),
-      );
-    }
-  }
-
-  #countIn(address: IpAddress): void {
-    const range = this.#pools.rangeOf(address);
-    if (range !== undefined) range.inUse += 1n;
-  }
-
-  /**
-   * Why the Service can't be on the address together with the others there. "stay": the Service is
-   * there already, so that those who are leaving don't count.
-   */
-  #conflict(
-    address: IpAddress,
-    service: string,
-    terms: SharingTerms | undefined,
-    mode: "join" | "stay",
-  ): SharingConflict | undefined {
-    const occupants = this.#on(address);
-    return mode === "join" && occupants.isLeftByOthers(service)
-      ? { kind: "exclusive" }
-      : occupants.conflict(service, terms);
-  }
-
   /** The pool that now has the first address of the Service. */
   #currentPool(service: string): Pool | undefined {
-    const held = this.#holdings.get(service)?.addresses ?? [];
+    const held = this.#held(service);
     return held
       .map((address) => this.#poolOfAll(service, [address]))
       .find((pool) => pool !== undefined);
@@ -445,31 +340,30 @@ export class Allocator {
    * before.
    */
   #poolOfAll(service: string, addresses: readonly IpAddress[]): Pool | undefined {
+    const current = this.#pools.poolOfAll(addresses);
+    if (current !== undefined) return current;
     const { pool = "", addresses: held = [] } = this.#holdings.get(service) ?? {};
     const former = this.pools.get(pool);
-    return (
-      this.#pools.poolOfAll(addresses) ??
-      (former?.hasError === true && addresses.every((address) => includesAddress(held, address))
-        ? former
-        : undefined)
-    );
+    if (former?.hasError !== true) return undefined;
+    return addresses.every((address) => includesAddress(held, address)) ? former : undefined;
   }
 
-  /**
-   * What the Service holds of this pool and these families, and may keep as far as others are
-   * concerned.
-   */
+  #canStay(address: IpAddress, service: string, terms: SharingTerms | undefined): boolean {
+    return this.#occupancy.conflict(address, service, terms, "stay") === undefined;
+  }
+
+  /** The Service's addresses of this pool and these families that have no sharing conflict. */
   #kept(
     pool: Pool,
     { service, sharing }: KeepRequest,
     families: readonly IpFamily[],
   ): readonly IpAddress[] {
-    const held = this.#holdings.get(service)?.addresses ?? [];
+    const held = this.#held(service);
     return held.filter(
       (address) =>
         this.#poolOfAll(service, [address]) === pool &&
         families.includes(address.family) &&
-        this.#conflict(address, service, sharing, "stay") === undefined,
+        this.#canStay(address, service, sharing),
     );
   }
 
@@ -477,10 +371,7 @@ export class Allocator {
   #findRequested(request: AllocationRequest): readonly IpAddress[] | Refusal {
     const { addresses, families, oneIsEnough } = request;
     if (addresses.some(({ family }) => !families.includes(family))) {
-      return refuse(
-        "FamilyMismatch",
-        `This Service needs one ${families.join(" and one ")} address, but it requests ${addressList(addresses)}. Correct the request.`,
-      );
+      return refuseFamily(request);
     }
     const violation = this.validate(request, addresses);
     const pool = this.#poolOfAll(request.service, addresses);
@@ -495,34 +386,29 @@ export class Allocator {
     if (found.length < families.length && !oneIsEnough) {
       return this.#exhausted({ ...request, pool: pool.name }, [pool]);
     }
-    const held = this.#holdings.get(request.service)?.addresses ?? [];
+    const held = this.#held(request.service);
     // The order of the request doesn't matter to a Service that has these addresses already.
-    return held.length === found.length && held.every((address) => includesAddress(found, address))
-      ? held
-      : found;
+    return sameAddresses(held, found) ? held : found;
   }
 
   #findAutomatic(request: AllocationRequest): readonly IpAddress[] | Refusal {
     const { families, oneIsEnough, admits } = request;
     const named = request.pool === undefined ? undefined : this.pools.get(request.pool);
-    if (
-      request.pool !== undefined &&
-      (named === undefined ||
-        (named.hasError === true && this.#currentPool(request.service) !== named))
-    ) {
-      return refuseUnknownPool(request.pool, named);
-    }
-    if (named !== undefined && !admits(named)) return refusePool(named);
     const current = this.#currentPool(request.service);
-    if (current !== undefined && admits(current) && (named ?? current) === current) {
-      const kept = this.#kept(current, request, families);
-      const found =
-        this.#findInPool(current, request, families) ??
-        (oneIsEnough && kept.length > 0 ? kept : undefined);
+    // An invalid pool serves only the Services that already have its addresses.
+    const isUnusable = named === undefined || (named.hasError === true && named !== current);
+    if (request.pool !== undefined && isUnusable) return refuseUnknownPool(request.pool, named);
+    if (named !== undefined && !admits(named)) return refusePool(named);
+    const canStayInPool =
+      current !== undefined && admits(current) && (named ?? current) === current;
+    if (canStayInPool) {
+      const found = this.#findInPool(current, request, families);
       if (found !== undefined) return found;
+      const kept = this.#kept(current, request, families);
+      if (oneIsEnough && kept.length > 0) return kept;
     }
     const groups = named === undefined ? this.#pools.automatic(admits) : [[named]];
-    // A Service that is content with one address gets it from its primary family if possible.
+    // With PreferDualStack, try both families, then the primary one, then the other.
     const choices =
       families.length > 1 && oneIsEnough
         ? [families, ...families.map((family) => [family])]
@@ -538,7 +424,7 @@ export class Allocator {
     return this.#exhausted(request, groups.flat());
   }
 
-  /** One address of each family. Addresses of this pool that the Service holds stay, and stay first. */
+  /** One address of each family. Those that the Service holds in this pool come first. */
   #findInPool(
     pool: Pool,
     request: AllocationRequest,
@@ -555,17 +441,14 @@ export class Allocator {
     return found;
   }
 
-  /**
-   * The lowest address that the Service can share, or else the first free one. Avoided ones come
-   * last.
-   */
+  /** The lowest address that can be shared, or else a free one, or else an avoided one. */
   #lowest(
     pool: Pool,
     family: IpFamily,
     { service, sharing }: AllocationRequest,
   ): IpAddress | undefined {
     const canJoin = (address: IpAddress): boolean =>
-      this.#conflict(address, service, sharing, "join") === undefined;
+      this.#occupancy.conflict(address, service, sharing, "join") === undefined;
     const [shared] = this.#sharedIn(pool, family, sharing)
       .filter((address) => !this.avoided.has(address) && canJoin(address))
       .sort(compareIpAddresses);
@@ -575,7 +458,7 @@ export class Allocator {
     if (orphans > 0 && this.#pools.count(pool, family).available <= orphans) return undefined;
     for (const range of this.#pools.rangesIn(pool, family)) {
       const free = range.lowestFree(
-        (address) => this.#occupants.has(formatIpAddress(address)) || this.avoided.has(address),
+        (address) => this.#occupancy.isInUse(address) || this.avoided.has(address),
       );
       if (free !== undefined) return free;
     }
@@ -593,29 +476,24 @@ export class Allocator {
     family: IpFamily,
     terms: SharingTerms | undefined,
   ): readonly IpAddress[] {
-    const shared = [...(this.#shared.get(terms?.key ?? "")?.values() ?? [])];
+    const shared = this.#occupancy.sharedWith(terms);
     return shared.filter((address) => address.family === family && this.poolOf(address) === name);
   }
 
   #exhausted(request: AllocationRequest, pools: readonly Pool[]): Refusal {
     if (pools.length === 0) return refuseWithoutPools([...this.pools.values()]);
-    const { families, oneIsEnough, service, sharing } = request;
-    const has = (pool: Pool, family: IpFamily): boolean =>
-      (pool.declared ?? pool.ranges).some((range) => range.family === family);
-    const suits = (pool: Pool): boolean =>
-      oneIsEnough
-        ? families.some((family) => has(pool, family))
-        : families.every((family) => has(pool, family));
-    const refusal = refuseExhausted(request, pools.some(suits));
+    const { families, service, sharing } = request;
+    const refusal = refuseExhausted(
+      request,
+      pools.some((pool) => hasFamilies(pool, request)),
+    );
     if (refusal.reason !== "NoFreeAddress") return refusal;
-    // If Services with the same key are there, it helps more to know why this one can't join them.
+    // If the pool has Services with the same sharing key, explain why this one can't join them.
     for (const pool of pools) {
-      for (const family of families.filter(
-        (each) => this.#lowest(pool, each, request) === undefined,
-      )) {
-        const [address] = [...this.#sharedIn(pool, family, sharing)].sort(compareIpAddresses);
-        const conflict =
-          address === undefined ? undefined : this.#refusalAt(address, service, sharing);
+      for (const family of families) {
+        if (this.#lowest(pool, family, request) !== undefined) continue;
+        const [address] = this.#sharedIn(pool, family, sharing).toSorted(compareIpAddresses);
+        const conflict = address && this.#refusalAt(address, service, sharing);
         if (conflict !== undefined) {
           return { ...conflict, message: `No free address is left. ${conflict.message}` };
         }
@@ -623,4 +501,16 @@ export class Allocator {
     }
     return refusal;
   }
+}
+
+/** Whether both lists have the same addresses, in any order. */
+function sameAddresses(a: readonly IpAddress[], b: readonly IpAddress[]): boolean {
+  return a.length === b.length && a.every((address) => includesAddress(b, address));
+}
+
+/** Whether the pool's spec has the IP families that the request needs. */
+function hasFamilies(pool: Pool, { families, oneIsEnough }: KeepRequest): boolean {
+  const ranges = pool.declared ?? pool.ranges;
+  const has = (family: IpFamily): boolean => ranges.some((range) => range.family === family);
+  return oneIsEnough ? families.some(has) : families.every(has);
 }

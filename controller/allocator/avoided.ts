@@ -1,10 +1,7 @@
-/** Addresses that machines outside of the cluster use. They are assigned last. */
+/** Addresses that conflict detection (RFC 5227) found in use. They are assigned last. */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 
-/**
- * Most addresses that are avoided because of one machine, and because of all. So a faulty machine
- * can't drive Services through a whole pool.
- */
+/** Limits on avoided addresses, so that a faulty host can't push Services through a whole pool. */
 const MAX_AVOIDED = { perMachine: 3, total: 100 } as const;
 
 export class Avoided {
@@ -19,7 +16,7 @@ export class Avoided {
     }
   }
 
-  /** The MAC address of the machine because of which this address is avoided. */
+  /** The MAC address of the machine that uses this address. */
   machineAt(address: IpAddress): string | undefined {
     return this.#machines.get(formatIpAddress(address));
   }

@@ -1,4 +1,4 @@
-/** The pools of one configuration, and the way from an address to its pool. */
+/** The pools of one configuration, with a lookup from an address to its pool. */
 import type { Pool } from "../../lib/config/config.ts";
 import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import { PoolRange } from "./pool-range.ts";
@@ -45,10 +45,7 @@ export class PoolSet {
     return this.#ranges.filter((range) => range.pool === pool && range.family === family);
   }
 
-  /**
-   * The pools that assign addresses without a request for them, first those made for some Services,
-   * then those for all.
-   */
+  /** The pools with autoAssign, in two groups: those with a serviceAllocation, then the others. */
   automatic(admits: (pool: Pool) => boolean): readonly (readonly Pool[])[] {
     const pools = [...this.pools.values()].filter((pool) => pool.autoAssign && admits(pool));
     // The sort is stable: pools with the same priority stay in the order of their names.

@@ -16,10 +16,7 @@ export function addressList(addresses: readonly IpAddress[]): string {
   return addresses.map(formatIpAddress).join(" and ");
 }
 
-/**
- * @param pools all of them. One may avoid the address, and one with an error may be meant to
- *   contain it
- */
+/** @param pools All pools. One may skip the address, or be invalid and meant to contain it. */
 export function refuseOutsidePools(address: IpAddress, pools: readonly Pool[]): Refusal {
   const text = formatIpAddress(address);
   const avoiding = pools.find(({ ranges }) =>
@@ -31,20 +28,20 @@ export function refuseOutsidePools(address: IpAddress, pools: readonly Pool[]): 
       `Pool "${avoiding.name}" doesn't assign ${text}, because its avoidBuggyIPs is true. Request a different address, or set avoidBuggyIPs to false.`,
     );
   }
-  const wrong = pools.find(({ hasError }) => hasError);
+  const invalid = pools.find(({ hasError }) => hasError);
   const correction =
-    wrong === undefined
+    invalid === undefined
       ? "or add this one to a pool"
-      : `add this one to a pool, or correct pool "${wrong.name}", which has an error`;
+      : `add this one to a pool, or correct pool "${invalid.name}", which has an error`;
   return refuse(
     "AddressNotInPool",
     `${text} isn't in any IPAddressPool. Request a different address, ${correction}.`,
   );
 }
 
-/** @param wrong the requested pool, if it has an error */
-export function refuseUnknownPool(name: string, wrong: Pool | undefined): Refusal {
-  if (wrong !== undefined) {
+/** @param invalid the requested pool, if it has an error */
+export function refuseUnknownPool(name: string, invalid: Pool | undefined): Refusal {
+  if (invalid !== undefined) {
     return refuse(
       "UnknownPool",
       `Pool "${name}" has an error, so Herald can't use it. Correct the pool.`,
@@ -53,6 +50,32 @@ export function refuseUnknownPool(name: string, wrong: Pool | undefined): Refusa
   return refuse(
     "UnknownPool",
     `There is no IPAddressPool "${name}". Create it, or correct the annotation metallb.io/address-pool.`,
+  );
+}
+
+export function refuseDifferentPools(addresses: readonly IpAddress[]): Refusal {
+  return refuse(
+    "AddressesInDifferentPools",
+    `${addressList(addresses)} are in different pools. Request two addresses of the same pool.`,
+  );
+}
+
+/** The addresses are in the pool `actual`, not in the requested one. */
+export function refuseOtherPool(
+  addresses: readonly IpAddress[],
+  requested: string,
+  actual: Pool,
+): Refusal {
+  return refuse(
+    "AddressNotInRequestedPool",
+    `The requested pool "${requested}" doesn't contain ${addressList(addresses)}. Pool "${actual.name}" does. Correct the request.`,
+  );
+}
+
+export function refuseFamily({ families, addresses }: AllocationRequest): Refusal {
+  return refuse(
+    "FamilyMismatch",
+    `This Service needs one ${families.join(" and one ")} address, but it requests ${addressList(addresses)}. Correct the request.`,
   );
 }
 
@@ -75,7 +98,7 @@ export function refuseAddress(
   { address, occupants, service, terms }: Refused,
   conflict: SharingConflict,
 ): Refusal {
-  // One more than are named, because the Service itself may be there.
+  // Fetch one more name, because the Service itself may be among them.
   const others = occupants.names(MAX_NAMES + 1).filter((name) => name !== service);
   const named = conflict.kind === "port" ? [conflict.user] : others.slice(0, MAX_NAMES);
   const more = occupants.size - named.length - Number(occupants.has(service));
@@ -83,11 +106,12 @@ export function refuseAddress(
     named.join(", ") + (more > 0 && conflict.kind !== "port" ? ` and ${more} more` : "");
   const text = formatIpAddress(address);
   const reason = terms === undefined ? "AddressInUse" : "SharingConflict";
+  const detail = terms === undefined ? "" : " without a sharing key";
   switch (conflict.kind) {
     case "exclusive":
       return refuse(
         reason,
-        `${text} is used by ${names}${terms === undefined ? "" : " without a sharing key"}. Request another address, or set the same metallb.io/allow-shared-ip value on all Services that use this one.`,
+        `${text} is used by ${names}${detail}. Request another address, or set the same metallb.io/allow-shared-ip value on all Services that use this one.`,
       );
     case "key":
       return refuse(
@@ -109,11 +133,11 @@ export function refuseAddress(
 
 /** None of the pools can serve the Service, whatever is free. */
 export function refuseWithoutPools(pools: readonly Pool[]): Refusal {
-  const wrong = pools.find(({ hasError }) => hasError);
-  if (wrong !== undefined) {
+  const invalid = pools.find(({ hasError }) => hasError);
+  if (invalid !== undefined) {
     return refuse(
       "NoPools",
-      `No other pool serves this Service automatically. Correct pool "${wrong.name}", which has an error.`,
+      `No other pool serves this Service automatically. Correct pool "${invalid.name}", which has an error.`,
     );
   }
   if (pools.length === 0) {

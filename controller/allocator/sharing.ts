@@ -1,6 +1,6 @@
 /**
- * One address for several Services. They may share it if they have the same sharing key, if their
- * traffic can go to the same nodes, and if no port is used twice.
+ * IP address sharing (allow-shared-ip). Services can share an address if they have the same sharing
+ * key, if their traffic can go to the same nodes, and if no port is used twice.
  */
 
 /** The terms on which a Service shares its addresses. A Service without terms doesn't share. */
@@ -13,7 +13,7 @@ export interface SharingTerms {
   readonly ports: ReadonlySet<string>;
 }
 
-/** Why a Service can't be on an address. "exclusive": it doesn't share, or the others there don't. */
+/** Why a Service can't share an address. "exclusive": one side has no sharing key. */
 export type SharingConflict =
   | { readonly kind: "exclusive" | "key" | "backend" }
   | { readonly kind: "port"; readonly port: string; readonly user: string };
@@ -38,12 +38,11 @@ function sameGroup(a: SharingTerms | undefined, b: SharingTerms | undefined): bo
 }
 
 /**
- * The Services on one address. Thousands may share it, so nothing here looks at each of them. If
- * their terms don't fit together, the Service that took a port, key or backend last is in conflict
- * with the others.
+ * The Services on one address. Thousands may share it, so no operation iterates over all of them.
+ * In a conflict, the Service that took a port, key, or backend last loses.
  */
 export class Occupants {
-  /** The Services that hold the address. The one whose key and backend are the oldest comes first. */
+  /** The Services that hold the address, ordered by when they set their key and backend. */
   readonly #holders = new Map<string, SharingTerms | undefined>();
   /** The Services that gave the address up, but may still show it in their status. */
   readonly #leavers = new Set<string>();
@@ -64,8 +63,9 @@ export class Occupants {
 
   /** The Service that has the address for itself, if there is one. */
   get soleOwner(): string | undefined {
-    const [first] = this.#holders;
-    return this.size === 1 && first !== undefined && first[1] === undefined ? first[0] : undefined;
+    if (this.size !== 1) return undefined;
+    const [service, terms] = this.#holders.entries().next().value ?? [];
+    return terms === undefined ? service : undefined;
   }
 
   /** The names of the first Services, sorted. */
@@ -86,7 +86,7 @@ export class Occupants {
     this.#leavers.delete(service);
     if (!sameGroup(this.#holders.get(service), terms)) this.#holders.delete(service);
     this.#holders.set(service, terms);
-    // Before those who wait for one of its ports.
+    // It takes its ports before the Services that wait for them.
     this.#takePorts(service);
     for (const other of this.#crowded) this.#takePorts(other);
   }
