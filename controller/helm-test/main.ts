@@ -1,7 +1,7 @@
 /**
  * The program of `helm test`: prints whether clients can use each Service, as its conditions say.
- * Speakers test the connections. Ends with 1 if clients fail, or if Herald doesn't run and the
- * conditions can be out of date.
+ * Speakers test the connections. Exits with 1 if a Service is unreachable, or if Herald isn't
+ * running, because the conditions can then be stale.
  */
 import { isReady, podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
@@ -24,64 +24,55 @@ const client = createKubeClient({
   clock,
 });
 try {
-  exit((await findFailures()) === 0 ? 0 : 1);
+  const failures = await countFailures();
+  exit(failures === 0 ? 0 : 1);
 } catch (error) {
-  printOut(
-    `Couldn't read the Services: ${error instanceof Error ? error.message : String(error)}\n`,
-  );
+  const reason = error instanceof Error ? error.message : String(error);
+  printOut(`Couldn't read the Services: ${reason}\n`);
   exit(1);
 }
 
 /**
- * Returns their number.
+ * Prints the report, and returns the number of failures.
  *
  * @throws KubeError
  */
-async function findFailures(): Promise<number> {
+async function countFailures(): Promise<number> {
   const { items } = await client.list(pods, { namespace: ownNamespace("") });
   const missing = (["controller", "speaker"] as const).filter(
     (component) => !podsOf(items, component).some(isReady),
   );
   for (const component of missing) {
     printOut(
-      `No ${component} is ready. Find out why with 'kubectl describe pods --selector app.kubernetes.io/component=${component}' in the namespace of Herald.\n`,
+      `No ${component} is ready. Find out why with 'kubectl describe pods --selector app.kubernetes.io/component=${component}' in Herald's namespace.\n`,
     );
   }
   if (missing.length > 0) return missing.length;
 
   const end = clock.now() + TIMEOUT_MS;
   let found = await read();
-  while (
-    found.some(
-      (service) => (stateOf(service)?.reason ?? NOT_ANNOUNCED_YET) === NOT_ANNOUNCED_YET,
-    ) &&
-    clock.now() < end
-  ) {
+  while (found.some(isPending) && clock.now() < end) {
     await sleep(clock, POLL_MS);
     found = await read();
   }
   let failures = 0;
   for (const service of found) {
-    const {
-      metadata: { namespace, name },
-      status,
-    } = service;
+    const { namespace, name } = service.metadata;
+    const addresses = (service.status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip);
     const {
       reason = "NotTested",
       message = "Herald hasn't reported on this Service.",
-      status: isTrue = "False",
+      status = "False",
     } = stateOf(service) ?? {};
     // A Service without pods is usually scaled to zero.
-    if (isTrue !== "True" && reason !== "NoPods") failures += 1;
-    printOut(
-      `${namespace}/${name} ${(status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip).join(",")} ${reason}: ${message}\n`,
-    );
+    if (status !== "True" && reason !== "NoPods") failures += 1;
+    printOut(`${namespace}/${name} ${addresses.join(",")} ${reason}: ${message}\n`);
   }
-  printOut(`Clients fail to use ${failures} of ${found.length} Services.\n`);
+  printOut(`${failures} of ${found.length} Services are unreachable.\n`);
   return failures;
 }
 
-/** The Services of Herald. */
+/** The Services that Herald manages. */
 async function read(): Promise<readonly Service[]> {
   const { items } = await client.list(services);
   return items.filter(
@@ -89,6 +80,11 @@ async function read(): Promise<readonly Service[]> {
       spec.type === "LoadBalancer" &&
       conditionOf(status?.conditions, ADDRESS_ASSIGNED) !== undefined,
   );
+}
+
+function isPending(service: Service): boolean {
+  const state = stateOf(service);
+  return state === undefined || state.reason === NOT_ANNOUNCED_YET;
 }
 
 function stateOf({ status }: Service): ReturnType<typeof conditionOf> {
