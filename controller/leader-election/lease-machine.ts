@@ -3,7 +3,7 @@
  * candidate takes it when its content hasn't changed for the Lease's whole duration. Each process
  * uses its own monotonic clock only.
  *
- * There are never two leaders. The leader's deadline (10 s) starts when it _sends_ its last
+ * There is no split brain. The leader's deadline (10 s) starts when it _sends_ its last
  * successful write. A candidate's wait (15 s) starts later, when it _receives_ that write. Only
  * clocks whose rates differ by more than half can break this. Writes are conditional on the version
  * that was read, so one of two candidates wins.
@@ -21,7 +21,7 @@ export interface LeaseTimings {
    */
   readonly renewDeadlineMs: number;
   /**
-   * Time between renewals. A candidate looks twice as often, to take a released Lease within about
+   * Time between renewals. A candidate polls twice as often, to take a released Lease within about
    * a second.
    */
   readonly retryPeriodMs: number;
@@ -152,14 +152,9 @@ export class LeaseMachine {
     if (this.#pending !== undefined && now >= this.#pending.sentAt + this.#requestTimeoutMs) {
       this.#failed({ request: this.#pending.request, conflict: false }, now, out);
     }
-    if (
-      !this.#stopping &&
-      this.#pending === undefined &&
-      this.#nextAttemptAt !== undefined &&
-      now >= this.#nextAttemptAt
-    ) {
-      this.#attempt(now, out);
-    }
+    const isIdle = !this.#stopping && this.#pending === undefined;
+    const isDue = this.#nextAttemptAt !== undefined && now >= this.#nextAttemptAt;
+    if (isIdle && isDue) this.#attempt(now, out);
     return out;
   }
 
@@ -212,7 +207,10 @@ export class LeaseMachine {
 
   #release(now: Instant, out: LeaseOutput[]): void {
     const observed = this.#observed;
-    if (observed?.holder !== this.#identity) return this.#end(out);
+    if (observed?.holder !== this.#identity) {
+      this.#end(out);
+      return;
+    }
     this.#requests += 1;
     this.#pending = { kind: "release", request: this.#requests, sentAt: now };
     out.push({
@@ -234,15 +232,16 @@ export class LeaseMachine {
     this.#pending = undefined;
     this.#observe(input.lease, now, out);
     if (this.#stopping) {
-      return pending.kind === "release" ? this.#end(out) : this.#release(now, out);
+      if (pending.kind === "release") this.#end(out);
+      else this.#release(now, out);
+      return;
     }
     if (pending.kind === "write") {
       this.#wrote(pending.sentAt, now, out);
       return;
     }
-    if (this.#leading && this.#observed !== undefined && this.#observed.holder !== this.#identity) {
-      this.#stepDown("lost", out);
-    }
+    const isTaken = this.#observed !== undefined && this.#observed.holder !== this.#identity;
+    if (this.#leading && isTaken) this.#stepDown("lost", out);
     if (this.#mayTake(now)) this.#write(now, out);
     else this.#schedule(now);
   }
@@ -263,12 +262,15 @@ export class LeaseMachine {
     const pending = this.#pending;
     if (pending?.request !== input.request) return;
     this.#pending = undefined;
-    // A Lease that can't be released is free after its duration.
-    if (this.#stopping) this.#end(out);
-    // The write may have succeeded, so the Lease's version is unknown. A leader continues to lead
-    // until its deadline.
-    else if (pending.kind === "write" && (this.#leading || input.conflict)) this.#read(now, out);
-    else this.#schedule(now);
+    if (this.#stopping) {
+      // A Lease that can't be released expires.
+      this.#end(out);
+    } else if (pending.kind === "write" && (this.#leading || input.conflict)) {
+      // The write may have succeeded, so the Lease's version is unknown. A leader continues to lead until its deadline.
+      this.#read(now, out);
+    } else {
+      this.#schedule(now);
+    }
   }
 
   #observe(lease: ObservedLease | undefined, now: Instant, out: LeaseOutput[]): void {
@@ -287,9 +289,8 @@ export class LeaseMachine {
 
   #schedule(now: Instant): void {
     const { retryPeriodMs } = this.#timings;
-    this.#nextAttemptAt =
-      now +
-      (this.#leading ? retryPeriodMs : (retryPeriodMs / 2) * (1 + JITTER * this.#random.next()));
+    if (this.#leading) this.#nextAttemptAt = now + retryPeriodMs;
+    else this.#nextAttemptAt = now + (retryPeriodMs / 2) * (1 + JITTER * this.#random.next());
   }
 
   #stepDown(reason: "lost" | "released", out: LeaseOutput[]): void {

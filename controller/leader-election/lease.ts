@@ -1,7 +1,7 @@
 /**
- * Takes part in an election by a Lease (coordination.k8s.io), as `lease-machine.ts` decides. The
- * Lease has no owner: if the garbage collector deleted it while its holder still runs, there would
- * be two leaders.
+ * Leader election of the controller's replicas: connects `lease-machine.ts` to a Lease
+ * (coordination.k8s.io). The Lease has no owner: if the garbage collector deleted it while its
+ * holder still runs, there would be two leaders (split brain).
  */
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { leases, type Lease } from "../../lib/kube/objects.ts";
@@ -84,30 +84,32 @@ export class LeaderElector {
     for (const output of this.#machine.handle(input, clock.now())) this.#perform(output);
     this.#timer?.cancel();
     const next = this.#machine.nextTimeout();
-    this.#timer =
-      next === undefined
-        ? undefined
-        : clock.after(next - clock.now(), () => this.#input({ kind: "timeout" }));
+    this.#timer = undefined;
+    if (next === undefined) return;
+    this.#timer = clock.after(next - clock.now(), () => this.#input({ kind: "timeout" }));
   }
 
   #perform(output: LeaseOutput): void {
     const { onStartedLeading, onStoppedLeading, onNewLeader } = this.#options;
     switch (output.kind) {
       case "read":
-        return void this.#awaitResponse(output.request, this.#read());
+        void this.#awaitResponse(output.request, this.#read());
+        break;
       case "write":
-        return void this.#awaitResponse(
-          output.request,
-          this.#write(output.write, output.resourceVersion),
-        );
+        void this.#awaitResponse(output.request, this.#write(output.write, output.resourceVersion));
+        break;
       case "startedLeading":
-        return onStartedLeading();
+        onStartedLeading();
+        break;
       case "stoppedLeading":
-        return onStoppedLeading(output.reason);
+        onStoppedLeading(output.reason);
+        break;
       case "newLeader":
-        return onNewLeader?.(output.identity);
+        onNewLeader?.(output.identity);
+        break;
       case "stopped":
-        return this.#stopped.resolve();
+        this.#stopped.resolve();
+        break;
     }
   }
 
@@ -122,7 +124,7 @@ export class LeaderElector {
       };
     } catch (error) {
       this.#options.log.debug("leaseRequestFailed", {
-        msg: "Couldn't read or write the Lease; trying again",
+        msg: "Couldn't read or write the Lease. Retrying",
         lease: this.#options.name,
         error,
       });

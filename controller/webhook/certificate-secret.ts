@@ -1,5 +1,5 @@
 /**
- * The webhooks' certificate, in a Secret that all replicas share. It signs itself, so the API
+ * The webhooks' certificate, in a Secret that all replicas share. It's self-signed, so the API
  * server trusts only this one.
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
@@ -21,14 +21,14 @@ export interface CertificateSecretOptions {
   /** Names in the certificate. */
   readonly names: readonly [string, ...string[]];
   readonly key: "ecdsa" | "rsa";
-  /** Tests have a quick one. */
+  /** Tests pass a faster implementation. */
   readonly issue?: typeof issueCertificate | undefined;
 }
 
 /**
- * Reads the certificate. If it's missing, has ended, or is for other names, makes a new one.
+ * Reads the certificate. Issues a new one if it's missing, expired, or for other names.
  *
- * @throws KubeError, or what making it throws
+ * @throws KubeError, or the error of `issue`
  */
 export async function currentCertificate(
   options: CertificateSecretOptions,

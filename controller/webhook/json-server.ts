@@ -1,7 +1,6 @@
 /**
- * An HTTPS server that takes JSON by POST and answers with JSON: what the API server calls for
- * admission and conversion. Anyone who reaches the port can talk to it, so every size, time and
- * number has a bound.
+ * The HTTPS server of the admission webhooks: JSON in a POST, JSON in the response. Clients aren't
+ * authenticated, so every size, duration, and count is limited.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
@@ -13,7 +12,7 @@ import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 
 /** One body (bytes). An AdmissionReview has an object twice, with 1.5 MiB each at most. */
 export const MAX_BODY_BYTES = 4 * 1024 * 1024;
-/** Values in one body. The two bytes of an empty object take 56 in memory, and a new key takes 200. */
+/** JSON values in one body. In memory, an empty object takes 56 bytes and a new key 200. */
 export const MAX_VALUES = 200_000;
 /** All bodies that are being read or answered (bytes). */
 export const MAX_BODIES_BYTES = 16 * 1024 * 1024;
@@ -108,11 +107,16 @@ class Responder {
 
   async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { socket } = request;
-    // Node hands over all requests that a client sends ahead. The API server never does that.
-    if (this.#busy.has(socket)) return void socket.destroy();
+    // Reject HTTP pipelining, which Node.js allows and the API server never uses.
+    if (this.#busy.has(socket)) {
+      socket.destroy();
+      return;
+    }
     this.#busy.add(socket);
     const path = (request.url ?? "").split("?", 1)[0] ?? "";
-    let [code, type, text] = [200, "application/json", ""];
+    let code = 200;
+    let type = "application/json";
+    let text: string;
     try {
       text = await this.#answer(path, request);
     } catch (error) {
@@ -173,9 +177,7 @@ function parse(body: Buffer): unknown {
   try {
     return JSON.parse(body.toString("utf8"));
   } catch (error) {
-    throw new HttpRefusal(
-      400,
-      `the body isn't JSON: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new HttpRefusal(400, `the body isn't JSON: ${reason}`);
   }
 }

@@ -14,11 +14,11 @@ import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { parseControllerFlags } from "../flags.ts";
 import { Webhooks } from "./webhooks.ts";
 
-/** Lists that reviews ask the API server for at once. */
+/** Concurrent list requests to the API server. */
 const MAX_REQUESTS = 8;
 
 const parsed = parseControllerFlags(commandLineArguments(), environment());
-// The controller has refused wrong flags before.
+// The controller has already reported invalid flags.
 if (parsed.kind !== "run") exit(1);
 const flags = parsed.values;
 const tls = parseTlsSettings({

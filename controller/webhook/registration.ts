@@ -1,7 +1,4 @@
-/**
- * Tells the API server to trust the webhooks' certificate. Everything else in their registration
- * stays as it is.
- */
+/** Injects the webhooks' certificate as the caBundle of their ValidatingWebhookConfiguration. */
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import {
   validatingWebhookConfigurations,

@@ -1,11 +1,8 @@
-/**
- * The envelope in which the API server sends its questions: AdmissionReview (admission.k8s.io/v1).
- * Pure.
- */
+/** Decodes and encodes AdmissionReview (admission.k8s.io/v1). Pure. */
 import * as v from "valibot";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 
-/** An envelope that is malformed; the message says which field is wrong. */
+/** A malformed AdmissionReview. The message says which field is wrong. */
 export class ReviewError extends Error {
   override readonly name = "ReviewError";
 }
@@ -63,9 +60,8 @@ const review = v.object({
 export function decodeAdmissionReview(body: unknown): AdmissionRequest {
   const result = v.safeParse(review, body, { abortEarly: true });
   if (!result.success) {
-    throw new ReviewError(
-      `${v.getDotPath(result.issues[0]) ?? "the body"}: ${result.issues[0].message}`,
-    );
+    const [issue] = result.issues;
+    throw new ReviewError(`${v.getDotPath(issue) ?? "the body"}: ${issue.message}`);
   }
   const { uid, operation, namespace, name, object, oldObject } = result.output.request;
   if (operation !== "DELETE" && !object) throw new ReviewError("request.object: is missing");
@@ -75,13 +71,13 @@ export function decodeAdmissionReview(body: unknown): AdmissionRequest {
     operation,
     namespace: namespace || (metadata?.namespace ?? ""),
     name: name || metadata?.name || (metadata?.generateName ?? ""),
-    // The check has found the types of all fields in it that a CustomResource declares.
+    // The schema has checked the fields of a CustomResource that Herald reads.
     object: (object ?? undefined) as CustomResource | undefined,
     oldObject: (oldObject ?? undefined) as CustomResource | undefined,
   };
 }
 
-/** The AdmissionReview that answers. */
+/** The AdmissionReview that contains the response. */
 export function encodeAdmissionReview(
   request: { readonly uid: string },
   { refusal, warnings = [] }: AdmissionResponse,

@@ -89,48 +89,28 @@ export async function validate(
   }
   if (object === undefined) return {};
   if (request.namespace !== namespace) {
-    // An existing object may be changed there, for a cleanup.
-    return request.operation === "CREATE"
-      ? {
-          refusal: `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} namespace, because Herald reads its configuration only there`,
-        }
-      : {};
+    // Existing objects in other namespaces can be updated, for example to remove a finalizer.
+    if (request.operation !== "CREATE") return {};
+    return {
+      refusal: `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} namespace, because Herald reads its configuration only there`,
+    };
   }
   if (oldObject !== undefined && changesNothing(oldObject, object)) return {};
   const warnings = (await validation.warnings?.(object, existing)) ?? [];
-  const lists = await Promise.all(
-    Object.entries(KINDS).map(async ([key, each]) => [key, await existing.list(each)] as const),
-  );
-  const resourcesWith = (version: CustomResource | undefined): Resources => {
-    const own =
-      version === undefined ? [] : [{ ...version, metadata: { ...version.metadata, name } }];
-    return Object.fromEntries(
-      lists.map(([key, all]) => [
-        key,
-        KINDS[key as keyof Resources] === type
-          ? [...all.filter(({ metadata }) => metadata.name !== name), ...own]
-          : all,
-      ]),
-    ) as unknown as Resources;
+  const stored = await listAll(existing);
+  const change: ProposedChange = {
+    kind: type.kind,
+    name,
+    before: withVersion(stored, { type, name }, oldObject),
+    after: withVersion(stored, { type, name }, object),
   };
-  const causedErrors = (nodes: ConfiguredNodes): readonly FieldError[] => {
-    const [before, after] = [resourcesWith(oldObject), resourcesWith(object)];
-    const [layer2, bgp] = [parseConfig(before), parseBgp(before, nodes)];
-    const known = new Set([...layer2.errors, ...bgp.errors].map(describeFieldError));
-    const errors = [
-      ...parseConfig(after, layer2.config).errors,
-      ...parseBgp(after, nodes, bgp.config).errors,
-    ];
-    return errors.filter(
-      (error) =>
-        (error.kind === type.kind && error.name === name) || !known.has(describeFieldError(error)),
-    );
-  };
-  let caused = causedErrors("any");
+  let caused = errorsCausedBy(change, "any");
   // Lists of nodes are large. They matter only if two objects conflict unless they select different
   // nodes.
   if (caused.some(({ kind, isConflict }) => isConflict && kind.startsWith("BGP"))) {
-    caused = causedErrors((await existing.nodes()).map(({ metadata }) => metadata.labels));
+    const nodes = await existing.nodes();
+    const labels = nodes.map(({ metadata }) => metadata.labels);
+    caused = errorsCausedBy(change, labels);
   }
   const errors = caused.filter(({ isConflict }) => !isConflict);
   const conflicts = caused
@@ -141,6 +121,49 @@ export async function validate(
     warnings: [...warnings, ...conflicts],
     ...(errors.length === 0 ? {} : { refusal: describe(errors) }),
   };
+}
+
+async function listAll(existing: ExistingObjects): Promise<Resources> {
+  const lists = Object.entries(KINDS).map(async ([key, type]) => [key, await existing.list(type)]);
+  return Object.fromEntries(await Promise.all(lists)) as Resources;
+}
+
+/** The resources with this version of one object, or without the object if it's undefined. */
+function withVersion(
+  resources: Resources,
+  { type, name }: { readonly type: ResourceType<CustomResource>; readonly name: string },
+  version: CustomResource | undefined,
+): Resources {
+  const keys = Object.keys(KINDS) as (keyof Resources)[];
+  const key = keys.find((each) => KINDS[each] === type);
+  if (key === undefined) return resources;
+  const objects = resources[key].filter(({ metadata }) => metadata.name !== name);
+  if (version !== undefined) objects.push({ ...version, metadata: { ...version.metadata, name } });
+  return { ...resources, [key]: objects };
+}
+
+/** All resources before and after a change of one object. */
+interface ProposedChange {
+  readonly kind: string;
+  readonly name: string;
+  readonly before: Resources;
+  readonly after: Resources;
+}
+
+/** The errors of the changed object, and the new errors of the others. */
+function errorsCausedBy(
+  { kind, name, before, after }: ProposedChange,
+  nodes: ConfiguredNodes,
+): readonly FieldError[] {
+  const layer2 = parseConfig(before);
+  const bgp = parseBgp(before, nodes);
+  const known = new Set([...layer2.errors, ...bgp.errors].map(describeFieldError));
+  const errors = [
+    ...parseConfig(after, layer2.config).errors,
+    ...parseBgp(after, nodes, bgp.config).errors,
+  ];
+  const isOwn = (error: FieldError): boolean => error.kind === kind && error.name === name;
+  return errors.filter((error) => isOwn(error) || !known.has(describeFieldError(error)));
 }
 
 /**
@@ -168,22 +191,22 @@ async function refuseWhileUsed(
   const peers = await existing.list(bgpPeers);
   const user = peers.find(
     ({ metadata, spec }) =>
-      metadata.deletionTimestamp === undefined &&
-      typeof spec === "object" &&
-      spec !== null &&
-      "bfdProfile" in spec &&
-      spec.bfdProfile === request.name,
+      metadata.deletionTimestamp === undefined && specField(spec, "bfdProfile") === request.name,
   );
-  return user === undefined
-    ? {}
-    : {
-        refusal: `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
-      };
+  if (user === undefined) return {};
+  return {
+    refusal: `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
+  };
+}
+
+/** A field of a spec that hasn't been validated. */
+function specField(spec: unknown, name: string): unknown {
+  return typeof spec === "object" && spec !== null ? Reflect.get(spec, name) : undefined;
 }
 
 /**
- * There is no warning if the lists can't be read, or not in time. After 5 seconds, the API server
- * would refuse the pool.
+ * Warns if the pool overlaps the pod or Service CIDRs, unless listing them fails or is slow. After
+ * 5 seconds, the API server would refuse the pool.
  */
 async function poolWarnings(
   pool: CustomResource,
@@ -194,11 +217,11 @@ async function poolWarnings(
   const lists = Promise.all([existing.nodes(), existing.serviceCidrs()]).catch(() => undefined);
   const [nodes, serviceCidrs] = (await Promise.race([lists, late])) ?? [[], []];
   abort.abort();
-  return [clusterNetworkOf(pool, { nodes, serviceCidrs }) ?? []].flat();
+  const warning = clusterNetworkOf(pool, { nodes, serviceCidrs });
+  return warning === undefined ? [] : [warning];
 }
 
 async function peerWarnings({ spec }: CustomResource): Promise<readonly string[]> {
-  const deprecated =
-    typeof spec === "object" && spec !== null && "disableMP" in spec && spec.disableMP === true;
+  const deprecated = specField(spec, "disableMP") === true;
   return deprecated ? ["spec.disableMP is deprecated and has no effect. Remove it."] : [];
 }

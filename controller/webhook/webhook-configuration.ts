@@ -1,4 +1,4 @@
-/** The object that contains the addresses of the webhooks. */
+/** The ValidatingWebhookConfiguration resource. */
 import type { KubeObject, ResourceType } from "../../lib/kube/objects.ts";
 
 /** The address of a webhook: a Service or a url. */

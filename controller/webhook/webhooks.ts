@@ -1,6 +1,6 @@
 /**
- * The webhooks of one replica: an HTTPS server for admission, its certificate, and its registration
- * with the API server. Every replica serves, whether it leads or not.
+ * The validating admission webhooks: an HTTPS server for admission, its certificate, and its
+ * registration with the API server. The active and the standby replica both serve them.
  */
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type Node, nodes, serviceCidrs } from "../../lib/kube/objects.ts";
@@ -69,7 +69,7 @@ export class Webhooks {
       // Once is enough for the log.
       if (failure !== undefined && failure !== problem) {
         log.warn("webhooksDelayed", {
-          msg: `Couldn't set up the webhooks: ${failure}. Trying again in ${POLL_MS / 1000} seconds`,
+          msg: `Couldn't set up the webhooks: ${failure}. Retrying in ${POLL_MS / 1000} seconds`,
           reason: failure,
         });
       }
@@ -118,7 +118,10 @@ export class Webhooks {
   }
 
   async #serve(certificate: IssuedCertificate): Promise<void> {
-    if (this.#server !== undefined) return this.#server.setCertificate(certificate);
+    if (this.#server !== undefined) {
+      this.#server.setCertificate(certificate);
+      return;
+    }
     const { log, host, port = WEBHOOK_PORT, tls } = this.#options;
     const onError = (path: string, error: unknown): void =>
       log.warn("webhookFailed", { msg: "A webhook request failed", path, error });
@@ -134,7 +137,7 @@ export class Webhooks {
   }
 }
 
-/** What the server answers, by path. A malformed question is an HttpRefusal with code 400. */
+/** The handlers, by path. A malformed request is an HttpRefusal with code 400. */
 export function webhookRoutes({
   client,
   namespace,
@@ -148,10 +151,8 @@ export function webhookRoutes({
   for (const [path, validation] of validations) {
     routes.set(path, async (body) => {
       const request = decodeRequest(body);
-      return encodeAdmissionReview(
-        request,
-        await validate(validation, request, { namespace, existing }),
-      );
+      const response = await validate(validation, request, { namespace, existing });
+      return encodeAdmissionReview(request, response);
     });
   }
   return routes;
