@@ -13,10 +13,10 @@ import { logLevels } from "../lib/runtime/log.ts";
 const port = { kind: "int", min: 0, max: 65_535 } as const;
 const string = { kind: "string", default: "" } as const;
 
-/** Port of the webhooks, MetalLB's. No flag changes it. */
+/** Port of the webhooks, as in MetalLB. It isn't configurable. */
 export const WEBHOOK_PORT = 9443;
 
-/** The table; its keys are the flags' names. */
+/** The flags, by name. */
 export const controllerFlags = defineFlags({
   namespace: {
     ...string,

@@ -1,7 +1,4 @@
-/**
- * The Secret that encrypts the speakers' membership protocol: made once, by whichever controller
- * comes first.
- */
+/** The Secret that encrypts the traffic between speakers. The first controller creates it. */
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { deployments, secrets } from "../lib/kube/objects.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
@@ -19,7 +16,7 @@ export interface MemberlistSecretOptions {
   readonly log: Logger;
   readonly namespace: string;
   readonly name: string;
-  /** Deployment that owns the Secret, so that it goes with it; empty means no owner. */
+  /** Deployment that owns the Secret, for garbage collection. Empty means no owner. */
   readonly deployment: string;
   /** `SECRET_BYTES` unpredictable bytes. */
   readonly randomBytes: () => Uint8Array;
@@ -40,7 +37,7 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== logged) {
         log.error("memberlistSecretNotCreated", {
-          msg: `Speakers can't start, because the controller can't create Secret ${name}: ${reason}. It tries again every ${RETRY_MS / 1000} seconds`,
+          msg: `Speakers can't start, because the controller can't create Secret ${name}: ${reason}. Retrying every ${RETRY_MS / 1000} seconds`,
           name,
           error,
         });
@@ -77,7 +74,7 @@ async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
       apiVersion: "v1",
       kind: "Secret",
       metadata: { namespace, name, ...(owner === undefined ? {} : { ownerReferences: [owner] }) },
-      // The API takes the data in base64, once more.
+      // A Secret's data is base64, so the text is encoded again.
       data: { secretkey: Buffer.from(text).toString("base64") },
     });
     log.info("memberlistSecretCreated", {

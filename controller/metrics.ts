@@ -3,9 +3,13 @@ import { Gauge, Histogram, type Registry } from "prom-client";
 import type { Allocator } from "./allocator/allocator.ts";
 import type { AddressCount } from "./allocator/pool-set.ts";
 
-type Pick = (counts: { ipv4: AddressCount; ipv6: AddressCount }) => bigint;
+type GaugeValue = (counts: { ipv4: AddressCount; ipv6: AddressCount }) => bigint;
 
-const GAUGES: readonly { readonly name: string; readonly help: string; readonly pick: Pick }[] = [
+const GAUGES: readonly {
+  readonly name: string;
+  readonly help: string;
+  readonly pick: GaugeValue;
+}[] = [
   {
     name: "addresses_total",
     help: "Number of usable IP addresses, per pool.",
@@ -51,7 +55,7 @@ export function registerAssignmentTimes(registry: Registry): (ms: number) => voi
   return (ms) => histogram.observe(ms / 1000);
 }
 
-/** Adds the gauges metallb_allocator_* with label `pool`; a pool's series goes with the pool. */
+/** Adds the gauges metallb_allocator_* with label `pool`. Deleting a pool removes its series. */
 export function registerAllocatorMetrics(registry: Registry, allocator: Allocator): void {
   for (const { name, help, pick } of GAUGES) {
     registry.registerMetric(

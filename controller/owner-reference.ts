@@ -2,10 +2,10 @@ import { KubeError, type KubeClient, type ObjectName } from "../lib/kube/client.
 import type { KubeObject, OwnerReference, ResourceType } from "../lib/kube/objects.ts";
 
 /**
- * The reference to an object, so that what Herald creates is deleted with it. Undefined when the
- * object doesn't exist or Herald may not read it.
+ * An owner reference to an object, for garbage collection. Undefined if the object doesn't exist,
+ * or if Herald lacks the RBAC permission to read it.
  *
- * @throws KubeError when the API server doesn't answer now.
+ * @throws KubeError if the API server is unavailable.
  */
 export async function ownerReference<T extends KubeObject>(
   client: KubeClient,
@@ -14,14 +14,9 @@ export async function ownerReference<T extends KubeObject>(
 ): Promise<OwnerReference | undefined> {
   try {
     const { uid } = (await client.get(type, name)).metadata;
-    return uid === undefined
-      ? undefined
-      : {
-          apiVersion: type.group === "" ? type.version : `${type.group}/${type.version}`,
-          kind: type.kind,
-          name: name.name,
-          uid,
-        };
+    if (uid === undefined) return undefined;
+    const apiVersion = type.group === "" ? type.version : `${type.group}/${type.version}`;
+    return { apiVersion, kind: type.kind, name: name.name, uid };
   } catch (error) {
     if (error instanceof KubeError && [403, 404].includes(error.code)) return undefined;
     throw error;

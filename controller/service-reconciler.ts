@@ -1,7 +1,7 @@
 /**
- * Carries out the plans for Services: one patch for each, many at once, and then the events. The
- * allocator knows an assignment before anything is written, and no plan is made from a cache that
- * is older than the last write.
+ * The reconciler of Services: applies each plan with one status patch, then records its events.
+ * The allocator knows an assignment before it's written, and no plan is based on a cache that is
+ * older than the last write.
  */
 import { formerPool, readServiceAnnotations } from "../lib/config/annotations.ts";
 import type { Labels } from "../lib/config/config.ts";
@@ -19,18 +19,12 @@ import { sameTerms } from "./allocator/sharing.ts";
 import { ADDRESS_ASSIGNED, conditionOf } from "./reconcile/conditions.ts";
 import { planService, type ServicePlan, type WaitingRequest } from "./reconcile/service-plan.ts";
 import { readServiceRequest } from "./reconcile/service-request.ts";
-import { statusAddresses } from "./reconcile/service-status.ts";
+import { type ServiceStatusPatch, statusAddresses } from "./reconcile/service-status.ts";
 
-/**
- * Longest wait between two attempts at one Service (milliseconds). After an outage, a longer one
- * would delay its address.
- */
+/** Maximum backoff per Service (milliseconds). A longer one would delay recovery from an outage. */
 const MAX_BACKOFF_MS = 10_000;
 
-/**
- * Patches in flight at once. The API server accepts some 750 a second, and more in flight don't
- * change that.
- */
+/** Concurrent patches. The API server accepts about 750 per second, and more don't help. */
 const MAX_IN_FLIGHT = 32;
 
 /**
@@ -53,10 +47,9 @@ const MAX_WRITES = 10;
 const WRITES_MS = 10_000;
 
 /**
- * Users change one object after the other, and the next one may solve a conflict. So a Service with
- * an address isn't looked at for QUIET_MS after a change, and keeps an address that it can't have
- * any more for GRACE_PERIOD_MS (milliseconds). In a busy cluster, the changes never end, so
- * MAX_GRACE_PERIOD_MS is the longest time.
+ * Users change one object at a time, and the next change may resolve a conflict. So after a change,
+ * a Service with an address isn't reconciled for QUIET_MS, and keeps an address that it may no
+ * longer have for GRACE_PERIOD_MS. Each change extends the grace period, up to MAX_GRACE_PERIOD_MS.
  */
 const QUIET_MS = 1_000;
 export const GRACE_PERIOD_MS = 30_000;
@@ -103,15 +96,12 @@ export class ServiceReconciler {
   /** Time spent on plans since the last pause (milliseconds). */
   #busyMs = 0;
   readonly #writes = new Map<string, Writes>();
-  /** Since when Services have had an address that they can't keep (the clock's `now`). */
+  /** When each Service's grace period started (monotonic milliseconds). */
   readonly #gracePeriods = new Map<string, number>();
   /** When the user changed a pool or a Service. */
   #lastChange = 0;
   #quietUntil = 0;
-  /**
-   * Since the start, there has been a pool. After an installation, the first one can come some
-   * minutes later.
-   */
+  /** Whether a pool has existed since the start. After an installation, this can take minutes. */
   #hadPools = false;
   /** When Services changed that haven't been processed since (the clock's `now`). */
   readonly #changedAt = new Map<string, number>();
@@ -147,27 +137,25 @@ export class ServiceReconciler {
 
   /**
    * Gives Services that hold nothing the addresses that their status shows. If two Services show
-   * the same address and can't share it, the one whose condition says so gives way, or else the
-   * younger one. Call it before any address is assigned.
+   * the same address and can't share it, the one with a refused request loses, or else the newer
+   * one. Call it before any address is assigned.
    */
   adoptAll(): void {
     const { allocator, lbClass } = this.#options;
     this.#hadPools ||= allocator.pools.size > 0;
     const wasRefused = ({ status }: Service): boolean =>
       conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.reason === "RequestRefused";
-    for (const service of this.#options.services
-      .list()
-      .sort((a, b) => Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b))) {
+    const byPrecedence = (a: Service, b: Service): number =>
+      Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b);
+    for (const service of this.#options.services.list().sort(byPrecedence)) {
       const key = keyOf(service);
       const shown = statusAddresses(service);
       const parsed = readServiceRequest(service, lbClass, {});
       if (parsed.kind === "foreign") {
         // Herald can have assigned these before its own class changed, and may get the Service
         // back.
-        allocator.guard(
-          key,
-          shown.filter((address) => allocator.occupantsOf(address, 1).length === 0),
-        );
+        const unused = shown.filter((address) => allocator.occupantsOf(address, 1).length === 0);
+        allocator.guard(key, unused);
         continue;
       }
       // An outdated Service may show an address that another one has now.
@@ -179,15 +167,15 @@ export class ServiceReconciler {
     }
   }
 
-  /** The user changes the configuration, and may not be done. Disputes get more time. */
+  /** Call it when the user changes the configuration, because more changes may follow. */
   extendGracePeriods(): void {
     this.#lastChange = this.#options.clock.now();
-    // Changes that never end don't extend it.
+    // A running quiet period isn't extended, so constant changes can't block reconciliation.
     if (this.#lastChange >= this.#quietUntil) this.#quietUntil = this.#lastChange + QUIET_MS;
   }
 
   /**
-   * Looks at all Services again, or at those of a namespace: first those that hold an address, then
+   * Requeues all Services, or those of a namespace: first those that hold an address, then
    * the others, each group by age.
    */
   reprocess(namespace?: string): void {
@@ -202,7 +190,7 @@ export class ServiceReconciler {
     for (const service of all) this.#queue.add(keyOf(service));
   }
 
-  /** Looks at one Service again. */
+  /** Requeues one Service. */
   review(key: string): void {
     this.#queue.add(key);
   }
@@ -211,9 +199,8 @@ export class ServiceReconciler {
   onChange({ kind, object, previous }: Change<Service>): void {
     const key = keyOf(object);
     // After a backup of etcd was restored, versions are lower than before.
-    if (kind === "deleted" || (previous !== undefined && versionOf(object) < versionOf(previous))) {
-      this.#writes.delete(key);
-    }
+    const wasRestored = previous !== undefined && versionOf(object) < versionOf(previous);
+    if (kind === "deleted" || wasRestored) this.#writes.delete(key);
     if (kind === "updated" && userFieldsOf(object) !== userFieldsOf(previous))
       this.extendGracePeriods();
     if (kind !== "deleted") {
@@ -233,7 +220,7 @@ export class ServiceReconciler {
   }
 
   async #process(key: string): Promise<WorkResult> {
-    const { client, clock, allocator, log, namespaceLabels } = this.#options;
+    const { clock, namespaceLabels } = this.#options;
     while (this.#pause !== undefined) await this.#pause;
     const service = this.#options.services.get(key);
     const labels = namespaceLabels(service?.metadata.namespace ?? "");
@@ -257,30 +244,42 @@ export class ServiceReconciler {
       this.#reportContestedStatus(service);
       return { kind: "retryAfter", ms: until - now };
     }
+    const updated = await this.#write(service, plan.patch);
+    const isSamePeriod = now < until;
+    this.#writes.set(key, {
+      version: versionOf(updated),
+      count: isSamePeriod ? count + 1 : 1,
+      until: isSamePeriod ? until : now + WRITES_MS,
+    });
+    this.#settle(key, updated);
+    this.#reportUpdate(service, plan);
+    return this.#nextCheck(key, now);
+  }
+
+  /** @throws KubeError, and the work queue retries. */
+  async #write(service: Service, patch: ServiceStatusPatch): Promise<Service> {
+    const { client, log } = this.#options;
+    const { namespace = "", name } = service.metadata;
     try {
-      const { namespace = "", name } = service.metadata;
-      const updated = await client.patch(services, { namespace, name }, plan.patch, {
-        subresource: "status",
-      });
-      const isSamePeriod = now < until;
-      this.#writes.set(key, {
-        version: versionOf(updated),
-        count: isSamePeriod ? count + 1 : 1,
-        until: isSamePeriod ? until : now + WRITES_MS,
-      });
-      this.#settle(key, updated);
+      return await client.patch(services, { namespace, name }, patch, { subresource: "status" });
     } catch (error) {
       const isExpected = error instanceof KubeError && (error.code === 404 || error.code === 409);
       if (!isExpected) {
         log.warn("serviceUpdateFailed", {
-          msg: "Couldn't update a Service; trying again",
-          key,
+          msg: "Couldn't update a Service. Retrying",
+          key: keyOf(service),
           error,
         });
       }
       throw error;
     }
-    const addresses = plan.patch.status.loadBalancer?.ingress?.map(({ ip }) => ip);
+  }
+
+  /** Reports a successful write in the metrics, the log, and events. */
+  #reportUpdate(service: Service, plan: ServicePlan): void {
+    const { clock, allocator, log } = this.#options;
+    const key = keyOf(service);
+    const addresses = plan.patch?.status.loadBalancer?.ingress?.map(({ ip }) => ip);
     const changedAt = this.#changedAt.get(key);
     if (changedAt !== undefined && addresses !== undefined && addresses.length > 0) {
       this.#options.onAssigned(clock.now() - changedAt);
@@ -294,32 +293,26 @@ export class ServiceReconciler {
       reasons: plan.events.map(({ reason }) => reason),
     });
     for (const event of plan.events) this.#record(service, event);
-    return this.#nextCheck(key, now);
   }
 
   /**
-   * Looks at a dispute again after a while, which becomes longer each time, and at its end.
+   * Requeues a Service during its grace period, at growing intervals, and at its end.
    *
-   * @param now when the Service was planned. The end of the dispute may have passed since then.
+   * @param now When the Service was planned. The grace period may have ended since then.
    */
   #nextCheck(key: string, now: number): WorkResult {
     const since = this.#gracePeriods.get(key);
     const leftMs = since === undefined ? 0 : this.#endOfGracePeriod(since) - now;
     if (leftMs <= 0) return "done";
-    return {
-      kind: "retryAfter",
-      ms:
-        leftMs > GRACE_PERIOD_MS
-          ? GRACE_PERIOD_MS
-          : Math.min(leftMs, QUIET_MS + GRACE_PERIOD_MS - leftMs),
-    };
+    if (leftMs > GRACE_PERIOD_MS) return { kind: "retryAfter", ms: GRACE_PERIOD_MS };
+    const elapsedMs = GRACE_PERIOD_MS - leftMs;
+    return { kind: "retryAfter", ms: Math.min(leftMs, QUIET_MS + elapsedMs) };
   }
 
   #endOfGracePeriod(since: number): number {
-    return Math.min(
-      this.#hadPools ? Math.max(since, this.#lastChange) + GRACE_PERIOD_MS : Infinity,
-      since + MAX_GRACE_PERIOD_MS,
-    );
+    const latest = since + MAX_GRACE_PERIOD_MS;
+    if (!this.#hadPools) return latest;
+    return Math.min(Math.max(since, this.#lastChange) + GRACE_PERIOD_MS, latest);
   }
 
   #plan(service: Service, namespaceLabels: Labels, now: number): ServicePlan {
@@ -354,7 +347,7 @@ export class ServiceReconciler {
     return plan;
   }
 
-  /** Looks for the Service that holds the requested address, and requests what this one holds. */
+  /** Swaps addresses with the holder of the requested one, if it requests this Service's. */
   #trySwap({ request }: WaitingRequest): boolean {
     const { allocator } = this.#options;
     const [address] = request.addresses;
@@ -380,10 +373,7 @@ export class ServiceReconciler {
     this.#record(service, { type: "Warning", reason: "StatusContested", message });
   }
 
-  /**
-   * Frees the addresses that the Service gave up and, as the API server has it now, doesn't show
-   * any more.
-   */
+  /** Frees the addresses that the Service gave up and that its stored status no longer shows. */
   #settle(key: string, service: Service): void {
     this.#afterFreeing(this.#options.allocator.settle(key, statusAddresses(service)));
   }
@@ -412,22 +402,18 @@ export class ServiceReconciler {
       const entry = this.#waiting.get(key);
       if (entry === undefined) continue;
       const result = this.#timed(() => allocator.allocate(entry.request));
-      if (result.kind === "assigned") onPoolUse(result.pool);
-      const isOutdated = result.kind === "refused" && result.message !== entry.refusal.message;
-      if (
-        result.kind === "assigned" ||
-        (isOutdated && this.#queue.depth < MAX_QUEUED_CORRECTIONS)
-      ) {
+      if (result.kind === "assigned") {
+        onPoolUse(result.pool);
         this.#queue.add(key);
+        continue;
       }
+      const isMessageOutdated = result.message !== entry.refusal.message;
+      if (isMessageOutdated && this.#queue.depth < MAX_QUEUED_CORRECTIONS) this.#queue.add(key);
     }
     this.#isServing = false;
   }
 
-  /**
-   * Does a piece of work, and orders a pause when there was much of it. Users may create any number
-   * of Services.
-   */
+  /** Runs `work`, and yields to the event loop after MAX_TURN_MS of it. */
   #timed<T>(work: () => T): T {
     const { clock } = this.#options;
     const start = clock.now();
@@ -435,7 +421,9 @@ export class ServiceReconciler {
     this.#busyMs += clock.now() - start;
     if (this.#busyMs >= MAX_TURN_MS) {
       this.#busyMs = 0;
-      this.#pause ??= sleep(clock, 0).then(() => void (this.#pause = undefined));
+      this.#pause ??= sleep(clock, 0).then(() => {
+        this.#pause = undefined;
+      });
     }
     return result;
   }

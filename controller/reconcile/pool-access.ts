@@ -24,9 +24,5 @@ export function poolAdmits(pool: Pool, client: PoolClient): boolean {
       ? matchesAny(namespaceSelectors, client.namespaceLabels)
       : namespaces.length === 0;
   const namespaceFits = bySelector || namespaces.includes(client.namespace);
-  return (
-    namespaceFits &&
-    (allocation.serviceSelectors.length === 0 ||
-      matchesAny(allocation.serviceSelectors, client.labels))
-  );
+  return namespaceFits && matchesAny(allocation.serviceSelectors, client.labels);
 }

@@ -5,7 +5,7 @@ import type { Condition, CustomResource } from "../../lib/kube/objects.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { clipMessage, type NewCondition, withCondition } from "./conditions.ts";
 
-/** How the newest configuration looks to one pool. */
+/** What the status of a pool is computed from. */
 export interface PoolView {
   readonly allocator: Allocator;
   /** All errors of the newest configuration. */
@@ -29,8 +29,7 @@ interface CurrentStatus {
 }
 
 /**
- * The patch from what the pool shows to what it should, or undefined when there is nothing to
- * write.
+ * The patch from the pool's actual status to the desired one. Undefined if they are equal.
  *
  * @param now RFC 3339, whole seconds.
  */
@@ -75,14 +74,10 @@ function conditionFor(object: CustomResource, view: PoolView): NewCondition {
   if (own.length === 0) {
     return { ...base, status: "True", reason: "Accepted", message: "Herald uses this pool" };
   }
-  return {
-    ...base,
-    status: "False",
-    reason: "ConfigurationError",
-    message: clipMessage(
-      `${own.map(({ path, message }) => `${path}: ${message}`).join("; ")}. ${effectOf(own, view.allocator.pools.get(name))}`,
-    ),
-  };
+  const problems = own.map(({ path, message }) => `${path}: ${message}`).join("; ");
+  const effect = effectOf(own, view.allocator.pools.get(name));
+  const message = clipMessage(`${problems}. ${effect}`);
+  return { ...base, status: "False", reason: "ConfigurationError", message };
 }
 
 function effectOf(errors: readonly FieldError[], inUse: Pool | undefined): string {

@@ -19,7 +19,7 @@ import {
   type IpAddress,
   rangeContains,
 } from "../../lib/net/ip-address.ts";
-import type { AllocationRequest, KeepRequest, Refusal } from "../allocator/allocation.ts";
+import type { AllocationRequest, Holding, KeepRequest, Refusal } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { addressList } from "../allocator/refusals.ts";
 import {
@@ -39,10 +39,7 @@ export interface PlanContext {
   /** RFC 3339, whole seconds. */
   readonly now: string;
   readonly namespaceLabels: Labels;
-  /**
-   * A Service that can't keep its address, although it requests nothing else, has it a while
-   * longer.
-   */
+  /** During its grace period, a Service keeps an address that it may no longer have. */
   readonly isInGracePeriod: boolean;
 }
 
@@ -51,10 +48,7 @@ export interface ServicePlan {
   readonly patch?: ServiceStatusPatch;
   /** To be recorded after the patch. */
   readonly events: readonly EventBody[];
-  /**
-   * A request that may be granted as soon as another Service gives up an address, and the current
-   * answer to it.
-   */
+  /** A refused request that may succeed when another Service gives up an address. */
   readonly waiting?: WaitingRequest;
   /**
    * The Service keeps an address that it shouldn't have. The next change of another object may
@@ -79,6 +73,12 @@ interface Problem {
 /** These refusals end when another Service gives up an address. */
 const WAITS: ReadonlySet<string> = new Set(["NoFreeAddress", "AddressInUse", "SharingConflict"]);
 
+/** MetalLB's event reasons for Services that can't have an address. */
+const IMPOSSIBLE_EVENTS = {
+  NoClusterIp: "LoadBalancerFailed",
+  NotEnoughClusterIps: "not enough clusterips",
+} as const;
+
 export function planService(service: Service, context: PlanContext): ServicePlan {
   const { allocator } = context;
   const key = keyOf(service);
@@ -95,11 +95,7 @@ export function planService(service: Service, context: PlanContext): ServicePlan
   switch (parsed.kind) {
     case "impossible":
       allocator.leave(key);
-      return conclude(service, context, {
-        ...parsed,
-        event:
-          parsed.reason === "NotEnoughClusterIps" ? "not enough clusterips" : "LoadBalancerFailed",
-      });
+      return conclude(service, context, { ...parsed, event: IMPOSSIBLE_EVENTS[parsed.reason] });
     case "unreadable":
       return planKeeping(service, context, parsed.request, {
         reason: "InvalidRequest",
@@ -117,43 +113,23 @@ function planWanted(
   request: AllocationRequest,
 ): ServicePlan {
   const { allocator } = context;
-  // No client depends on an address that no node has announced. Any other stays, whatever other
-  // machines do.
+  // No client depends on an address that was never announced, so it can be replaced after an
+  // IP address conflict. An announced address always stays.
   if (request.addresses.length === 0 && wasNeverAnnounced(service.status?.conditions)) {
     allocator.avoidConflicts(request);
   }
   const held = allocator.holding(request.service);
-  const { pool: named = held?.pool ?? "" } = request;
-  // The requested pool can be about to get the address of the Service from another pool.
-  const { declared, ranges = [] } = allocator.pools.get(named) ?? {};
-  const mayStay = (address: IpAddress): boolean =>
-    named === held?.pool || (declared ?? ranges).some((range) => rangeContains(range, address));
-  const seeksOther =
-    held !== undefined &&
-    !(
-      held.addresses.every(mayStay) &&
-      request.addresses.every((address) => includesAddress(held.addresses, address))
-    );
-  const violation = seeksOther ? undefined : allocator.validate(request);
+  const violation = requestsOtherAddress(allocator, request)
+    ? undefined
+    : allocator.validate(request);
   if (violation !== undefined && context.isInGracePeriod) {
     return planKeeping(service, context, request, { ...violation, event: "AllocationFailed" });
   }
   const result = allocator.allocate(request);
   if (result.kind === "refused") {
-    // With PreferDualStack, one of two requested addresses is better than none.
-    if (held === undefined && request.oneIsEnough && request.addresses.length > 1) {
-      request.addresses.some(
-        (address) =>
-          allocator.allocate({ ...request, addresses: [address], families: [address.family] })
-            .kind === "assigned",
-      );
-    }
-    const plan = planKeeping(
-      service,
-      context,
-      { ...request, pool: undefined },
-      { ...(violation ?? result), event: "AllocationFailed" },
-    );
+    if (held === undefined) allocateOneOfTwo(allocator, request);
+    const problem: Problem = { ...(violation ?? result), event: "AllocationFailed" };
+    const plan = planKeeping(service, context, { ...request, pool: undefined }, problem);
     return WAITS.has(result.reason) ? { ...plan, waiting: { request, refusal: result } } : plan;
   }
   const plan = conclude(service, context, undefined, request);
@@ -164,7 +140,30 @@ function planWanted(
   return refusal.kind === "refused" ? { ...plan, waiting: { request: second, refusal } } : plan;
 }
 
-/** The Service keeps what it may, and for some time also what it may not. */
+/** Whether the Service holds addresses, and itself requests different ones or another pool. */
+function requestsOtherAddress(allocator: Allocator, request: AllocationRequest): boolean {
+  const held = allocator.holding(request.service);
+  if (held === undefined) return false;
+  if (request.addresses.some((address) => !includesAddress(held.addresses, address))) return true;
+  const { pool = held.pool } = request;
+  if (pool === held.pool) return false;
+  // The requested pool can be about to take over the Service's address from another pool.
+  const { declared, ranges = [] } = allocator.pools.get(pool) ?? {};
+  const isInPool = (address: IpAddress): boolean =>
+    (declared ?? ranges).some((range) => rangeContains(range, address));
+  return !held.addresses.every(isInPool);
+}
+
+/** With PreferDualStack, one of two requested addresses is better than none. */
+function allocateOneOfTwo(allocator: Allocator, request: AllocationRequest): void {
+  if (!request.oneIsEnough || request.addresses.length < 2) return;
+  for (const address of request.addresses) {
+    const single = { ...request, addresses: [address], families: [address.family] };
+    if (allocator.allocate(single).kind === "assigned") return;
+  }
+}
+
+/** The Service keeps its valid addresses, and during the grace period also the others. */
 function planKeeping(
   service: Service,
   context: PlanContext,
@@ -173,7 +172,8 @@ function planKeeping(
 ): ServicePlan {
   const { allocator, isInGracePeriod } = context;
   const isLosing = allocator.isLosing(request);
-  if (!isInGracePeriod || (!isLosing && allocator.validate(request) === undefined)) {
+  const isValid = !isLosing && allocator.validate(request) === undefined;
+  if (isValid || !isInGracePeriod) {
     allocator.keep(request);
     return conclude(service, context, problem, request);
   }
@@ -206,11 +206,7 @@ function conclude(
     (address) => includesAddress(shown, address) || !allocator.isLeftByOthers(address, key),
   );
   const hint = unknownAnnotation(service.metadata);
-  const found = conditionFor(held, problem);
-  const condition =
-    hint === undefined
-      ? found
-      : { ...found, message: clipMessage(`${found.message.replace(/\.?$/, ".")} ${hint}`) };
+  const condition = withHint(conditionFor(held, problem), hint);
   const patch = statusPatch(
     service,
     { addresses, condition, ...(held === undefined ? {} : { pool: held.pool }) },
@@ -224,17 +220,20 @@ function conclude(
     ...gainEvents(gained, addresses),
     ...problemEvents(service, condition, problem),
     ...deprecations(service),
-    ...(hint === undefined
-      ? []
-      : [{ type: "Warning" as const, reason: "UnknownAnnotation", message: hint }]),
   ];
+  if (hint !== undefined)
+    events.push({ type: "Warning", reason: "UnknownAnnotation", message: hint });
   return { patch, events };
 }
 
-function conditionFor(
-  held: { readonly addresses: readonly IpAddress[]; readonly pool: string } | undefined,
-  problem: Problem | undefined,
-): NewCondition {
+/** Appends a sentence to the condition's message. */
+function withHint(condition: NewCondition, hint: string | undefined): NewCondition {
+  if (hint === undefined) return condition;
+  const sentence = condition.message.replace(/\.?$/, ".");
+  return { ...condition, message: clipMessage(`${sentence} ${hint}`) };
+}
+
+function conditionFor(held: Holding | undefined, problem: Problem | undefined): NewCondition {
   const type = ADDRESS_ASSIGNED;
   const assignment =
     held === undefined ? "" : `${addressList(held.addresses)} from pool "${held.pool}"`;
@@ -262,29 +261,22 @@ function lossEvents(
   const { addresses = [], pool } = request;
   for (const address of lost) {
     const owner = allocator.poolOf(address) ?? pool;
-    if (
-      (pool ?? owner) !== owner ||
-      (addresses.length > 0 && !includesAddress(addresses, address))
-    ) {
-      continue;
-    }
-    const machine = allocator.avoided.machineAt(address);
-    const why =
-      allocator.validate(request, [address])?.message ??
-      (machine === undefined
-        ? undefined
-        : `Another machine uses it. The MAC address of that machine is ${machine}.`);
-    if (why !== undefined) {
-      return [
-        {
-          type: "Warning",
-          reason: "ClearAssignment",
-          message: `Removed ${formatIpAddress(address)} from this Service. ${why} The condition ${ADDRESS_ASSIGNED} shows what the Service has now.`,
-        },
-      ];
-    }
+    const requestsOtherPool = pool !== undefined && pool !== owner;
+    const requestsOtherIp = addresses.length > 0 && !includesAddress(addresses, address);
+    if (requestsOtherPool || requestsOtherIp) continue;
+    const why = allocator.validate(request, [address])?.message ?? conflictOn(address, allocator);
+    if (why === undefined) continue;
+    const message = `Removed ${formatIpAddress(address)} from this Service. ${why} The condition ${ADDRESS_ASSIGNED} shows what the Service has now.`;
+    return [{ type: "Warning", reason: "ClearAssignment", message }];
   }
   return [];
+}
+
+/** Describes the IP address conflict, if there is one. */
+function conflictOn(address: IpAddress, allocator: Allocator): string | undefined {
+  const mac = allocator.avoided.machineAt(address);
+  if (mac === undefined) return undefined;
+  return `Another machine uses it. The MAC address of that machine is ${mac}.`;
 }
 
 function gainEvents(gained: readonly IpAddress[], addresses: readonly IpAddress[]): EventBody[] {

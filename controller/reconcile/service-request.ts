@@ -17,7 +17,7 @@ export type ServiceRequest =
   | { readonly kind: "foreign" }
   /** The Service isn't of type LoadBalancer and holds no address. */
   | { readonly kind: "none" }
-  /** The Service can't have an address as long as it looks like this, not even the one that it has. */
+  /** With this spec, the Service can't have any address, including its current one. */
   | {
       readonly kind: "impossible";
       readonly reason: "NoClusterIp" | "NotEnoughClusterIps";
@@ -27,7 +27,7 @@ export type ServiceRequest =
   | { readonly kind: "unreadable"; readonly message: string; readonly request: KeepRequest }
   | { readonly kind: "wanted"; readonly request: AllocationRequest };
 
-/** Reads a Service. `lbClass` is the class that Herald serves; empty means Services without a class. */
+/** Reads a Service. `lbClass` is the class that Herald serves. Empty means no class. */
 export function readServiceRequest(
   service: Service,
   lbClass: string,
@@ -71,9 +71,10 @@ export function readServiceRequest(
     const { addressPool: pool = "" } = annotations;
     return { kind: "wanted", request: { ...keep, addresses, ...(pool === "" ? {} : { pool }) } };
   } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
     return {
       kind: "unreadable",
-      message: `Herald can't use the requested address: ${error instanceof Error ? error.message : String(error)}. Correct the request.`,
+      message: `Herald can't use the requested address: ${reason}. Correct the request.`,
       request: keep,
     };
   }

@@ -16,7 +16,7 @@ import {
   withCondition,
 } from "./conditions.ts";
 
-/** Comes with the first address. `wasNeverAnnounced` depends on it. */
+/** Written with the first address. `wasNeverAnnounced` depends on it. */
 const NOT_ANNOUNCED_YET: NewCondition = {
   type: ANNOUNCED,
   status: "False",
@@ -84,14 +84,15 @@ export function statusPatch(
       ...(annotations === undefined ? {} : { annotations }),
     },
     status: {
-      ...(ingress === undefined
-        ? {}
-        : { loadBalancer: { ingress: ingress.length === 0 ? null : ingress } }),
-      ...(conditions === undefined
-        ? {}
-        : { conditions: conditions.length === 0 ? null : conditions }),
+      ...(ingress === undefined ? {} : { loadBalancer: { ingress: nullIfEmpty(ingress) } }),
+      ...(conditions === undefined ? {} : { conditions: nullIfEmpty(conditions) }),
     },
   };
+}
+
+/** In a merge patch, null removes the field. */
+function nullIfEmpty<T>(list: readonly T[]): readonly T[] | null {
+  return list.length === 0 ? null : list;
 }
 
 /** The value null removes an annotation. Undefined: nothing to change. */

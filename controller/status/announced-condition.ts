@@ -13,17 +13,14 @@ import {
   withCondition,
 } from "../reconcile/conditions.ts";
 
-/**
- * Time for which an answer must stay the same before it is written (milliseconds). So a move of an
- * address makes one write.
- */
+/** Debounce time of the condition (milliseconds), so that a failover causes one write. */
 export const SETTLE_MS = 1_500;
 /**
- * The same for states that usually end by themselves: a speaker that restarts, and the number of
- * nodes that announce over BGP while the speakers are updated one by one.
+ * Debounce time for transient states: a speaker that restarts, and the number of nodes that
+ * announce over BGP during a rolling update.
  */
 export const TRANSIENT_MS = 30_000;
-/** The same for an address that another node is about to test. */
+/** Debounce time for an address that another node is about to probe. */
 const TEST_MS = 10_000;
 
 /** Undefined if the Service should have no such condition. */
@@ -40,19 +37,14 @@ export function announcedCondition(
     };
   }
   const { reason, message, nextStep, command } = reachability;
-  return {
-    type: ANNOUNCED,
-    status: "False",
-    reason,
-    message: clipMessage(
-      [message, nextStep, ...(command === undefined ? [] : [`Command: ${command}`])].join(" "),
-    ),
-  };
+  const sentences = [message, nextStep];
+  if (command !== undefined) sentences.push(`Command: ${command}`);
+  return { type: ANNOUNCED, status: "False", reason, message: clipMessage(sentences.join(" ")) };
 }
 
 /**
- * The same as an event, because `kubectl describe` shows no conditions of Services. Undefined if
- * the Service is reachable.
+ * The condition as an event, because `kubectl describe` shows no conditions of Services. Undefined
+ * if the Service is reachable.
  */
 export function announcedEvent(
   reachability: Reachability | undefined,
@@ -66,6 +58,7 @@ export function announcedEvent(
   };
 }
 
+/** How long the state must last before it's written (milliseconds). */
 export function settleMs(reachability: Reachability | undefined, { status }: Service): number {
   const known = conditionOf(status?.conditions, ANNOUNCED);
   if (reachability?.kind === "unreachable") {
@@ -74,9 +67,8 @@ export function settleMs(reachability: Reachability | undefined, { status }: Ser
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
-    return isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker"
-      ? TRANSIENT_MS
-      : SETTLE_MS;
+    const isTransient = isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker";
+    return isTransient ? TRANSIENT_MS : SETTLE_MS;
   }
   if (reachability?.proof === "untested") return TEST_MS;
   return known?.status === "True" && reachability?.protocol === "bgp" ? TRANSIENT_MS : SETTLE_MS;
@@ -101,16 +93,10 @@ export function announcedPatch(
       : { status: { conditions: [{ type: ANNOUNCED, $patch: "delete" }] } };
   }
   const next = withCondition(current, condition, now);
-  // The status stays False, so only the time can show from now on that a node has announced the
-  // address. Then the Service keeps it.
+  if (next === current) return undefined;
+  // The status stays False, so only a new time can record that a node has announced the address.
+  // From then on, the Service keeps the address even after a conflict.
   const since = isAnnounced && wasNeverAnnounced(current) ? { lastTransitionTime: now } : {};
-  return next === current
-    ? undefined
-    : {
-        status: {
-          conditions: next
-            .filter(({ type }) => type === ANNOUNCED)
-            .map((each) => ({ ...each, ...since })),
-        },
-      };
+  const own = next.filter(({ type }) => type === ANNOUNCED);
+  return { status: { conditions: own.map((each) => ({ ...each, ...since })) } };
 }

@@ -1,7 +1,6 @@
 /**
- * Writes on every Service whether it is reachable, and if not, why. The answer comes from
- * `lib/diagnosis/`, and so from the rules of the speakers. This is less urgent than addresses, so
- * it waits for them.
+ * The reconciler of the condition metallb.io/Announced: whether a Service is reachable, and if not,
+ * why. `lib/diagnosis/` computes it with the speakers' rules. Address assignment has priority.
  */
 import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
@@ -56,7 +55,7 @@ import {
   settleMs,
 } from "./announced-condition.ts";
 
-/** Time between two looks while Services wait for their address (milliseconds). */
+/** Poll interval while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
 /** Changes of the cluster within this time are handled together (milliseconds). */
 const GATHER_MS = 1_000;
@@ -83,7 +82,7 @@ export interface AnnouncedReporterOptions {
   readonly isBusy: () => boolean;
 }
 
-/** An answer that may change again soon. */
+/** A condition that is being debounced. */
 interface Pending {
   readonly text: string;
   readonly since: number;
@@ -117,52 +116,37 @@ export class AnnouncedReporter {
     const { client, clock, random, log, namespace } = options;
     const common = { client, clock, random, log };
     this.#queue = new WorkQueue({ name: "announced", clock, random, log });
-    const touch = (keys: readonly string[]): void =>
-      keys.forEach((key) =>
-        isNextHop(key) ? this.#queue.addAfter(CLUSTER, GATHER_MS) : this.#queue.add(key),
-      );
-    // Nodes and pods change often, but rarely in what counts here.
-    const onChangeOf =
-      <T extends KubeObject>(read: (object: T) => unknown) =>
-      ({ object, previous }: Change<T>): void => {
-        if (
-          previous === undefined ||
-          JSON.stringify(read(object)) !== JSON.stringify(read(previous))
-        ) {
-          this.#queue.addAfter(CLUSTER, GATHER_MS);
-        }
-      };
     const own = { ...common, namespace };
     this.#nodes = new Informer({
       ...common,
       type: nodes,
-      onChange: onChangeOf((node) => [nodeInfo(node), isNotReady(node)]),
+      onChange: this.#onChangeOf((node) => [nodeInfo(node), isNotReady(node)]),
     });
     this.#pods = new Informer({
       ...own,
       type: pods,
       labelSelector: "app.kubernetes.io/component in (controller,speaker)",
-      onChange: onChangeOf((pod) => pod),
+      onChange: this.#onChangeOf((pod) => pod),
     });
     this.#l2Advertisements = new Informer({
       ...own,
       type: l2Advertisements,
-      onChange: onChangeOf(({ spec }) => spec),
+      onChange: this.#onChangeOf(({ spec }) => spec),
     });
     this.#bgpAdvertisements = new Informer({
       ...own,
       type: bgpAdvertisements,
-      onChange: onChangeOf(({ spec }) => spec),
+      onChange: this.#onChangeOf(({ spec }) => spec),
     });
     this.#sessions = new Informer({
       ...own,
       type: bgpSessionStates,
-      onChange: onChangeOf((session) => sessionStatus(session).state),
+      onChange: this.#onChangeOf((session) => sessionStatus(session).state),
     });
     this.#announcers = new Informer({
       ...own,
       type: serviceBgpStatuses,
-      onChange: (change) => touch(this.#routes.apply(change)),
+      onChange: (change) => this.#enqueue(this.#routes.apply(change)),
     });
     this.#informers = [
       this.#nodes,
@@ -174,26 +158,24 @@ export class AnnouncedReporter {
       new Informer({
         ...common,
         type: endpointSlices,
-        onChange: (change) => touch(this.#slices.apply(change)),
+        onChange: (change) => this.#enqueue(this.#slices.apply(change)),
       }),
       new Informer({
         ...own,
         type: serviceL2Statuses,
-        onChange: (change) => touch(this.#leaders.apply(change)),
+        onChange: (change) => this.#enqueue(this.#leaders.apply(change)),
       }),
     ];
-    options.pools.listen({ onChange: onChangeOf(({ metadata, spec }) => [metadata.labels, spec]) });
+    options.pools.listen({
+      onChange: this.#onChangeOf(({ metadata, spec }) => [metadata.labels, spec]),
+    });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
   }
 
-  /**
-   * Follows the cluster, and writes as soon as it knows everything. Call it once, while this
-   * process leads.
-   */
+  /** Starts the informers, and writes once they have synced. Call it once, in the active replica. */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
-    // The sessions only add details. Clusters with MetalLB's custom resource definitions don't have
-    // them, and some have no announcers.
+    // The sessions only add details. MetalLB's CRDs don't include them, and older versions lack ServiceBGPStatus too.
     await Promise.all(
       this.#informers
         .filter((informer) => informer !== this.#sessions && informer !== this.#announcers)
@@ -214,15 +196,33 @@ export class AnnouncedReporter {
     await Promise.all([this.#queue.stop(), ...this.#informers.map((informer) => informer.stop())]);
   }
 
+  #enqueue(keys: readonly string[]): void {
+    for (const key of keys) {
+      if (isNextHop(key)) this.#queue.addAfter(CLUSTER, GATHER_MS);
+      else this.#queue.add(key);
+    }
+  }
+
+  /** A handler that ignores updates unless the selected fields change. Nodes change often. */
+  #onChangeOf<T extends KubeObject>(select: (object: T) => unknown): (change: Change<T>) => void {
+    return ({ object, previous }) => {
+      const isUnchanged =
+        previous !== undefined &&
+        JSON.stringify(select(object)) === JSON.stringify(select(previous));
+      if (!isUnchanged) this.#queue.addAfter(CLUSTER, GATHER_MS);
+    };
+  }
+
   #serviceChanged({ kind, object }: Change<Service>): void {
     const key = keyOf(object);
+    if (kind === "deleted") {
+      this.#pending.delete(key);
+      this.#written.delete(key);
+      return;
+    }
     // Most Services of a cluster aren't load balancers.
-    const concerns =
-      object.spec.type === "LoadBalancer" ||
-      conditionOf(object.status?.conditions, ANNOUNCED) !== undefined;
-    if (kind !== "deleted") return concerns ? this.#queue.add(key) : undefined;
-    this.#pending.delete(key);
-    this.#written.delete(key);
+    const hasCondition = conditionOf(object.status?.conditions, ANNOUNCED) !== undefined;
+    if (object.spec.type === "LoadBalancer" || hasCondition) this.#queue.add(key);
   }
 
   async #process(key: string): Promise<WorkResult> {
@@ -256,7 +256,7 @@ export class AnnouncedReporter {
     const pending = this.#pending.get(key);
     const since = pending?.text === text ? pending.since : now;
     this.#pending.set(key, { text, since });
-    // Another program removed or changed what we wrote. It may insist, so Herald doesn't.
+    // Another program removed or changed what we wrote. Back off to avoid a write loop.
     const due =
       since + (written?.text === text ? 2 * TRANSIENT_MS : settleMs(reachability, service));
     if (now < due) return { kind: "retryAfter", ms: due - now };
@@ -273,7 +273,7 @@ export class AnnouncedReporter {
     } catch (error) {
       if (error instanceof KubeError && error.code === 404) return "done";
       log.debug("announcedNotWritten", {
-        msg: "Couldn't write whether a Service is reachable; trying again",
+        msg: "Couldn't update the Announced condition of a Service. Retrying",
         key,
         error,
       });

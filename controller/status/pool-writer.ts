@@ -1,4 +1,4 @@
-/** Writes the status of every IPAddressPool. Many changes in a row make one write. */
+/** Writes the status of every IPAddressPool. Changes are batched. */
 import type { FieldError } from "../../lib/config/config.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import type { Informer } from "../../lib/kube/informer.ts";
@@ -54,18 +54,13 @@ export class PoolWriter {
     this.#queue.addAfter(name, GATHER_MS);
   }
 
-  /** @throws KubeError, and is tried again later. */
+  /** @throws KubeError, and the work queue retries. */
   async #write(name: string): Promise<WorkResult> {
     const { client, clock, log, allocator, namespace, pools } = this.#options;
     const object = pools.get(`${namespace}/${name}`);
-    const patch =
-      object === undefined
-        ? undefined
-        : poolStatusPatch(
-            object,
-            { allocator, errors: this.#errors },
-            rfc3339Seconds(clock.wallMs()),
-          );
+    if (object === undefined) return "done";
+    const now = rfc3339Seconds(clock.wallMs());
+    const patch = poolStatusPatch(object, { allocator, errors: this.#errors }, now);
     if (patch === undefined) return "done";
     try {
       await client.patch(ipAddressPools, { namespace, name }, patch, { subresource: "status" });
@@ -74,7 +69,7 @@ export class PoolWriter {
       // The pool was deleted.
       if (error instanceof KubeError && error.code === 404) return "done";
       log.warn("statusUpdateFailed", {
-        msg: "Couldn't update the status of a pool; trying again",
+        msg: "Couldn't update the status of a pool. Retrying",
         name,
         error,
       });
