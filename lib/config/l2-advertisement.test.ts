@@ -1,0 +1,144 @@
+import { describe, expect, it } from "vitest";
+import { advertisement, errorsOf, pool, valid } from "./parse-config-fake.ts";
+import { parseConfig } from "./parse-config.ts";
+
+describe("an advertisement", () => {
+  const pools = [
+    pool("red", { addresses: ["10.0.0.0/24"] }, { color: "red" }),
+    pool("blue", { addresses: ["10.0.1.0/24"] }, { color: "blue" }),
+    pool("plain", { addresses: ["10.0.2.0/24"] }),
+  ];
+  it.each([
+    [undefined, ["blue", "plain", "red"]],
+    [{}, ["blue", "plain", "red"]],
+    [{ ipAddressPools: [], ipAddressPoolSelectors: null }, ["blue", "plain", "red"]],
+    [{ ipAddressPools: ["plain", "unknown"] }, ["plain"]],
+    [{ ipAddressPools: ["unknown"] }, []],
+    [{ ipAddressPools: ["*"] }, ["blue", "plain", "red"]],
+    [{ ipAddressPoolSelectors: [{ matchLabels: { color: "green" } }] }, []],
+    [
+      { ipAddressPools: ["plain"], ipAddressPoolSelectors: [{ matchLabels: { color: "red" } }] },
+      ["plain", "red"],
+    ],
+    [
+      {
+        ipAddressPools: ["red"],
+        ipAddressPoolSelectors: [{ matchExpressions: [{ key: "color", operator: "Exists" }] }],
+      },
+      ["blue", "red"],
+    ],
+  ])("with spec %j reaches the pools %j", (spec, names) => {
+    expect(valid(pools, [advertisement(spec)]).l2Advertisements[0]?.pools).toEqual(names);
+  });
+
+  it("keeps selectors, interfaces and preferences", () => {
+    const selector = {
+      matchLabels: { a: "b" },
+      matchExpressions: [{ key: "c", operator: "In", values: ["d"] }],
+    };
+    expect(
+      valid(pools, [
+        advertisement({
+          nodeSelectors: [selector],
+          serviceSelectors: [{}],
+          interfaces: ["eth1", "eth0", "eth1"],
+          preferredNodeSelectors: [{ weight: 100, preference: selector }],
+        }),
+      ]).l2Advertisements[0],
+    ).toMatchObject({
+      name: "ad",
+      nodeSelectors: [selector],
+      serviceSelectors: [{ matchLabels: {}, matchExpressions: [] }],
+      interfaces: ["eth1", "eth0"],
+      preferredNodes: [{ weight: 100, preference: selector }],
+    });
+  });
+
+  it.each([
+    [
+      { ipAddressPools: ["red", "red"] },
+      "spec.ipAddressPools[1]",
+      'duplicate definition of ipAddressPools "red"',
+    ],
+    [
+      { nodeSelectors: [{ matchLabels: { a: "b" } }, {}, { matchLabels: { a: "b" } }] },
+      "spec.nodeSelectors[2]",
+      'duplicate definition of nodeSelectors "a=b"',
+    ],
+    [
+      { ipAddressPoolSelectors: [{}, {}] },
+      "spec.ipAddressPoolSelectors[1]",
+      "duplicate definition of ipAddressPoolSelectors",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 0, preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100, not 0",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 101, preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100, not 101",
+    ],
+    [
+      { preferredNodeSelectors: [{ preference: {} }] },
+      "spec.preferredNodeSelectors[0].weight",
+      "weight must be from 1 to 100",
+    ],
+    [
+      { preferredNodeSelectors: [{ weight: 3 }] },
+      "spec.preferredNodeSelectors[0].preference",
+      "must be an object, not null",
+    ],
+    [{ interfaces: [3] }, "spec.interfaces[0]", "must be a string, not a number"],
+    ["x", "spec", "must be an object, not a string"],
+  ])("with spec %j has an error at %s", (spec, path, message) => {
+    expect(errorsOf(pools, [advertisement(spec)])).toEqual([
+      { kind: "L2Advertisement", name: "ad", path, message: expect.stringContaining(message) },
+    ]);
+  });
+});
+
+describe("next hops", () => {
+  const nextHopsOf = (nextHops: string[]): readonly string[] | undefined =>
+    valid([pool("p", { addresses: ["10.0.0.0/24"] })], [advertisement({ nextHops })])
+      .l2Advertisements[0]?.nextHops;
+
+  it("are single addresses and ranges of both families", () => {
+    expect(nextHopsOf(["192.0.2.1-192.0.2.2", "192.0.2.2", "2001:db8::/127"])).toEqual([
+      "192.0.2.1",
+      "192.0.2.2",
+      "2001:db8::",
+      "2001:db8::1",
+    ]);
+    expect(nextHopsOf([])).toBeUndefined();
+  });
+
+  it("are bounded, and no pool should have them", () => {
+    expect(errorsOf([], [advertisement({ nextHops: ["2001:db8::/64"] })])).toEqual([
+      expect.objectContaining({
+        path: "spec.nextHops[0]",
+        message: expect.stringContaining("more than 64 next hops"),
+      }),
+    ]);
+    expect(
+      errorsOf(
+        [pool("p", { addresses: ["192.0.2.0/24"] })],
+        [advertisement({ nextHops: ["192.0.2.9"] })],
+      ),
+    ).toEqual([
+      expect.objectContaining({
+        path: "spec.nextHops",
+        message: expect.stringContaining('192.0.2.9 is in the pool "p"'),
+      }),
+    ]);
+  });
+
+  it("stay in use if a pool contains one of them", () => {
+    const { config } = parseConfig({
+      pools: [pool("p", { addresses: ["192.0.2.0/24"] })],
+      l2Advertisements: [advertisement({ nextHops: ["192.0.2.9", "198.51.100.1"] })],
+    });
+    expect(config.l2Advertisements[0]?.nextHops).toEqual(["192.0.2.9", "198.51.100.1"]);
+  });
+});
