@@ -3,7 +3,7 @@ import { type CustomResource, configurationStates } from "../lib/kube/objects.ts
 import { ANNOTATION, CONDITION, NAMESPACE, oneAddress, World } from "./scenarios/world-fake.ts";
 
 describe("assignment", () => {
-  it("gives the lowest addresses in order of age, with mode, annotation, condition and event, in one patch each", async () => {
+  it("assigns the lowest addresses by age, with one patch and one event each", async () => {
     const world = new World();
     world.pool("my-ippool", ["172.20.255.200-172.20.255.250"]);
     for (const name of ["svc1", "svc2", "svc3"]) world.service(name, { created: 0 });
@@ -83,7 +83,7 @@ describe("Services of others", () => {
     expect([world.ip("none"), world.ip("mine")]).toEqual([undefined, "10.0.0.1"]);
   });
 
-  it("keeps the addresses of its Services free while it has another class, so that they are right when the class changes back", async () => {
+  it("reserves its Services' addresses while it serves another class", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("none");
@@ -100,7 +100,7 @@ describe("Services of others", () => {
     expect(shown()).toEqual(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
   });
 
-  it("leaves conditions that are not ours, and clears what is ours when the type changes", async () => {
+  it("clears only its own conditions when the type changes", async () => {
     const world = oneAddress("a", "b");
     const foreign = {
       type: "example.com/Ready",
@@ -109,13 +109,14 @@ describe("Services of others", () => {
       message: "",
       lastTransitionTime: "2026-01-01T00:00:00Z",
     };
-    world.change(
-      "a",
-      (service) => void (service.status = { ...service.status, conditions: [foreign] }),
-    );
+    world.change("a", (service) => {
+      service.status = { ...service.status, conditions: [foreign] };
+    });
     await world.lead();
     expect(world.get("a").status?.conditions).toHaveLength(3);
-    world.change("a", ({ spec }) => void (spec.type = "ClusterIP"));
+    world.change("a", ({ spec }) => {
+      spec.type = "ClusterIP";
+    });
     await world.settle();
     const { metadata, status } = world.get("a");
     expect([metadata.annotations ?? {}, status?.loadBalancer?.ingress, status?.conditions]).toEqual(

@@ -20,7 +20,7 @@ function ensure(client: FakeKubeClient, deployment = ""): Promise<void> {
 }
 
 describe("the membership protocol's Secret", () => {
-  it("is 16 bytes as unpadded base64 text under the key secretkey, without an owner when no Deployment is named", async () => {
+  it("has 16 bytes of unpadded base64 in secretkey, and no owner without a Deployment", async () => {
     const client = new FakeKubeClient();
     await ensure(client);
     const secret: Secret | undefined = client.peek(secrets, NAME);
@@ -65,11 +65,13 @@ describe("the membership protocol's Secret", () => {
     expect(client.peek(secrets, NAME)?.metadata.ownerReferences).toHaveLength(1);
   });
 
-  it("is made once the rights are there, which an installation may grant after the controller has started", async () => {
+  it("is created when the RBAC permission arrives after the start", async () => {
     const client = new FakeKubeClient();
     const clock = new FakeClock();
     const told: string[] = [];
-    const note = (event: string): void => void told.push(event);
+    const note = (event: string): void => {
+      told.push(event);
+    };
     client.failNext({
       verb: "get",
       plural: "secrets",

@@ -98,7 +98,7 @@ describe("automatic assignment", () => {
     expect(allocator.count("p", "IPv4")?.available).toBe(2n ** 24n - 1n);
   });
 
-  it("tries pools by name, leaves autoAssign=false alone, and prefers pools made for the Service by priority", () => {
+  it("tries restricted pools by priority, then others by name, if autoAssign is set", () => {
     const pinned = { namespaces: [], namespaceSelectors: [], serviceSelectors: [] };
     const allocator = withPools(
       pool("a-manual", ["10.1.0.1/32"], { autoAssign: false }),
@@ -119,7 +119,7 @@ describe("automatic assignment", () => {
     expect(outcome(allocator, request("7", { pool: "f-foreign", admits }))).toBe("PoolNotAllowed");
   });
 
-  it("takes both addresses of a dual-stack Service from one pool, and one where that is enough", () => {
+  it("takes both dual-stack addresses from one pool, or one if that is enough", () => {
     const allocator = withPools(
       pool("a", ["10.0.0.1/32"]),
       pool("b", ["10.0.0.2/32", "fd00::2/128"]),
@@ -150,7 +150,7 @@ describe("requests", () => {
     expect(allocator.holding("asker")).toBeUndefined();
   });
 
-  it("keeps what the Service holds while the new request is refused, and replaces it at once when granted", () => {
+  it("keeps the address while a new request is refused, and replaces it when granted", () => {
     const allocator = withPools(...pools);
     allocator.allocate(request("a"));
     allocator.allocate(request("b"));
@@ -160,7 +160,7 @@ describe("requests", () => {
     expect(allocator.occupantsOf(parseIpAddress("10.0.0.1"))).toEqual([]);
   });
 
-  it("gives a replaced address back to its holder, but to no other Service before it is settled", () => {
+  it("reserves a replaced address for its holder until it is settled", () => {
     const allocator = withPools(...pools);
     allocator.allocate(request("a"));
     allocator.allocate(request("a", { addresses: ["10.0.0.5"] }));
@@ -215,7 +215,8 @@ describe("wide ranges", () => {
   }
 
   for (const range of ranges) {
-    const name = `${formatIpAddress({ family: "IPv6", value: range.first })}-${formatIpAddress({ family: "IPv6", value: range.last })}`;
+    const textOf = (value: bigint): string => formatIpAddress({ family: "IPv6", value });
+    const name = `${textOf(range.first)}-${textOf(range.last)}`;
     const values = distancesBelow(range.last - range.first + 1n).map(
       (distance) => range.first + distance,
     );

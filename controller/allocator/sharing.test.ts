@@ -336,7 +336,7 @@ function texts(list: readonly IpAddress[]): string[] {
 }
 
 describe("sharing, against a model of one list", () => {
-  it("the same operations give the same answers, holders, members and counts, and no two on one address that may not share it", () => {
+  it("gives the same results, holders, and counts, and never shares illegally", () => {
     fc.assert(
       fc.property(fc.array(operations, { maxLength: 80, size: "max" }), (steps) => {
         const start = poolsOf(LAYOUTS[0] ?? {});

@@ -28,7 +28,7 @@ function elector(options: {
 }
 
 describe("LeaderElector", () => {
-  test("the Lease is written as client-go writes it, and a clean stop hands over within 2 s", async () => {
+  test("writes the Lease as client-go does, and hands over within 2 s on a stop", async () => {
     const client = new FakeKubeClient();
     const clock = new FakeClock();
     const told: string[] = [];

@@ -49,7 +49,7 @@ async function announce(world: World, name: string): Promise<void> {
   }
 }
 
-it("gives a new Service the next address if another machine has the first one, and says so", async () => {
+it("moves a new Service to the next address after a conflict, and reports it", async () => {
   const world = await cluster("a");
   await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.2");
@@ -99,7 +99,7 @@ it("moves it too if the report came while no controller ran", async () => {
   expect(world.ip("a")).toBe("10.0.0.2");
 });
 
-it("gives up after three addresses of the same machine, and stays if there is nothing better", async () => {
+it("avoids at most three addresses per machine, and stays if none is better", async () => {
   const world = await cluster("a");
   for (let turn = 0; turn < 6; turn++) await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.4");
@@ -115,7 +115,7 @@ it("gives up after three addresses of the same machine, and stays if there is no
   ).toBe(10);
 });
 
-it("shares the address of others, although another machine uses it, if the pool has no other", async () => {
+it("shares a conflicting address if the pool has no other", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1/32"]);
   const shares = { "metallb.io/allow-shared-ip": "k" };
@@ -138,7 +138,7 @@ it("never takes the address of a pool that has an error since before the start",
   expect(world.ip("a")).toBe("10.0.0.1");
 });
 
-it("does its work without the right to read events, and doesn't count as disconnected", async () => {
+it("works without RBAC permission to read events, and stays connected", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.10"]);
   world.service("a");
@@ -156,7 +156,7 @@ it("does its work without the right to read events, and doesn't count as disconn
   );
 });
 
-it("doesn't believe a report about one Service and the address of another, because users can write events", async () => {
+it("ignores a report about another Service's address, which a user can forge", async () => {
   const world = await cluster("a", "mine");
   await conflict(world, "mine", { address: "10.0.0.1" });
   world.change("a", ({ metadata }) => (metadata.labels = { changed: "yes" }));

@@ -1,4 +1,4 @@
-/** Two Services that request each other's addresses get them. They never both have the same address. */
+/** Two Services swap their addresses, and never have the same one at once. */
 import { describe, expect, it } from "vitest";
 import { WatchfulClient } from "./late-client-fake.ts";
 import { World } from "./world-fake.ts";
@@ -6,11 +6,9 @@ import { World } from "./world-fake.ts";
 const IPS = "metallb.io/loadBalancerIPs";
 
 function request(world: World, name: string, annotation: string, value: string): void {
-  world.change(
-    name,
-    ({ metadata }) =>
-      void (metadata.annotations = { ...metadata.annotations, [annotation]: value }),
-  );
+  world.change(name, ({ metadata }) => {
+    metadata.annotations = { ...metadata.annotations, [annotation]: value };
+  });
 }
 
 async function expectExchange(world: World, client: WatchfulClient): Promise<void> {

@@ -67,55 +67,44 @@ function servicesOf(
   { places, closed }: Configuration,
   former: Configuration,
 ): Map<string, (service: Service) => void> {
-  return new Map(
-    places.flatMap(({ owner, shape: { requests, key, local, ports } }, index) => {
-      const kind = former.places[index]?.shape.kind;
-      if (owner === undefined || closed.includes(owner)) return [];
-      const place = PLACES[index];
-      return (kind === "pair" ? ["x", "y"] : ["x"]).map(
-        (name, second) =>
-          [
-            `${name}${place}`,
-            ({ metadata, spec }: Service): void => {
-              metadata.annotations = {
-                ...Object.fromEntries(
-                  Object.entries(metadata.annotations ?? {}).filter(
-                    ([name]) => name === "metallb.io/ip-allocated-from-pool",
-                  ),
-                ),
-                ...(kind === "pair" ? { "metallb.io/allow-shared-ip": key } : {}),
-                ...(requests === "address"
-                  ? { "metallb.io/loadBalancerIPs": `10.0.0.${place}` }
-                  : {}),
-                // A request for another pool that exists already moves the Service at once.
-                ...(requests === "pool" &&
-                former.places.every(
-                  (each, at) =>
-                    each.owner !== owner || at === index || former.places[index]?.owner === owner,
-                )
-                  ? { "metallb.io/address-pool": owner }
-                  : {}),
-              };
-              Object.assign(spec, {
-                externalTrafficPolicy: local ? "Local" : "Cluster",
-                selector: { app: "x" },
-                ports: [{ port: ports[second] }],
-              });
-              if (kind === "dual") {
-                Object.assign(spec, {
-                  clusterIPs: ["10.96.0.1", "fd01::1"],
-                  ipFamilies: ["IPv4", "IPv6"],
-                  ipFamilyPolicy: "PreferDualStack",
-                });
-              }
-            },
-          ] as const,
-      );
-    }),
-  );
+  const edits = new Map<string, (service: Service) => void>();
+  for (const [index, { owner, shape }] of places.entries()) {
+    if (owner === undefined || closed.includes(owner)) continue;
+    const kind = former.places[index]?.shape.kind;
+    const place = PLACES[index];
+    const annotations: Record<string, string> = {};
+    if (kind === "pair") annotations["metallb.io/allow-shared-ip"] = shape.key;
+    if (shape.requests === "address") annotations["metallb.io/loadBalancerIPs"] = `10.0.0.${place}`;
+    // A request for another pool that exists already moves the Service at once.
+    const isSamePool = former.places[index]?.owner === owner;
+    const isNewPool = former.places.every((each) => each.owner !== owner);
+    if (shape.requests === "pool" && (isSamePool || isNewPool))
+      annotations["metallb.io/address-pool"] = owner;
+    const names = kind === "pair" ? ["x", "y"] : ["x"];
+    for (const [position, name] of names.entries()) {
+      edits.set(`${name}${place}`, ({ metadata, spec }) => {
+        const written = Object.entries(metadata.annotations ?? {}).filter(
+          ([key]) => key === "metallb.io/ip-allocated-from-pool",
+        );
+        metadata.annotations = { ...Object.fromEntries(written), ...annotations };
+        Object.assign(spec, {
+          externalTrafficPolicy: shape.local ? "Local" : "Cluster",
+          selector: { app: "x" },
+          ports: [{ port: shape.ports[position] }],
+        });
+        if (kind !== "dual") return;
+        Object.assign(spec, {
+          clusterIPs: ["10.96.0.1", "fd01::1"],
+          ipFamilies: ["IPv4", "IPv6"],
+          ipFamilyPolicy: "PreferDualStack",
+        });
+      });
+    }
+  }
+  return edits;
 }
 
-it("no order of changes takes an address away that the old and the new configuration have", async () => {
+it("keeps addresses that both configurations have, in any order of changes", async () => {
   await fc.assert(
     fc.asyncProperty(configurations, configurations, steps, async (before, after, course) => {
       const world = new World();
@@ -124,10 +113,15 @@ it("no order of changes takes an address away that the old and the new configura
         "/validate-metallb-io-v1beta1-ipaddresspool",
       );
       assert.ok(validate !== undefined);
-      const [pools, nextPools] = [poolsOf(before), poolsOf(after)];
-      const [services, nextServices] = [servicesOf(before, before), servicesOf(after, before)];
-      const addressOf = (name: string): string =>
-        `10.0.0.${name.slice(1)}${before.places[Number(name.slice(1)) - 1]?.shape.kind === "dual" ? `,fd00::${name.slice(1)}` : ""}`;
+      const pools = poolsOf(before);
+      const nextPools = poolsOf(after);
+      const services = servicesOf(before, before);
+      const nextServices = servicesOf(after, before);
+      const addressOf = (name: string): string => {
+        const place = Number(name.slice(1));
+        const isDual = before.places[place - 1]?.shape.kind === "dual";
+        return isDual ? `10.0.0.${place},fd00::${place}` : `10.0.0.${place}`;
+      };
       for (const [name, spec] of pools) world.pool(name, spec.addresses, spec);
       for (const [name, edit] of services) {
         world.service(name, { ingress: addressOf(name).split(",") });

@@ -30,7 +30,7 @@ async function edit(world: World, status: object): Promise<void> {
 }
 
 describe("the controller's ConfigurationState", () => {
-  it("bears MetalLB's name and label, says what is wrong, and is well again with the configuration", async () => {
+  it("has MetalLB's name and label, reports errors, and recovers", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.0/33"]);
     await world.lead();
@@ -78,7 +78,7 @@ describe("the controller's ConfigurationState", () => {
     },
   );
 
-  it("is written by server-side apply, as MetalLB's field manager, and bears no annotation", async () => {
+  it("uses server-side apply with MetalLB's field manager, and no annotation", async () => {
     const world = new World();
     await world.lead();
     const patches = world.client.calls.filter(

@@ -11,20 +11,18 @@ function rival(world: World, isAtWork: () => boolean): LateClient {
   const client = new LateClient(world.client);
   client.onPatched = ({ name }: ObjectName, plural: string) => {
     const answer = (): void =>
-      world.change(
-        name,
-        (service) =>
-          void (service.status = {
-            ...service.status,
-            loadBalancer: { ingress: [{ ip: "192.168.0.7" }] },
-          }),
-      );
+      world.change(name, (service) => {
+        service.status = {
+          ...service.status,
+          loadBalancer: { ingress: [{ ip: "192.168.0.7" }] },
+        };
+      });
     if (plural === "services" && name === "a" && isAtWork()) world.clock.after(20, answer);
   };
   return client;
 }
 
-it("a program that overwrites each write of a status is answered ten times in ten seconds, which one event reports, until it stops", async () => {
+it("rate-limits the writes of a contested status, and records one event", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
@@ -41,7 +39,7 @@ it("a program that overwrites each write of a status is answered ten times in te
   expect(world.patches()).toBe(patches);
 });
 
-it("other Services get addresses at once, but not the one that the program overwrites", async () => {
+it("assigns other Services at once, but not the contested address", async () => {
   const world = oneAddress("a");
   await world.lead({ client: rival(world, () => true) });
   await world.settle(30_000);

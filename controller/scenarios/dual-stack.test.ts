@@ -40,20 +40,18 @@ it.each([
   },
 );
 
-it("a Service that becomes RequireDualStack keeps its address while its pool gets the other family", async () => {
+it("a new RequireDualStack policy keeps the address until the pool has both", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1/32"]);
   world.service("s");
   await world.lead();
-  world.change(
-    "s",
-    ({ spec }) =>
-      void Object.assign(spec, {
-        clusterIPs: ["10.96.0.9", "fd01::9"],
-        ipFamilies: ["IPv4", "IPv6"],
-        ipFamilyPolicy: "RequireDualStack",
-      }),
-  );
+  world.change("s", ({ spec }) => {
+    Object.assign(spec, {
+      clusterIPs: ["10.96.0.9", "fd01::9"],
+      ipFamilies: ["IPv4", "IPv6"],
+      ipFamilyPolicy: "RequireDualStack",
+    });
+  });
   await world.settle(20_000);
   expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True RequestRefused"]);
   world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);

@@ -6,10 +6,10 @@ import { findViolations } from "../../test/controller/end-state-checker.ts";
 import { Scene } from "../../test/controller/sequence-scene.ts";
 import { step } from "../../test/controller/sequence-steps.ts";
 
-/** A sequence that takes longer is an error, which fast-check reports with its steps (milliseconds). */
+/** Timeout of one sequence (milliseconds). fast-check reports the steps of one that hangs. */
 const TIMEOUT_MS = 60_000;
 
-test("after any sequence of changes and failures, every Service has what it can have, every reason is true, and nothing is left to write", async () => {
+test("converges to a correct state after any changes and failures", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 50 }), async (steps) => {
       const scene = await Scene.begin();

@@ -1,8 +1,8 @@
-/** The controller pauses between Services, however many there are, so that it can renew its Lease. */
+/** The controller yields to the event loop between Services, so that it can renew its Lease. */
 import { expect, it, vi } from "vitest";
 import { oneAddress, type World } from "./world-fake.ts";
 
-/** From now on, each look at the clock takes a millisecond. Returns how often the controller paused. */
+/** Makes each read of the clock take a millisecond. Returns how often the controller yielded. */
 function slowDown(world: World): () => number {
   const { clock } = world;
   const now = clock.now.bind(clock);

@@ -10,7 +10,7 @@ import { LateClient } from "./late-client-fake.ts";
 import { ANNOTATION, NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 describe("restart and takeover", () => {
-  it("a standby writes nothing until it leads, and then gives no address twice though its watch hangs", async () => {
+  it("a standby writes nothing, and then assigns no address twice if its watch hangs", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("a");
@@ -46,7 +46,7 @@ it("notices watches that hang, says so in a metric, and opens them again", async
   expect(await world.metrics.registry.metrics()).toContain("herald_api_fresh 1");
 });
 
-it("measures how long a Service waits for its address, but not how long it waits for a free one", async () => {
+it("measures the assignment time, except the wait for a free address", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.1"]);
   await world.lead();
@@ -121,7 +121,7 @@ describe("configuration", () => {
     ]);
   });
 
-  it("moves those whose address left the pools, keeps those whose pool has a new name, clears all when no pool is left", async () => {
+  it("moves Services when their address leaves the pools, but not on a rename", async () => {
     const world = new World();
     world.pool("old", ["10.0.0.1-10.0.0.4"]);
     for (const name of ["a", "b", "c"]) world.service(name);
@@ -159,7 +159,7 @@ describe("configuration", () => {
     ).toEqual(["a", "b", "c"].map(() => [undefined, undefined, "False NoPools"]));
   });
 
-  it("restores the statuses of pools, ConfigurationStates, and Services after manual changes", async () => {
+  it("restores all statuses after manual changes", async () => {
     const world = oneAddress("a");
     await world.lead();
     await world.client.patch(
@@ -169,7 +169,9 @@ describe("configuration", () => {
       { subresource: "status" },
     );
     world.client.remove(configurationStates, { namespace: NAMESPACE, name: "controller" });
-    world.change("a", (service) => void (service.status = {}));
+    world.change("a", (service) => {
+      service.status = {};
+    });
     await world.settle();
     expect(world.poolStatus("p").assignedIPv4).toBe(1);
     expect(

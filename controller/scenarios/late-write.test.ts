@@ -41,7 +41,9 @@ describe("what a leader writes to Services", () => {
   it("depends on the version that it was made from", async () => {
     const world = oneAddress("a", "b");
     await world.lead();
-    world.change("a", ({ spec }) => void (spec.type = "ClusterIP"));
+    world.change("a", ({ spec }) => {
+      spec.type = "ClusterIP";
+    });
     await world.settle();
     expect(world.ip("b")).toBe("10.0.0.1");
     const patches = world.client.calls.filter(

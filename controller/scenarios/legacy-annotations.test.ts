@@ -9,7 +9,7 @@ const FORMER = "metallb.universe.tf/";
 const FORMER_POOL = `${FORMER}ip-allocated-from-pool`;
 
 describe("the pool that a former MetalLB wrote on a Service", () => {
-  it("gives way to today's annotation in the same write, and causes no warning, because no user wrote it", async () => {
+  it("is replaced by the current annotation in the same write, without a warning", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("holder", {
@@ -30,7 +30,7 @@ describe("the pool that a former MetalLB wrote on a Service", () => {
     ]).toEqual([[], ["AllocationFailed"]]);
   });
 
-  it("goes with the address when the Service isn't a load balancer any more, even if the controller was away then", async () => {
+  it("is removed with the address, even if the type changed while no controller ran", async () => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.9"]);
     world.service("s", { annotations: { [FORMER_POOL]: "p" }, spec: { type: "ClusterIP" } });
@@ -49,14 +49,12 @@ it("a mistyped annotation is named on a Service, also when it comes later", asyn
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("s");
   await world.lead();
-  world.change(
-    "s",
-    ({ metadata }) =>
-      void (metadata.annotations = {
-        ...metadata.annotations,
-        "metallb.io/loadBalancerIP": "10.0.0.5",
-      }),
-  );
+  world.change("s", ({ metadata }) => {
+    metadata.annotations = {
+      ...metadata.annotations,
+      "metallb.io/loadBalancerIP": "10.0.0.5",
+    };
+  });
   await world.settle(5_000);
   const hint =
     "The annotation metallb.io/loadBalancerIP has no effect. Did you mean metallb.io/loadBalancerIPs?";
@@ -65,10 +63,9 @@ it("a mistyped annotation is named on a Service, also when it comes later", asyn
     world.events("s").at(-1),
     world.get("s").status?.conditions?.[0]?.message,
   ]).toEqual(["10.0.0.1", `UnknownAnnotation: ${hint}`, `10.0.0.1 from pool "p". ${hint}`]);
-  world.change(
-    "s",
-    ({ metadata }) => void delete metadata.annotations?.["metallb.io/loadBalancerIP"],
-  );
+  world.change("s", ({ metadata }) => {
+    delete metadata.annotations?.["metallb.io/loadBalancerIP"];
+  });
   await world.settle(5_000);
   expect(world.get("s").status?.conditions?.[0]?.message).toBe('10.0.0.1 from pool "p"');
 });

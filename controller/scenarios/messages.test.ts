@@ -22,7 +22,7 @@ it("names the Service that has the address now, not the one before", async () =>
   expect(world.events("asking")).toHaveLength(2);
 });
 
-it("says why a Service has to leave an address that ends in .0, and names no pool without reason", async () => {
+it("explains the loss of a .0 address, and blames only the relevant pool", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.0/24"]);
   world.pool("wrong", ["x"]);

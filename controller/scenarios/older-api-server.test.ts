@@ -26,7 +26,7 @@ function withoutIpMode(patch: object): object {
   ) as object;
 }
 
-test("on an API server that drops ipMode, every Service is written once, whatever happens afterwards", async () => {
+test("writes every Service only once if the API server drops ipMode", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
@@ -36,7 +36,9 @@ test("on an API server that drops ipMode, every Service is written once, whateve
   assert.deepEqual(world.get("a").status?.loadBalancer, { ingress: [{ ip: "10.0.0.1" }] });
   assert.equal(world.patches(), 2);
   const events = world.events("a").length;
-  world.change("a", ({ metadata }) => void (metadata.labels = { touched: "yes" }));
+  world.change("a", ({ metadata }) => {
+    metadata.labels = { touched: "yes" };
+  });
   world.pool("another", ["10.0.1.0/24"]);
   await world.settle(120_000);
   assert.equal(world.patches(), 2);
@@ -48,13 +50,11 @@ test("the mode that another program wrote is corrected where the API server know
   world.pool("p", ["10.0.0.1-10.0.0.9"]);
   world.service("a");
   await world.lead();
-  world.change(
-    "a",
-    ({ status }) =>
-      void (status ?? assert.fail()).loadBalancer?.ingress?.forEach(
-        (entry) => void (entry.ipMode = "Proxy"),
-      ),
-  );
+  world.change("a", ({ status }) => {
+    (status ?? assert.fail()).loadBalancer?.ingress?.forEach((entry) => {
+      entry.ipMode = "Proxy";
+    });
+  });
   await world.settle();
   assert.deepEqual(world.get("a").status?.loadBalancer, {
     ingress: [{ ip: "10.0.0.1", ipMode: "VIP" }],

@@ -65,7 +65,7 @@ it("a pool that is deleted and made again under another name keeps its Services"
   ]).toEqual(["10.0.0.1", "10.0.0.2", "r"]);
 });
 
-it("an address that is really taken away goes half a minute after the last change, and the Service says so before", async () => {
+it("a removed address goes 30 s after the last change, with a warning before", async () => {
   const world = await twoHolders();
   world.pool("p", ["10.0.0.1/32"]);
   await world.settle(20_000);
@@ -86,7 +86,7 @@ it("an address that is really taken away goes half a minute after the last chang
   ]);
 });
 
-it("an address that is really taken away goes after ten minutes, although others change their Services all the time", async () => {
+it("a removed address goes after ten minutes, even if changes never stop", async () => {
   const world = await twoHolders();
   world.service("other", { spec: { type: "ClusterIP" } });
   world.pool("p", ["10.0.0.1/32"]);
@@ -134,7 +134,7 @@ it("a pool that takes addresses of another gets none of them, even after a resta
 });
 
 it.each([0, 1_000])(
-  "a pool that takes addresses of another gets none of them, even if the other one changes %s ms later, or during a restart",
+  "an overlapping pool gets nothing, even if the other changes %s ms later or during a restart",
   async (gap) => {
     const world = new World();
     world.pool("a", ["10.0.1.1/32"]);
@@ -177,7 +177,7 @@ it("addresses wait some minutes for the first pool after an installation", async
   ]);
 });
 
-it("a pool that was renamed, while the old one is still there, causes no writes and no false alarm", async () => {
+it("a renamed pool causes no writes or warnings while the old one exists", async () => {
   const world = new World();
   world.pool("old", ["10.0.0.1/32"]);
   world.service("s", { annotations: { "metallb.io/address-pool": "old" } });

@@ -34,7 +34,7 @@ describe("takeover", () => {
     expect([world.ip("changed"), world.ip("other")]).toEqual(["10.0.0.2", "10.0.0.1"]);
   });
 
-  it("reads the pools again: no Service loses an address from a pool that the standby's watch hasn't delivered", async () => {
+  it("lists the pools again, so that a stale watch costs no Service its address", async () => {
     const world = new World();
     world.pool("old", ["10.0.0.1/32"]);
     const first = await world.lead();
@@ -191,7 +191,7 @@ it.each([
       Object.assign(spec, { externalTrafficPolicy: "Local", selector: { app: "x" } }),
   ],
 ] as const)(
-  "a Service that takes another %s leaves a shared address, also if an innocent one changes in the meantime",
+  "a Service that takes another %s leaves a shared address, even if its peer changes",
   async (_what, edit) => {
     const world = new World();
     world.pool("p", ["10.0.0.1-10.0.0.2"]);
@@ -267,7 +267,7 @@ describe("what lags or comes late", () => {
     );
   });
 
-  it("finds the Pod that owns the ConfigurationState when it is needed, and does without one that is not there", async () => {
+  it("looks up the ConfigurationState's owner when needed, and works without one", async () => {
     const owners = (world: World): unknown =>
       world.client.peek<CustomResource>(configurationStates, {
         namespace: NAMESPACE,

@@ -51,7 +51,7 @@ class Chronicle {
     scene.onPatched = () => this.#compare();
   }
 
-  /** Starts from the current state of the Services. The controller didn't cause the changes so far. */
+  /** Starts from the Services' current state, which the controller didn't cause. */
   refresh(): ReadonlyMap<string, View> {
     this.#views = new Map(
       this.#scene.world.client
@@ -140,7 +140,7 @@ async function follow(steps: readonly Step[]): Promise<void> {
   }
 }
 
-test("after each step every Service has what it can have, none was moved without cause, and each change of a reason made one event", async () => {
+test("every step has a correct result, no needless move, and one event per change", async () => {
   await fc.assert(fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow), {
     numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 40),
   });

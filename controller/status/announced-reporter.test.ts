@@ -60,8 +60,9 @@ class Scene {
       ...shared,
       namespace,
       recorder: {
-        event: (_service, { type, reason, message }) =>
-          void this.events.push(`${type} ${reason}: ${message}`),
+        event: (_service, { type, reason, message }) => {
+          this.events.push(`${type} ${reason}: ${message}`);
+        },
       },
       isBusy: () => this.isBusy,
     });
@@ -126,7 +127,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(scene.patches).toBe(1);
   });
 
-  it("works with the custom resource definitions of MetalLB 0.14, which lack ServiceBGPStatus", async () => {
+  it("works with the CRDs of MetalLB 0.14, which lack ServiceBGPStatus", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.failNext({
         plural: "servicebgpstatuses",
@@ -139,7 +140,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(scene.condition).toMatch(/^True Reachable: /);
   });
 
-  it("makes one write of a move, also while no node reports the address for some seconds", async () => {
+  it("writes once for a failover, even if no node reports the address for seconds", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.put(serviceL2Statuses, l2Status("web", "node1")),
     );
@@ -269,7 +270,7 @@ describe("the condition metallb.io/Announced", () => {
     expect(scene.patches).toBe(1);
   });
 
-  it("doesn't insist when another program removes it, and keeps that program's conditions", async () => {
+  it("backs off when another program removes it, and keeps that one's conditions", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.put(serviceL2Statuses, l2Status("web", "node1")),
     );

@@ -94,6 +94,12 @@ async function send({
   });
 }
 
+/** The start of a raw request, up to a body of this length. */
+function postHeader(length: number): string {
+  const fields = ["host: x", "content-type: application/json", `content-length: ${length}`];
+  return `POST / HTTP/1.1\r\n${fields.join("\r\n")}\r\n\r\n`;
+}
+
 describe("the JSON server", () => {
   it("answers what a route says to what was sent", async () => {
     await start({ "/double": async (body) => ({ doubled: 2 * (body as { n: number }).n }) });
@@ -125,7 +131,7 @@ describe("the JSON server", () => {
       },
       "/fail": () => Promise.reject(new Error("broken")),
     };
-    await start(routes, { onError: (path) => void told.push(path) });
+    await start(routes, { onError: (path) => told.push(path) });
     expect(await send(sent)).toEqual({ code, text: expect.stringContaining(text) });
     assert.deepEqual(told, code === 500 ? ["/fail"] : []);
     expect(await send(), "and continues").toMatchObject({ code: 200 });
@@ -154,31 +160,28 @@ describe("the JSON server", () => {
     const port = server?.port ?? 0;
     for (let client = 0; client < 4; client++) {
       const socket = await open(port);
-      socket.write(
-        `POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: ${MAX_BODY_BYTES}\r\n\r\n${"x".repeat(MAX_BODY_BYTES - 1)}`,
-      );
-      await new Promise<void>((resolve) => void socket.once("drain", resolve));
+      socket.write(postHeader(MAX_BODY_BYTES) + "x".repeat(MAX_BODY_BYTES - 1));
+      await new Promise<void>((resolve) => socket.once("drain", resolve));
       socket.destroy();
     }
     const body = JSON.stringify("x".repeat(MAX_BODY_BYTES - 2));
     await expect.poll(async () => (await send({ body })).code, { timeout: 60_000 }).toBe(200);
   });
 
-  it("closes the connection of a client that is slow to ask", async () => {
+  it("closes the connection of a client that sends its request slowly", async () => {
     await start({ "/": () => ({}) }, { requestMs: 100 });
     const letGo = async (begin: string): Promise<void> => {
       const socket = await open(server?.port ?? 0);
-      const closed = new Promise<void>(
-        (resolve) => void socket.on("error", () => socket.destroy()).once("close", () => resolve()),
-      );
+      const closed = new Promise<void>((resolve) => {
+        socket.on("error", () => socket.destroy());
+        socket.once("close", () => resolve());
+      });
       socket.resume().write(begin);
       await closed;
     };
     await Promise.all([
       letGo("POST / HTTP/1.1\r\nhost: x\r\nx-slow: "),
-      letGo(
-        "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 100\r\n\r\n{",
-      ),
+      letGo(`${postHeader(100)}{`),
     ]);
   });
 
@@ -189,9 +192,7 @@ describe("the JSON server", () => {
     server?.setCertificate(certificate(1));
     const late = await open(server?.port ?? 0);
     assert.equal(shown(late), 1);
-    early.write(
-      "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}",
-    );
+    early.write(`${postHeader(2)}{}`);
     const answer = await new Promise<Buffer>((resolve) => void early.once("data", resolve));
     assert.match(answer.toString(), /^HTTP\/1.1 200/);
     assert.throws(() =>

@@ -25,7 +25,9 @@ function start(rest: Partial<WebhooksOptions>): { webhooks: Webhooks; warnings: 
   assert.equal(tls.kind, "settings");
   const log = {
     ...silentLogger,
-    warn: (event: string, fields: object = {}) => void warnings.push([event, fields]),
+    warn: (event: string, fields: object = {}) => {
+      warnings.push([event, fields]);
+    },
   };
   const webhooks = new Webhooks({
     client: new FakeKubeClient(),
@@ -44,10 +46,12 @@ function start(rest: Partial<WebhooksOptions>): { webhooks: Webhooks; warnings: 
   return { webhooks, warnings };
 }
 
-test("a directory without a certificate, or a port that is taken, is reported once and tried again", async () => {
+test("reports a missing certificate or a port in use once, and retries", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-webhooks-"));
   const other = createServer();
-  await new Promise<void>((resolve) => void other.listen(0, host, resolve));
+  await new Promise<void>((resolve) => {
+    other.listen(0, host, resolve);
+  });
   const { port } = other.address() as AddressInfo;
   try {
     const { webhooks, warnings } = start({ certificateFolder: folder, port });
@@ -77,7 +81,9 @@ test("a directory without a certificate, or a port that is taken, is reported on
           }),
         ],
       ]);
-    await new Promise((resolve) => void other.close(resolve));
+    await new Promise((resolve) => {
+      other.close(resolve);
+    });
     await clock.advance(10_000);
     await expect.poll(() => webhooks.port).toBe(port);
   } finally {

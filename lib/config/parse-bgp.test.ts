@@ -232,7 +232,7 @@ describe("a BGPAdvertisement", () => {
     ]);
   });
 
-  it("that contradicts another one still announces its other pools after a restart, because the other one can be wrong", () => {
+  it("that conflicts still announces its other pools after a restart", () => {
     const advertisements = [
       ad({ ipAddressPools: ["v4"], localPref: 100 }, "a"),
       ad({ ipAddressPools: ["v4", "v6"] }, "b"),

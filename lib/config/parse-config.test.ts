@@ -35,7 +35,7 @@ describe("a pool", () => {
     });
   });
 
-  it("has a bounded list of addresses, so that no object keeps a program from its work for seconds", () => {
+  it("has a bounded list of addresses, so that parsing can't block for seconds", () => {
     const addresses = (count: number): string[] =>
       Array.from(
         { length: count },
@@ -198,7 +198,7 @@ describe("overlap", () => {
     ]);
   });
 
-  it("costs the pool that changed the common addresses, and the younger one after a restart", () => {
+  it("is taken from the pool that changed, or from the newer one after a restart", () => {
     const made = (name: string, addresses: string[], day: number): CustomResource => ({
       metadata: { name, creationTimestamp: `2026-01-0${day}T00:00:00Z` },
       spec: { addresses },
