@@ -148,7 +148,7 @@ export function refuseWithoutPools(pools: readonly Pool[]): Refusal {
   }
   return refuse(
     "NoPools",
-    "None of the pools serves this Service automatically. Request one with the annotation metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.",
+    "No pool assigns addresses to this Service automatically. Request one with the annotation metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.",
   );
 }
 

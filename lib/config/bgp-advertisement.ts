@@ -171,14 +171,14 @@ function readCommunities(field: Field, names: CommunityNames | undefined): BgpCo
     } else if (names !== undefined && !looksLikeValue(text)) {
       element.errors.addConflict(
         element.path,
-        `unknown community ${JSON.stringify(text)}: no Community gives this name`,
+        `unknown community ${JSON.stringify(text)}: no Community defines this name`,
       );
     }
   }
   if (communities.size > MAX_COMMUNITIES) {
     field.errors.add(
       field.path,
-      `${communities.size} communities: a route takes at most ${MAX_COMMUNITIES}`,
+      `${communities.size} communities: a route can have at most ${MAX_COMMUNITIES}`,
     );
   }
   return [...communities.entries()]

@@ -76,7 +76,7 @@ describeOnLab(
         status: "False",
         reason: "NoPools",
         event: "AllocationFailed",
-        says: /None of the pools serves this Service/,
+        says: /No pool assigns addresses to this Service/,
       });
       await labelNamespace(lab(), "red");
       await expectAddress(lab(), "web", "172.20.250.10");
@@ -85,7 +85,7 @@ describeOnLab(
         status: "False",
         reason: "NoPools",
         event: "ClearAssignment",
-        says: /None of the pools serves this Service|Pool "red" can't be used by this Service/,
+        says: /No pool assigns addresses to this Service|Pool "red" can't be used by this Service/,
       });
       assert.equal(await addressOf(lab(), "web"), undefined);
       await labelNamespace(lab(), "red");
@@ -108,7 +108,7 @@ describeOnLab(
           status: "False",
           reason: "NoPools",
           event: "AllocationFailed",
-          says: /None of the pools serves this Service/,
+          says: /No pool assigns addresses to this Service/,
         });
       }
       await lab().kubectl(["label", "service", "two", "tier=edge", "-n", "default"]);
