@@ -21,7 +21,9 @@ export const controllerFlags = defineFlags({
   namespace: {
     ...string,
     env: "METALLB_NAMESPACE",
-    help: "Namespace of Herald's own resources. By default the one of the service account, or metallb-system",
+    help:
+      "Namespace of Herald's own resources. " +
+      "By default the one of the service account, or metallb-system",
   },
   "pod-name": {
     ...string,
@@ -37,12 +39,16 @@ export const controllerFlags = defineFlags({
   },
   "lb-class": {
     ...string,
-    help: "Handle only Services with this loadBalancerClass. If empty, handle only Services without one",
+    help:
+      "Handle only Services with this loadBalancerClass. " +
+      "If empty, handle only Services without one",
   },
   "ml-secret-name": {
     ...string,
     env: "METALLB_ML_SECRET_NAME",
-    help: "Name of the Secret with the key that encrypts the traffic between speakers. The controller creates it if it's missing",
+    help:
+      "Name of the Secret with the key that encrypts the traffic between speakers. " +
+      "The controller creates it if it's missing",
   },
   deployment: {
     ...string,
@@ -67,11 +73,15 @@ export const controllerFlags = defineFlags({
   },
   "tls-curve-preferences": {
     ...string,
-    help: "Key exchange curves for /metrics and the webhooks: names or numbers, separated by commas, preferred ones first",
+    help:
+      "Key exchange curves for /metrics and the webhooks: names or numbers, separated by commas, " +
+      "preferred ones first",
   },
   "metrics-cert-dir": {
     ...string,
-    help: "Directory with tls.crt and tls.key for /metrics. If empty, Herald uses a self-signed certificate",
+    help:
+      "Directory with tls.crt and tls.key for /metrics. " +
+      "If empty, Herald uses a self-signed certificate",
   },
   "metrics-plain": {
     kind: "bool",
@@ -86,7 +96,9 @@ export const controllerFlags = defineFlags({
   "cert-dir": {
     ...string,
     default: "/tmp/k8s-webhook-server/serving-certs",
-    help: "Directory with tls.crt and tls.key for the webhooks. Used only with --disable-cert-rotation",
+    help:
+      "Directory with tls.crt and tls.key for the webhooks. " +
+      "Used only with --disable-cert-rotation",
   },
   "cert-service-name": {
     ...string,

@@ -20,7 +20,7 @@ function ensure(client: FakeKubeClient, deployment = ""): Promise<void> {
 }
 
 describe("the membership protocol's Secret", () => {
-  it("has 16 bytes of unpadded base64 in secretkey, and no owner without a Deployment", async () => {
+  it("has 16 bytes as unpadded base64, and no owner without a Deployment", async () => {
     const client = new FakeKubeClient();
     await ensure(client);
     const secret: Secret | undefined = client.peek(secrets, NAME);

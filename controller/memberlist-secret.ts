@@ -37,7 +37,9 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== logged) {
         log.error("memberlistSecretNotCreated", {
-          msg: `Speakers can't start, because the controller can't create Secret ${name}: ${reason}. Retrying every ${RETRY_MS / 1000} seconds`,
+          msg:
+            `Speakers can't start, because the controller can't create Secret ${name}: ` +
+            `${reason}. Retrying every ${RETRY_MS / 1000} seconds`,
           name,
           error,
         });
@@ -63,7 +65,9 @@ async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
       : await ownerReference(client, deployments, { namespace, name: deployment });
   if (owner === undefined) {
     log.warn("memberlistSecretWithoutOwner", {
-      msg: `Secret ${name} will stay when Herald is uninstalled, because --deployment doesn't name a Deployment that the controller can read`,
+      msg:
+        `Secret ${name} will stay when Herald is uninstalled, ` +
+        "because --deployment doesn't name a Deployment that the controller can read",
       name,
       deployment,
     });

@@ -48,7 +48,9 @@ const NONE: AddressCount = { total: 0n, inUse: 0n, available: 0n };
 export function registerAssignmentTimes(registry: Registry): (ms: number) => void {
   const histogram = new Histogram({
     name: "herald_assignment_seconds",
-    help: "Time from a change of a Service to its new address in the status. Services that wait for a free address don't count.",
+    help:
+      "Time from a change of a Service to its new address in the status. " +
+      "Services that wait for a free address don't count.",
     buckets: [0.01, 0.05, 0.1, 0.5, 1, 5, 10, 60],
     registers: [registry],
   });

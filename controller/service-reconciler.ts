@@ -364,12 +364,16 @@ export class ServiceReconciler {
 
   #reportContestedStatus(service: Service): void {
     this.#options.log.warn("statusContested", {
-      msg: "Another program keeps overwriting the status of this Service. Check whether a second load balancer is active",
+      msg:
+        "Another program keeps overwriting the status of this Service. " +
+        "Check whether a second load balancer is active",
       key: keyOf(service),
       shown: statusAddresses(service).map(formatIpAddress),
     });
     const message =
-      "Another program keeps overwriting the status of this Service. This usually means that two load balancers are active. Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.";
+      "Another program keeps overwriting the status of this Service. " +
+      "This usually means that two load balancers are active. " +
+      "Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.";
     this.#record(service, { type: "Warning", reason: "StatusContested", message });
   }
 

@@ -44,7 +44,8 @@ it("a Service on a free family isn't named as a conflict when the other family h
     kind: "refused",
     reason: "NoFreeAddress",
     message:
-      "No pool that can serve this Service has free IPv4 and IPv6 addresses. Add a range to a pool, or delete a Service that you don't need.",
+      "No pool that can serve this Service has free IPv4 and IPv6 addresses. " +
+      "Add a range to a pool, or delete a Service that you don't need.",
   });
 });
 
@@ -55,7 +56,8 @@ it("a Service on the family that has run out is named", () => {
     kind: "refused",
     reason: "SharingConflict",
     message:
-      "No free address is left. Port TCP/80 of fd00::1 is used by namesake. Change the port, or request another address.",
+      "No free address is left. Port TCP/80 of fd00::1 is used by namesake. " +
+      "Change the port, or request another address.",
   });
 });
 
@@ -65,19 +67,22 @@ it("pools without the family are not exhausted: no address that becomes free wou
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
-      "No pool that can serve this Service has IPv6 addresses. Add a range to a pool, or request another pool.",
+      "No pool that can serve this Service has IPv6 addresses. " +
+      "Add a range to a pool, or request another pool.",
   });
   expect(allocate(ofIpv4, "both", DUAL)).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
-      "No pool that can serve this Service has IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.",
+      "No pool that can serve this Service has IPv4 and IPv6 addresses. " +
+      "Add a range to a pool, or request another pool.",
   });
   expect(allocate(ofIpv4, "both", { ...DUAL, pool: "p" })).toEqual({
     kind: "refused",
     reason: "PoolHasNoSuchFamily",
     message:
-      'Pool "p" doesn\'t have IPv4 and IPv6 addresses. Add a range to a pool, or request another pool.',
+      'Pool "p" doesn\'t have IPv4 and IPv6 addresses. ' +
+      "Add a range to a pool, or request another pool.",
   });
   expect(allocate(ofIpv4, "six", { ...IPV6, pool: "p" })).toEqual({
     kind: "refused",

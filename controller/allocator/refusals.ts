@@ -25,7 +25,8 @@ export function refuseOutsidePools(address: IpAddress, pools: readonly Pool[]): 
   if (avoiding !== undefined) {
     return refuse(
       "AddressNotInPool",
-      `Pool "${avoiding.name}" doesn't assign ${text}, because its avoidBuggyIPs is true. Request a different address, or set avoidBuggyIPs to false.`,
+      `Pool "${avoiding.name}" doesn't assign ${text}, because its avoidBuggyIPs is true. ` +
+        "Request a different address, or set avoidBuggyIPs to false.",
     );
   }
   const invalid = pools.find(({ hasError }) => hasError);
@@ -49,7 +50,8 @@ export function refuseUnknownPool(name: string, invalid: Pool | undefined): Refu
   }
   return refuse(
     "UnknownPool",
-    `There is no IPAddressPool "${name}". Create it, or correct the annotation metallb.io/address-pool.`,
+    `There is no IPAddressPool "${name}". ` +
+      "Create it, or correct the annotation metallb.io/address-pool.",
   );
 }
 
@@ -68,21 +70,25 @@ export function refuseOtherPool(
 ): Refusal {
   return refuse(
     "AddressNotInRequestedPool",
-    `The requested pool "${requested}" doesn't contain ${addressList(addresses)}. Pool "${actual.name}" does. Correct the request.`,
+    `The requested pool "${requested}" doesn't contain ${addressList(addresses)}. ` +
+      `Pool "${actual.name}" does. Correct the request.`,
   );
 }
 
 export function refuseFamily({ families, addresses }: AllocationRequest): Refusal {
   return refuse(
     "FamilyMismatch",
-    `This Service needs one ${families.join(" and one ")} address, but it requests ${addressList(addresses)}. Correct the request.`,
+    `This Service needs one ${families.join(" and one ")} address, ` +
+      `but it requests ${addressList(addresses)}. Correct the request.`,
   );
 }
 
 export function refusePool({ name }: Pool): Refusal {
   return refuse(
     "PoolNotAllowed",
-    `Pool "${name}" can't be used by this Service: its serviceAllocation doesn't include the namespace or the labels of the Service. Request another pool, or change the serviceAllocation.`,
+    `Pool "${name}" can't be used by this Service: ` +
+      "its serviceAllocation doesn't include the namespace or the labels of the Service. " +
+      "Request another pool, or change the serviceAllocation.",
   );
 }
 
@@ -111,22 +117,28 @@ export function refuseAddress(
     case "exclusive":
       return refuse(
         reason,
-        `${text} is used by ${names}${detail}. Request another address, or set the same metallb.io/allow-shared-ip value on all Services that use this one.`,
+        `${text} is used by ${names}${detail}. Request another address, ` +
+          "or set the same metallb.io/allow-shared-ip value on all Services that use this one.",
       );
     case "key":
       return refuse(
         reason,
-        `${text} is used by ${names} with a different sharing key. Set the same metallb.io/allow-shared-ip value on all Services that use this address, or request another address.`,
+        `${text} is used by ${names} with a different sharing key. ` +
+          "Set the same metallb.io/allow-shared-ip value on all Services that use this address, " +
+          "or request another address.",
       );
     case "backend":
       return refuse(
         reason,
-        `${text} is used by ${names}, whose traffic goes to other nodes. To share the address, set externalTrafficPolicy to Cluster on all Services that use it, or use Local and the same selector on all of them.`,
+        `${text} is used by ${names}, whose traffic goes to other nodes. ` +
+          "To share the address, set externalTrafficPolicy to Cluster on all Services that use " +
+          "it, or use Local and the same selector on all of them.",
       );
     case "port":
       return refuse(
         reason,
-        `Port ${conflict.port} of ${text} is used by ${names}. Change the port, or request another address.`,
+        `Port ${conflict.port} of ${text} is used by ${names}. ` +
+          "Change the port, or request another address.",
       );
   }
 }
@@ -137,7 +149,8 @@ export function refuseWithoutPools(pools: readonly Pool[]): Refusal {
   if (invalid !== undefined) {
     return refuse(
       "NoPools",
-      `No other pool serves this Service automatically. Correct pool "${invalid.name}", which has an error.`,
+      "No other pool serves this Service automatically. " +
+        `Correct pool "${invalid.name}", which has an error.`,
     );
   }
   if (pools.length === 0) {
@@ -148,7 +161,8 @@ export function refuseWithoutPools(pools: readonly Pool[]): Refusal {
   }
   return refuse(
     "NoPools",
-    "No pool assigns addresses to this Service automatically. Request one with the annotation metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.",
+    "No pool assigns addresses to this Service automatically. Request one with the annotation " +
+      "metallb.io/address-pool, or change autoAssign or serviceAllocation of a pool.",
   );
 }
 

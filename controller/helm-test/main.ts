@@ -44,7 +44,8 @@ async function countFailures(): Promise<number> {
   );
   for (const component of missing) {
     printOut(
-      `No ${component} is ready. Find out why with 'kubectl describe pods --selector app.kubernetes.io/component=${component}' in Herald's namespace.\n`,
+      `No ${component} is ready. Find out why with 'kubectl describe pods --selector ` +
+        `app.kubernetes.io/component=${component}' in Herald's namespace.\n`,
     );
   }
   if (missing.length > 0) return missing.length;

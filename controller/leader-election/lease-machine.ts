@@ -266,7 +266,8 @@ export class LeaseMachine {
       // A Lease that can't be released expires.
       this.#end(out);
     } else if (pending.kind === "write" && (this.#leading || input.conflict)) {
-      // The write may have succeeded, so the Lease's version is unknown. A leader continues to lead until its deadline.
+      // The write may have succeeded, so the Lease's version is unknown. A leader continues to
+      // lead until its deadline.
       this.#read(now, out);
     } else {
       this.#schedule(now);

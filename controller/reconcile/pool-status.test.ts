@@ -126,7 +126,9 @@ describe("a pool's status", () => {
         poolStatusPatch({ metadata: { name, generation: 3 } }, { allocator, errors }, NOW),
       );
     expect(of("q")).toMatch(
-      /"observedGeneration":3,"status":"False","reason":"ConfigurationError","message":"spec.addresses\[0\]: invalid CIDR\. Herald assigns no addresses of this pool until you correct it\."/,
+      '"observedGeneration":3,"status":"False","reason":"ConfigurationError",' +
+        '"message":"spec.addresses[0]: invalid CIDR. ' +
+        'Herald assigns no addresses of this pool until you correct it."',
     );
     expect(of("p")).toContain('"status":"True","reason":"Accepted"');
   });

@@ -266,7 +266,9 @@ function lossEvents(
     if (requestsOtherPool || requestsOtherIp) continue;
     const why = allocator.validate(request, [address])?.message ?? conflictOn(address, allocator);
     if (why === undefined) continue;
-    const message = `Removed ${formatIpAddress(address)} from this Service. ${why} The condition ${ADDRESS_ASSIGNED} shows what the Service has now.`;
+    const message =
+      `Removed ${formatIpAddress(address)} from this Service. ` +
+      `${why} The condition ${ADDRESS_ASSIGNED} shows what the Service has now.`;
     return [{ type: "Warning", reason: "ClearAssignment", message }];
   }
   return [];

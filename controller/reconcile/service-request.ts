@@ -50,7 +50,8 @@ export function readServiceRequest(
       kind: "impossible",
       reason: "NotEnoughClusterIps",
       message:
-        "The ipFamilyPolicy is RequireDualStack, but the Service has a cluster IP of one family only. Change the policy, or turn on dual-stack networking in the cluster.",
+        "The ipFamilyPolicy is RequireDualStack, but the Service has a cluster IP of one " +
+        "family only. Change the policy, or turn on dual-stack networking in the cluster.",
     };
   }
   const annotations = readServiceAnnotations(service.metadata);
@@ -115,14 +116,16 @@ function readAddresses(specIp: string | undefined, annotation: string | undefine
   }
   if (hasSpecIp) {
     throw new Error(
-      `the Service has both spec.loadBalancerIP and the annotation ${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}, and only one is allowed`,
+      "the Service has both spec.loadBalancerIP and the annotation " +
+        `${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}, and only one is allowed`,
     );
   }
   // Three addresses are too many already, and the annotation may have thousands.
   const addresses = annotation.split(",", 3).map((text) => parseIpAddress(text.trim()));
   if (new Set(addresses.map(({ family }) => family)).size !== addresses.length) {
     throw new Error(
-      `${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} takes one address, or one IPv4 and one IPv6 address, not ${addressList(addresses)}`,
+      `${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS} takes one address, ` +
+        `or one IPv4 and one IPv6 address, not ${addressList(addresses)}`,
     );
   }
   return addresses;

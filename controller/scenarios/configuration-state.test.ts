@@ -42,7 +42,9 @@ describe("the controller's ConfigurationState", () => {
     await world.settle();
     expect(state(world)?.status).toMatchObject({
       result: "Invalid",
-      errorSummary: `${INVALID.errorSummary}\nconfiguration error: IPAddressPool "q": spec.addresses[0]: invalid CIDR "x"`,
+      errorSummary:
+        `${INVALID.errorSummary}\nconfiguration error: IPAddressPool "q": spec.addresses[0]: ` +
+        `invalid CIDR "x"`,
     });
     world.pool("p", ["10.0.1.0/24"]);
     world.dropPool("q");

@@ -57,7 +57,8 @@ it("a mistyped annotation is named on a Service, also when it comes later", asyn
   });
   await world.settle(5_000);
   const hint =
-    "The annotation metallb.io/loadBalancerIP has no effect. Did you mean metallb.io/loadBalancerIPs?";
+    "The annotation metallb.io/loadBalancerIP has no effect. " +
+    "Did you mean metallb.io/loadBalancerIPs?";
   expect([
     world.ip("s"),
     world.events("s").at(-1),

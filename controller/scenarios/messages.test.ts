@@ -32,8 +32,11 @@ it("explains the loss of a .0 address, and blames only the relevant pool", async
   world.pool("p", ["10.0.0.0/24"], { avoidBuggyIPs: true });
   await world.settle(5_000);
   expect([message(world, "s"), message(world, "elsewhere")]).toEqual([
-    'The Service keeps 10.0.0.0 from pool "p". Pool "p" doesn\'t assign 10.0.0.0, because its avoidBuggyIPs is true. Request a different address, or set avoidBuggyIPs to false. If this lasts, the Service loses the address.',
-    '192.0.2.1 isn\'t in any IPAddressPool. Request a different address, add this one to a pool, or correct pool "wrong", which has an error.',
+    'The Service keeps 10.0.0.0 from pool "p". ' +
+      'Pool "p" doesn\'t assign 10.0.0.0, because its avoidBuggyIPs is true. Request a different ' +
+      "address, or set avoidBuggyIPs to false. If this lasts, the Service loses the address.",
+    "192.0.2.1 isn't in any IPAddressPool. Request a different address, " +
+      'add this one to a pool, or correct pool "wrong", which has an error.',
   ]);
 });
 

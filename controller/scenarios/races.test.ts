@@ -263,7 +263,8 @@ describe("what lags or comes late", () => {
     await world.settle(40_000);
     expect(world.ip("x")).toBe("10.1.0.1");
     expect(world.events("x").join("\n")).toMatch(
-      /ClearAssignment: Removed 10\.0\.0\.1 from this Service\. Pool "a" can't be used by this Service: its serviceAllocation/,
+      "ClearAssignment: Removed 10.0.0.1 from this Service. " +
+        `Pool "a" can't be used by this Service: its serviceAllocation`,
     );
   });
 

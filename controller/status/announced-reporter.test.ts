@@ -159,7 +159,10 @@ describe("the condition metallb.io/Announced", () => {
     );
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(
-      /^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool".*Create an advertisement\..* Command: echo/,
+      new RegExp(
+        '^False NoAdvertisement: No L2Advertisement or BGPAdvertisement includes pool "pool"' +
+          ".*Create an advertisement\\..* Command: echo",
+      ),
     );
     client.put(l2Advertisements, resource("layer2", { ipAddressPools: ["pool"] }));
     client.put(endpointSlices, endpoints("web"));

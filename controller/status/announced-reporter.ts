@@ -172,10 +172,11 @@ export class AnnouncedReporter {
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
   }
 
-  /** Starts the informers, and writes once they have synced. Call it once, in the active replica. */
+  /** Starts the informers, and writes when they have synced. Call it once, when active. */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
-    // The sessions only add details. MetalLB's CRDs don't include them, and older versions lack ServiceBGPStatus too.
+    // The sessions only add details. MetalLB's CRDs don't include them, and older versions lack
+    // ServiceBGPStatus too.
     await Promise.all(
       this.#informers
         .filter((informer) => informer !== this.#sessions && informer !== this.#announcers)

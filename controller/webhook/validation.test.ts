@@ -114,7 +114,8 @@ describe("each refusal names object and field", () => {
     [
       "ipaddresspool",
       { addresses: [] },
-      'IPAddressPool "new": spec.addresses: pool has no prefixes defined. Add a range, for example 192.168.1.240-192.168.1.250',
+      'IPAddressPool "new": spec.addresses: pool has no prefixes defined. ' +
+        "Add a range, for example 192.168.1.240-192.168.1.250",
     ],
     [
       "ipaddresspool",
@@ -207,12 +208,14 @@ describe("each refusal names object and field", () => {
     [
       "bgpadvertisement",
       { aggregationLength: 26, ipAddressPools: ["small"] },
-      'BGPAdvertisement "new": spec.aggregationLength: invalid aggregation length 26: prefix 28 in this pool is more specific than the aggregation length for addresses 172.16.1.0/28',
+      'BGPAdvertisement "new": spec.aggregationLength: invalid aggregation length 26: prefix ' +
+        "28 in this pool is more specific than the aggregation length for addresses 172.16.1.0/28",
     ],
     [
       "bgpadvertisement",
       { localPref: 7, ipAddressPools: ["small"] },
-      'spec.localPref: invalid local preference 7: BGPAdvertisement "existing" gives 100 to the same prefixes',
+      "spec.localPref: invalid local preference 7: " +
+        'BGPAdvertisement "existing" gives 100 to the same prefixes',
     ],
     [
       "bgppeer",
@@ -227,7 +230,8 @@ describe("each refusal names object and field", () => {
     [
       "ipaddresspool",
       pool("172.16.1.0/24"),
-      'IPAddressPool "new": spec.addresses[0]: CIDR "172.16.1.0/24" overlaps with already defined CIDR "172.16.1.0/28" of pool "small"',
+      'IPAddressPool "new": spec.addresses[0]: ' +
+        'CIDR "172.16.1.0/24" overlaps with already defined CIDR "172.16.1.0/28" of pool "small"',
     ],
     [
       "bgppeer",
@@ -422,7 +426,8 @@ it("a pool inside of the cluster's own networks gets a warning", async () => {
   const warning = async (address: string): Promise<unknown> =>
     (await cluster.create("ipaddresspool", "new", pool("192.168.1.0/24", address))).warnings;
   expect(await warning("10.100.0.1-10.100.0.9")).toEqual([
-    "The pool contains addresses of 10.96.0.0/12, which the cluster uses for cluster IPs. Use free addresses from the network of your nodes.",
+    "The pool contains addresses of 10.96.0.0/12, which the cluster uses for cluster IPs. " +
+      "Use free addresses from the network of your nodes.",
   ]);
   expect(await warning("fd01:1::/112")).toEqual([
     expect.stringContaining("fd01:1::/64, which the cluster uses for pods"),
@@ -504,7 +509,8 @@ describe("deleting a BFDProfile", () => {
       allowed: false,
       status: {
         message:
-          'failed to delete BFDProfile "fast", used by BGPPeer "p2". Remove spec.bfdProfile from that BGPPeer first',
+          'failed to delete BFDProfile "fast", used by BGPPeer "p2". ' +
+          "Remove spec.bfdProfile from that BGPPeer first",
       },
     });
     expect(await cluster.review("bfdprofile", { ...request, name: "slow" })).toMatchObject({

@@ -21,7 +21,7 @@ import { clusterNetworkOf } from "../../lib/placement/cluster-networks.ts";
 import { sleep, systemClock } from "../../lib/runtime/clock.ts";
 import type { AdmissionRequest, AdmissionResponse } from "./review.ts";
 
-/** Lists from the API server. When they reject, the request fails, and the failurePolicy decides. */
+/** Lists from the API server. If one fails, so does the request, and failurePolicy applies. */
 export interface ExistingObjects {
   /** All objects of the kind in Herald's namespace. */
   list(type: ResourceType<CustomResource>): Promise<readonly CustomResource[]>;
@@ -66,7 +66,7 @@ const KINDS: Readonly<Record<keyof Resources, ResourceType<CustomResource>>> = {
 
 /** Errors in one refusal. */
 const MAX_ERRORS_SHOWN = 10;
-/** Longest wait for the lists that only a warning needs (milliseconds). Lists of nodes are large. */
+/** Timeout of the lists that only a warning needs (milliseconds). Node lists are large. */
 const WARNING_WITHIN_MS = 2_000;
 
 /**
@@ -92,7 +92,9 @@ export async function validate(
     // Existing objects in other namespaces can be updated, for example to remove a finalizer.
     if (request.operation !== "CREATE") return {};
     return {
-      refusal: `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} namespace, because Herald reads its configuration only there`,
+      refusal:
+        `${type.kind} ${JSON.stringify(name)}: resource must be created in ${namespace} ` +
+        "namespace, because Herald reads its configuration only there",
     };
   }
   if (oldObject !== undefined && changesNothing(oldObject, object)) return {};
@@ -195,7 +197,9 @@ async function refuseWhileUsed(
   );
   if (user === undefined) return {};
   return {
-    refusal: `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
+    refusal:
+      `failed to delete BFDProfile ${JSON.stringify(request.name)}, used by BGPPeer ` +
+      `${JSON.stringify(user.metadata.name)}. Remove spec.bfdProfile from that BGPPeer first`,
   };
 }
 

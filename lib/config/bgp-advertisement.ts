@@ -94,7 +94,8 @@ export function readBgpAdvertisement(
     if (serviceSelectors.length > 0 && length !== Number(familyBits(family))) {
       errors.add(
         path,
-        `${LENGTH_FIELD[family]} ${length} and serviceSelectors are mutually exclusive: an aggregate cannot leave Services out`,
+        `${LENGTH_FIELD[family]} ${length} and serviceSelectors are mutually exclusive: ` +
+          "an aggregate cannot leave Services out",
       );
     }
   }
@@ -129,7 +130,8 @@ export function checkAggregates(
     if (narrow !== undefined) {
       errors.addConflict(
         `spec.${LENGTH_FIELD[family]}`,
-        `invalid aggregation length ${length}: prefix ${shortestPrefix(narrow)} in this pool is more specific than the aggregation length for addresses ${formatIpRange(narrow)}`,
+        `invalid aggregation length ${length}: prefix ${shortestPrefix(narrow)} in this pool ` +
+          `is more specific than the aggregation length for addresses ${formatIpRange(narrow)}`,
       );
     }
   }

@@ -201,7 +201,8 @@ function readRouterId(field: Field): IpAddress | undefined {
   if (address === undefined || (address.family === "IPv4" && address.value !== 0n)) return address;
   field.errors.add(
     field.path,
-    `invalid router ID ${JSON.stringify(formatIpAddress(address))}: must be an IPv4 address other than 0.0.0.0`,
+    `invalid router ID ${JSON.stringify(formatIpAddress(address))}: ` +
+      "must be an IPv4 address other than 0.0.0.0",
   );
   return undefined;
 }

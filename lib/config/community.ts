@@ -78,12 +78,14 @@ export function readCommunityValue(field: Field): BgpCommunity | undefined {
   if (sections.length !== count) {
     field.errors.add(
       field.path,
-      `invalid community value: expected community to be of format <uint16>:<uint16> or large:<uint32>:<uint32>:<uint32>, not ${JSON.stringify(text)}`,
+      "invalid community value: expected community to be of format <uint16>:<uint16> or " +
+        `large:<uint32>:<uint32>:<uint32>, not ${JSON.stringify(text)}`,
     );
   } else if (wrong >= 0) {
     field.errors.add(
       field.path,
-      `invalid community value: invalid section ${JSON.stringify(sections[wrong])} of community ${JSON.stringify(text)}: must be a number from 0 to ${max}`,
+      `invalid community value: invalid section ${JSON.stringify(sections[wrong])} of ` +
+        `community ${JSON.stringify(text)}: must be a number from 0 to ${max}`,
     );
   } else {
     return { kind, numbers };

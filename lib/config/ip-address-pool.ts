@@ -48,7 +48,8 @@ export function withoutOverlaps(pool: Pool, errors: FieldErrors, defined: RangeS
     if (overlapped !== undefined) {
       errors.addConflict(
         `spec.addresses[${index}]`,
-        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${overlapped}, which keeps the common addresses. Keep each address in only one pool`,
+        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${overlapped}, ` +
+          "which keeps the common addresses. Keep each address in only one pool",
       );
     }
     return free;
@@ -77,7 +78,8 @@ function readAddresses(field: Field): IpRange[] {
     } else {
       entry.errors.add(
         entry.path,
-        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ${JSON.stringify(overlapped)} of the same pool. Keep each address in only one range`,
+        `CIDR ${JSON.stringify(text)} overlaps with already defined CIDR ` +
+          `${JSON.stringify(overlapped)} of the same pool. Keep each address in only one range`,
       );
     }
   }

@@ -148,7 +148,8 @@ function readRequirement(field: Field, object: JsonObject): LabelRequirement | u
   if (!isOperator(operator)) {
     operatorField.errors.add(
       operatorField.path,
-      `${JSON.stringify(operator)} is not a valid label selector operator: use In, NotIn, Exists or DoesNotExist`,
+      `${JSON.stringify(operator)} is not a valid label selector operator: use In, NotIn, ` +
+        "Exists or DoesNotExist",
     );
     return undefined;
   }

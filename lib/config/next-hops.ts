@@ -25,7 +25,8 @@ export function readNextHops(field: Field): string[] {
     if (hops.size + Number(range.last - range.first) >= MAX_NEXT_HOPS) {
       entry.errors.add(
         entry.path,
-        `${formatIpRange(range)} makes more than ${MAX_NEXT_HOPS} next hops, which exceeds the ECMP limit of routers. Use a smaller range`,
+        `${formatIpRange(range)} makes more than ${MAX_NEXT_HOPS} next hops, ` +
+          "which exceeds the ECMP limit of routers. Use a smaller range",
       );
       return [];
     }
@@ -56,7 +57,8 @@ export function checkNextHops(
     if (taken !== undefined) {
       errors.addConflict(
         "spec.nextHops",
-        `${taken} is in the pool ${JSON.stringify(name)}, so a Service can get it. Use next hops outside of all pools`,
+        `${taken} is in the pool ${JSON.stringify(name)}, so a Service can get it. ` +
+          "Use next hops outside of all pools",
       );
     }
   }

@@ -152,7 +152,8 @@ describe("a BGPAdvertisement", () => {
     [
       { aggregationLength: 26 },
       "spec.aggregationLength",
-      "invalid aggregation length 26: prefix 28 in this pool is more specific than the aggregation length for addresses 10.1.0.0/28",
+      "invalid aggregation length 26: prefix 28 in this pool is more specific than the " +
+        "aggregation length for addresses 10.1.0.0/28",
     ],
     [
       { ipAddressPools: ["v6"], aggregationLengthV6: 63 },
@@ -227,7 +228,8 @@ describe("a BGPAdvertisement", () => {
         name: "b",
         path: "spec.localPref",
         message:
-          'invalid local preference 200: BGPAdvertisement "a" gives 100 to the same prefixes, peers and nodes',
+          'invalid local preference 200: BGPAdvertisement "a" gives 100 to the same prefixes, ' +
+          "peers and nodes",
       },
     ]);
   });
@@ -280,17 +282,20 @@ describe("a BGPAdvertisement", () => {
       [
         "b",
         "spec.asPathPrepend",
-        'invalid AS path prepend 3: BGPAdvertisement "a" gives 0 to the same prefixes, peers and nodes',
+        'invalid AS path prepend 3: BGPAdvertisement "a" gives 0 to the same prefixes, ' +
+          "peers and nodes",
       ],
       [
         "c",
         "spec.localPref",
-        'invalid local preference 1: BGPAdvertisement "a" gives 0 to the same prefixes, peers and nodes',
+        'invalid local preference 1: BGPAdvertisement "a" gives 0 to the same prefixes, ' +
+          "peers and nodes",
       ],
       [
         "c",
         "spec.asPathPrepend",
-        'invalid AS path prepend 2: BGPAdvertisement "a" gives 0 to the same prefixes, peers and nodes',
+        'invalid AS path prepend 2: BGPAdvertisement "a" gives 0 to the same prefixes, ' +
+          "peers and nodes",
       ],
     ]);
   });

@@ -215,7 +215,8 @@ function unlessDuplicate(
   const { kind } = peer.endpoint;
   errors.addConflict(
     kind === "address" ? "spec.peerAddress" : "spec.interface",
-    `BGPPeer ${JSON.stringify(duplicate.name)} already exists for ${kind} ${describePeer(peer)}, and both select the same node`,
+    `BGPPeer ${JSON.stringify(duplicate.name)} already exists for ${kind} ` +
+      `${describePeer(peer)}, and both select the same node`,
   );
   return undefined;
 }
@@ -260,7 +261,9 @@ function unlessConflicting(
     if (rival !== undefined) {
       errors.addConflict(
         `spec.${field}`,
-        `invalid ${ONE_PER_PREFIX[field]} ${own[field]}: BGPAdvertisement ${JSON.stringify(rival.name)} gives ${rival[field]} to the same prefixes, peers and nodes`,
+        `invalid ${ONE_PER_PREFIX[field]} ${own[field]}: BGPAdvertisement ` +
+          `${JSON.stringify(rival.name)} gives ${rival[field]} to the same prefixes, ` +
+          "peers and nodes",
       );
     }
   }

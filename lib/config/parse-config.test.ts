@@ -193,7 +193,8 @@ describe("overlap", () => {
         name: "a",
         path: "spec.addresses[1]",
         message:
-          'CIDR "10.0.0.1 - 10.0.0.2" overlaps with already defined CIDR "10.0.0.7/24" of the same pool. Keep each address in only one range',
+          'CIDR "10.0.0.1 - 10.0.0.2" overlaps with already defined CIDR "10.0.0.7/24" of the ' +
+          "same pool. Keep each address in only one range",
       },
     ]);
   });
@@ -220,7 +221,8 @@ describe("overlap", () => {
         path: "spec.addresses[0]",
         isConflict: true,
         message:
-          'CIDR "10.0.0.64/26" overlaps with already defined CIDR "10.0.0.0/25" of pool "a", which keeps the common addresses. Keep each address in only one pool',
+          'CIDR "10.0.0.64/26" overlaps with already defined CIDR "10.0.0.0/25" of pool "a", ' +
+          "which keeps the common addresses. Keep each address in only one pool",
       },
     ]);
     expect(ranges(running)).toEqual(["a 10.0.0.0/25", "b 10.0.1.0/25"]);
