@@ -201,8 +201,9 @@ export class ServiceReconciler {
     // After a backup of etcd was restored, versions are lower than before.
     const wasRestored = previous !== undefined && versionOf(object) < versionOf(previous);
     if (kind === "deleted" || wasRestored) this.#writes.delete(key);
-    if (kind === "updated" && userFieldsOf(object) !== userFieldsOf(previous))
+    if (kind === "updated" && userFieldsOf(object) !== userFieldsOf(previous)) {
       this.extendGracePeriods();
+    }
     if (kind !== "deleted") {
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
       this.#queue.add(key);

@@ -285,8 +285,9 @@ class Model {
     if (requested.address !== undefined) {
       const owner = this.pools.find((each) => each.addresses.includes(requested.address ?? ""));
       if (owner === undefined) return "AddressNotInPool";
-      if (requested.pool !== undefined && requested.pool !== owner.name)
+      if (requested.pool !== undefined && requested.pool !== owner.name) {
         return "AddressNotInRequestedPool";
+      }
       if ((taken.get(requested.address) ?? service) !== service) return "AddressInUse";
       found = requested.address;
     } else {

@@ -204,8 +204,9 @@ export class Allocator {
   guard(service: string, shown: readonly IpAddress[]): void {
     const known = [...this.#held(service), ...this.#left(service)];
     const more = shown.filter((address) => !includesAddress(known, address));
-    for (const address of more)
+    for (const address of more) {
       this.#occupancy.change(address, (occupants) => occupants.leave(service));
+    }
     this.#setLeaving(service, [...this.#left(service), ...more]);
   }
 
@@ -213,8 +214,9 @@ export class Allocator {
   settle(service: string, shown: readonly IpAddress[] = []): readonly IpAddress[] {
     const leaving = this.#left(service);
     const left = leaving.filter((address) => !includesAddress(shown, address));
-    for (const address of left)
+    for (const address of left) {
       this.#occupancy.change(address, (occupants) => occupants.remove(service));
+    }
     const stillShown = leaving.filter((address) => includesAddress(shown, address));
     this.#setLeaving(service, stillShown);
     return left;
@@ -292,8 +294,9 @@ export class Allocator {
     const hasSameTerms = sameTerms(before?.sharing, sharing);
     if (sameAddresses(addresses, held) && before?.pool === pool && hasSameTerms) return;
     const given = held.filter((address) => !includesAddress(addresses, address));
-    for (const address of given)
+    for (const address of given) {
       this.#occupancy.change(address, (occupants) => occupants.leave(service));
+    }
     for (const address of addresses) {
       if (!hasSameTerms || !includesAddress(held, address)) {
         this.#occupancy.change(address, (occupants) => occupants.hold(service, sharing));

@@ -221,8 +221,9 @@ function conclude(
     ...problemEvents(service, condition, problem),
     ...deprecations(service),
   ];
-  if (hint !== undefined)
+  if (hint !== undefined) {
     events.push({ type: "Warning", reason: "UnknownAnnotation", message: hint });
+  }
   return { patch, events };
 }
 

@@ -78,8 +78,9 @@ function servicesOf(
     // A request for another pool that exists already moves the Service at once.
     const isSamePool = former.places[index]?.owner === owner;
     const isNewPool = former.places.every((each) => each.owner !== owner);
-    if (shape.requests === "pool" && (isSamePool || isNewPool))
+    if (shape.requests === "pool" && (isSamePool || isNewPool)) {
       annotations["metallb.io/address-pool"] = owner;
+    }
     const names = kind === "pair" ? ["x", "y"] : ["x"];
     for (const [position, name] of names.entries()) {
       edits.set(`${name}${place}`, ({ metadata, spec }) => {
