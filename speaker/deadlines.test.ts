@@ -24,7 +24,7 @@ describe("Deadlines", () => {
     expect(deadlines.next()).toBe(5);
   });
 
-  test("comes out as a sorted map would, whatever is set, moved and canceled", () => {
+  test("behaves like a sorted map for any sequence of operations", () => {
     const step = fc.record({
       key: fc.integer({ min: 0, max: 30 }).map(String),
       at: fc.integer({ min: 0, max: 50 }),

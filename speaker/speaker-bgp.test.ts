@@ -281,7 +281,7 @@ describe("a speaker with a BGP peer", () => {
     ).toEqual(["172.20.255.202"]);
   });
 
-  it("keeps the route to a pod that ends until another node could take over", async () => {
+  it("keeps the route to a terminating pod until another node could take over", async () => {
     const pod = (nodeName: string, ready: boolean): Endpoint => ({
       addresses: ["10.1.1.1"],
       nodeName,

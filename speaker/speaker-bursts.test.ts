@@ -27,7 +27,7 @@ function deltas(): string[][] {
 }
 
 describe("Speaker, when many Services change", () => {
-  it("hands a change over at once, and those that follow it together", async () => {
+  it("sends the first change at once, and batches those that follow", async () => {
     const { api, clock } = await started();
     const before = deltas().length;
     addService(api, "svc2", "172.20.255.201");
@@ -41,7 +41,7 @@ describe("Speaker, when many Services change", () => {
     assert.deepEqual(deltas().slice(before + 1), [["172.20.255.202", "172.20.255.203"]]);
   });
 
-  it("hands over an address at once that follows the creation of its Service", async () => {
+  it("sends the address of a new Service without a delay", async () => {
     const { api, clock } = await started();
     const before = deltas().length;
     const metadata = { name: "svc2", namespace: "default" };

@@ -29,7 +29,7 @@ async function metricLines(node: string, name: string): Promise<string[]> {
 }
 
 describe("Speaker with membership", () => {
-  it("tells the packet thread who the others are, and that what it knows is true now", async () => {
+  it("sends the packet thread its peers, and that the informers are fresh", async () => {
     const { threads } = await started({ membership: true });
     expect(threads.get("node1")?.told).toContainEqual({
       kind: "peers",

@@ -27,7 +27,7 @@ afterEach(async () => {
 });
 
 describe("Speaker", () => {
-  it("has one node announce, says so in status and event, once", async () => {
+  it("announces from one node, and writes one status and one event", async () => {
     const { api, clock } = await started();
     const leader = cluster.theLeader("172.20.255.200");
     expect(cluster.statusNodes()).toEqual([leader]);
@@ -44,7 +44,7 @@ describe("Speaker", () => {
     ]);
   });
 
-  it("hands over what changed and nothing else", async () => {
+  it("sends only the changed rows to the packet thread", async () => {
     const { api, clock } = await started();
     const thread = cluster.threads.get("node1");
     addService(api, "svc2", "172.20.255.201");
@@ -61,7 +61,7 @@ describe("Speaker", () => {
     expect(thread?.tables).toHaveLength(tables ?? -1);
   });
 
-  it("says nothing of a Service that it had for a moment only, in a burst of others", async () => {
+  it("reports nothing about a short-lived Service during a burst", async () => {
     const { api, clock } = await started();
     addService(api, "svc2", "172.20.255.201");
     addService(api, "svc3", "172.20.255.202");
@@ -394,7 +394,7 @@ describe("Speaker", () => {
     expect(labels?.["metallb.io/node-name"]).toMatch(/^n{54}-[0-9a-f]{8}$/);
   });
 
-  it("is alive while the packet thread turns", async () => {
+  it("is live while the packet thread's loop runs", async () => {
     await started();
     const thread = cluster.threads.get("node1");
     expect(cluster.speakers.get("node1")?.liveness()).toBeUndefined();

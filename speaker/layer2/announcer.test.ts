@@ -74,7 +74,7 @@ describe("announcer", () => {
     });
   });
 
-  test("says it as a request for itself, to everybody", () => {
+  test("broadcasts gratuitous ARP with the VIP as sender and target", () => {
     const [output] = announcer.handle(
       { kind: "gained", address: VIP, interfaceIndexes: [ETH0] },
       0,
@@ -101,7 +101,7 @@ describe("announcer", () => {
     expect(announcer.nextTimeout()).toBeUndefined();
   });
 
-  test("an interface that is added has the schedule to itself", () => {
+  test("a new interface gets its own schedule", () => {
     handle({ kind: "interfaceUp", interfaceIndex: ETH1, mac: MAC }, 0);
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 40);
@@ -142,7 +142,7 @@ describe("announcer", () => {
     expect(sent.map(({ at }) => at)).toEqual([0, 4000]);
   });
 
-  test("does not speak on an interface that is down", () => {
+  test("sends nothing on an interface that is down", () => {
     handle({ kind: "interfaceDown", interfaceIndex: ETH0 }, 0);
     handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
     runUntil(2000);

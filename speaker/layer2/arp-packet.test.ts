@@ -61,7 +61,7 @@ describe("ARP vectors", () => {
 });
 
 describe("ARP packet", () => {
-  test("survives the way through its bytes, whatever padding follows", () => {
+  test("round-trips through encoding, with any padding", () => {
     fc.assert(
       fc.property(packet, fc.uint8Array({ maxLength: 64 }), (value, padding) => {
         const bytes = encodeArpPacket(value);

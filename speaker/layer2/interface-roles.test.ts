@@ -61,7 +61,7 @@ test.each([
   );
 });
 
-test("an interface that can't announce keeps no other from it", () => {
+test("an unusable interface doesn't make another one secondary", () => {
   const interfaces = [nic(1, ["10.7.0.1/24"], false), nic(2, ["10.7.0.2/24"])];
   expect(withInterfaceRoles(interfaces, NODE)).toEqual(interfaces);
 });

@@ -77,7 +77,7 @@ describe("NDP vectors", () => {
 });
 
 describe("NDP message", () => {
-  test("survives the way through its bytes, whatever padding follows", () => {
+  test("round-trips through encoding, with any padding", () => {
     fc.assert(
       fc.property(message, fc.uint8Array({ maxLength: 64 }), (value, padding) => {
         expect(
@@ -99,7 +99,7 @@ describe("NDP message", () => {
     );
   });
 
-  test("any bytes are a message that lives through encoding, or a DecodeError", () => {
+  test("any bytes decode to a message that round-trips, or throw a DecodeError", () => {
     const nearly = fc
       .tuple(message, fc.nat({ max: 150 }), fc.nat({ max: 85 }), fc.nat({ max: 255 }))
       .map(([value, length, at, byte]) => {

@@ -22,13 +22,13 @@ const plain: ArpPacket = {
 
 const macFor: Receiver["macFor"] = (address) => (address === VIP ? OWN : undefined);
 
-function ask(change: Partial<ArpPacket> = {}, receiver: Partial<Receiver> = {}): Answer {
+function answerTo(change: Partial<ArpPacket> = {}, receiver: Partial<Receiver> = {}): Answer {
   return answerArp(encodeArpPacket({ ...plain, ...change }), { mac: OWN, macFor, ...receiver });
 }
 
 describe("responder", () => {
   test("answers a request with the interface's own MAC, to the requester alone", () => {
-    const output = ask();
+    const output = answerTo();
     if (output.kind !== "frame") throw new Error(`no answer: ${JSON.stringify(output)}`);
     expect(output.address).toBe(VIP);
     expect(decodeArpPacket(output.bytes)).toEqual({
@@ -43,11 +43,11 @@ describe("responder", () => {
   });
 
   test("answers a unicast request, which a neighbor sends to refresh its cache", () => {
-    expect(ask({ ethernetDestination: OWN })).toMatchObject({ kind: "frame" });
+    expect(answerTo({ ethernetDestination: OWN })).toMatchObject({ kind: "frame" });
   });
 
   test("answers a probe, so that no other host takes the address", () => {
-    expect(ask({ senderProtocolAddress: parseIpAddress("0.0.0.0") })).toMatchObject({
+    expect(answerTo({ senderProtocolAddress: parseIpAddress("0.0.0.0") })).toMatchObject({
       kind: "frame",
     });
   });
@@ -81,7 +81,7 @@ describe("responder", () => {
     ],
     ["that is our own come back", { ethernetSource: OWN }, {}, { reason: "ownFrame" }],
   ])("does not answer a frame %s", (_name, change, receiver, expected) => {
-    expect(ask(change, receiver)).toEqual({
+    expect(answerTo(change, receiver)).toEqual({
       kind: "dropped",
       ...expected,
       sender: expect.anything(),
@@ -89,7 +89,7 @@ describe("responder", () => {
   });
 
   test("as a proxy responder, answers with the leader's MAC but sends from its own", () => {
-    const answer = ask({}, { macFor: () => OTHER_OWN });
+    const answer = answerTo({}, { macFor: () => OTHER_OWN });
     expect(answer.kind === "frame" && decodeArpPacket(answer.bytes)).toMatchObject({
       ethernetSource: OWN,
       senderHardwareAddress: OTHER_OWN,

@@ -47,7 +47,7 @@ test("without kube-proxy, no address waits", () => {
   expect(wait.isWaiting("192.0.2.80")).toBe(false);
 });
 
-test("an address that is lost isn't probed about any more", () => {
+test("a lost address is no longer probed", () => {
   wait.begin("192.0.2.80", WEB, 0);
   wait.end("192.0.2.80");
   probed = [];

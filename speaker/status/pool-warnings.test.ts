@@ -71,7 +71,7 @@ test("names the address and says what to do, on the pool that contains it", () =
   ]);
 });
 
-test("routes that can't be read leave the node's addresses to warn of", () => {
+test("still warns of node addresses if the routes can't be read", () => {
   const defaultGateways = (): never => {
     throw new SysError({ code: "EMFILE", syscall: "open" });
   };

@@ -4,7 +4,7 @@ import { silentLogger } from "../../lib/runtime/log.ts";
 import { probeKubelet } from "../linux/probes/tls-probe.ts";
 import { FrozenNodes } from "./frozen-nodes.ts";
 
-test("a kubelet is probes less and less often, and its port can be nonsense", async () => {
+test("probes a kubelet with backoff, and tolerates an invalid port", async () => {
   const clock = new FakeClock();
   let probes = 0;
   const nodes = new FrozenNodes({

@@ -58,7 +58,7 @@ function setUp(labels: string): Setup {
 }
 
 describe("SpeakerPods", () => {
-  it("tells the whole list at once, then each change of it and nothing else", async () => {
+  it("reports the whole list first, and then only after changes", async () => {
     const { client, clock, peers, told } = setUp(
       "app.kubernetes.io/name=metallb,app.kubernetes.io/component=speaker",
     );
@@ -178,7 +178,7 @@ describe("peersOf", () => {
     expect(peersOf([old, going], own)).toEqual([{ node: "node2", address: "172.20.0.12" }]);
   });
 
-  it("leaves out this node, pods without a place or an address, and pods that have ended", () => {
+  it("omits this node, unscheduled pods, pods without an IP, and terminated pods", () => {
     expect(
       peersOf(
         [

@@ -47,7 +47,7 @@ function arrives(sockets: ElectionSockets): ElectionInput[] {
   return [];
 }
 
-// ICMP needs a right that only root has.
+// ICMP needs CAP_NET_RAW.
 const needsRoot = test.skipIf(whyNoNamespaces() !== undefined);
 
 needsRoot("a datagram arrives with the address of its sender", () => {
@@ -65,7 +65,7 @@ needsRoot("a kernel answers although no program has the port", () => {
   ]).toContainEqual({ kind: "answer", address: TWO });
 });
 
-needsRoot("a port that is taken is an error that says by whom", () => {
+needsRoot("the error for a port in use names the likely cause", () => {
   socketsOn(ONE);
   expect(() => socketsOn(ONE)).toThrow(
     /UDP port \d+ of 127.0.0.1 is taken: another speaker runs on this node/,

@@ -32,7 +32,7 @@ test.each([
   expect([dropped, warnings]).toEqual([[reason], []]);
 });
 
-test("what is unusual is counted each time, and warned of once for each code and deed", () => {
+test("counts every unusual error, and warns once for each code and operation", () => {
   const { failures, dropped, warnings } = make();
   for (const code of ["EPERM", "EPERM", "EMSGSIZE"]) failures.record(error(code), "send");
   failures.record(error("EPERM"), "receive");
@@ -44,7 +44,7 @@ test("what is unusual is counted each time, and warned of once for each code and
   ]);
 });
 
-test("throws an error that is a bug of Herald", () => {
+test("rethrows an error that only a bug can cause", () => {
   const { failures, dropped } = make();
   expect(() => failures.record(error("EBADF"), "send")).toThrow("EBADF");
   expect(() => failures.record(new TypeError("no"), "send")).toThrow("no");

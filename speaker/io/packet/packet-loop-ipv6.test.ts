@@ -113,7 +113,7 @@ function received(): NeighborMessage[] {
   return all;
 }
 
-function ask(address = VIP): void {
+function sendRequest(address = VIP): void {
   const group = solicitedNodeGroup(parseIpAddress(address));
   client.send(
     encodeNeighborMessage({
@@ -129,7 +129,7 @@ function ask(address = VIP): void {
 }
 
 /** "target S=... to" for each received advertisement. */
-function told(): string[] {
+function advertisements(): string[] {
   return received().map((message) => {
     const isSolicited = message.kind === "advertisement" && message.solicited;
     const subject = `${message.kind} ${formatIpAddress(message.target)}`;
@@ -149,18 +149,18 @@ function counters(loop: PacketLoop): Extract<FromPacketThread, { kind: "counters
   return message;
 }
 
-test("tells all nodes by the schedule, answers, and counts both", () => {
+test("sends unsolicited advertisements on schedule, answers, and counts both", () => {
   const loop = start(eth0);
   turns(loop, 1);
   expect(posted.filter(({ kind }) => kind === "warning")).toEqual([]);
-  expect(told()).toEqual([UNSOLICITED]);
+  expect(advertisements()).toEqual([UNSOLICITED]);
   turns(loop, 3);
   expect(now).toBe(1000);
-  expect(told()).toEqual([UNSOLICITED, UNSOLICITED]);
-  ask();
-  ask("fd00::81");
+  expect(advertisements()).toEqual([UNSOLICITED, UNSOLICITED]);
+  sendRequest();
+  sendRequest("fd00::81");
   turns(loop, 1);
-  expect(told()).toEqual([ANSWER]);
+  expect(advertisements()).toEqual([ANSWER]);
   expect(counters(loop)).toMatchObject({
     addresses: [{ address: VIP, requestsReceived: 1, responsesSent: 1, gratuitousSent: 3 }],
     dropped: { notOwner: 1 },
@@ -174,24 +174,24 @@ test("an interface starts NDP and announces only when it gets a link-local addre
     { event: "ipv6NotAnnounced", fields: { address: VIP } },
   ]);
   expect([...sockets.keys()]).toEqual(["IPv4"]);
-  expect(told()).toEqual([]);
+  expect(advertisements()).toEqual([]);
   interfaces.set([eth0]);
   turns(loop, 1);
   expect([...sockets.keys()]).toEqual(["IPv4", "IPv6"]);
-  expect(told()).toEqual([UNSOLICITED]);
-  ask();
+  expect(advertisements()).toEqual([UNSOLICITED]);
+  sendRequest();
   turns(loop, 1);
-  expect(told()).toContain(ANSWER);
+  expect(advertisements()).toContain(ANSWER);
   interfaces.set([withoutIpv6]);
   turns(loop, 1);
   received();
-  ask();
+  sendRequest();
   turns(loop, 10);
-  expect(told()).toEqual([]);
+  expect(advertisements()).toEqual([]);
   expect(poller.descriptors.has(sockets.get("IPv6")?.fd ?? 0)).toBe(false);
 });
 
-test("an interface that loses IPv6 while its socket is being opened is as one without", () => {
+test("an interface that loses IPv6 while its socket opens counts as IPv4 only", () => {
   openError = new SysError({ code: "ENODEV", syscall: "bind" });
   const loop = start(eth0);
   turns(loop, 2);
@@ -200,7 +200,7 @@ test("an interface that loses IPv6 while its socket is being opened is as one wi
     interfaces: [{ name: "eth0", usable: true }],
   });
   expect(posted[0]?.kind === "started" && posted[0].interfaces[0]?.linkLocal).toBeUndefined();
-  expect(told()).toEqual([]);
+  expect(advertisements()).toEqual([]);
 });
 
 test("a new MAC of the interface is announced", () => {
@@ -219,21 +219,21 @@ test("addresses leave with their interface, and are announced when it returns", 
   received();
   interfaces.set([{ ...withoutIpv6, carrier: false }]);
   turns(loop, 1);
-  ask();
+  sendRequest();
   turns(loop, 1);
-  expect(told()).toEqual([]);
+  expect(advertisements()).toEqual([]);
   interfaces.set([eth0]);
   turns(loop, 1);
-  expect(told()).toEqual([UNSOLICITED]);
+  expect(advertisements()).toEqual([UNSOLICITED]);
 });
 
-test("a row that goes takes the address along", () => {
+test("removing a row withdraws its address", () => {
   const loop = start(eth0);
   turns(loop, 10);
   received();
   messages.push({ kind: "slice", upsert: [], remove: [VIP], isLast: false });
   turns(loop, 2);
-  ask();
+  sendRequest();
   turns(loop, 5);
-  expect(told()).toEqual([]);
+  expect(advertisements()).toEqual([]);
 });

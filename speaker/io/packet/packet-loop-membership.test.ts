@@ -152,7 +152,7 @@ function conclude(...outputs: readonly ElectionOutput[]): boolean {
   return loop.turn();
 }
 
-function ask(address = VIP): void {
+function sendRequest(address = VIP): void {
   client.send(
     encodeArpPacket({
       ethernetDestination: BROADCAST_MAC,
@@ -196,7 +196,7 @@ describe("loop with membership", () => {
     conclude(led);
     sentFrames();
     story = [];
-    ask();
+    sendRequest();
     electionIo.waiting.push(datagram());
     elector.deadline = now;
     messages.push({ kind: "fresh", fresh: true });
@@ -206,10 +206,10 @@ describe("loop with membership", () => {
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
   });
 
-  test("what a peer said just before decides whether a request is answered", () => {
+  test("a peer's message in the same turn decides whether a request is answered", () => {
     conclude(led);
     sentFrames();
-    ask();
+    sendRequest();
     conclude(lost);
     expect(sentFrames()).toEqual([]);
     expect(dropped()["notOwner"]).toBe(1);
@@ -232,7 +232,7 @@ describe("loop with membership", () => {
     expect(() => loop.turn()).toThrow("endless loop");
   });
 
-  test("what the main thread knows of peers and of its watches reaches the elector", () => {
+  test("the elector receives the list of peers and the freshness of the informers", () => {
     messages.push(
       { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
       { kind: "fresh", fresh: true },
@@ -285,11 +285,11 @@ describe("loop with membership", () => {
     expect(sentFrames()).toEqual(["announce 192.0.2.80"]);
     expect(posted.map(({ kind }) => kind)).toEqual(["leads", "handingOver"]);
     for (let turn = 0; turn < 200; turn++) loop.turn();
-    ask();
+    sendRequest();
     loop.turn();
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
     conclude(lost);
-    ask();
+    sendRequest();
     loop.turn();
     expect(sentFrames()).toEqual([]);
   });
@@ -376,7 +376,7 @@ describe("after the process was paused", () => {
   test("after a pause within a turn, it reads what it missed before it answers", () => {
     conclude(led);
     sentFrames();
-    ask();
+    sendRequest();
     elector.script.set("datagram", [
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
     ]);
@@ -402,11 +402,11 @@ describe("stopping", () => {
     return loop.turn();
   };
 
-  test("it answers and listens until the election is done with its goodbye", () => {
+  test("it keeps answering and receiving until the election has left", () => {
     conclude(led);
     expect(stop()).toBe(true);
     sentFrames();
-    ask();
+    sendRequest();
     loop.turn();
     expect(sentFrames()).toContain("answer 192.0.2.80");
     expect(conclude(lost, { kind: "stopped" })).toBe(false);
@@ -417,9 +417,9 @@ describe("stopping", () => {
     expect(electionIo.isOpen).toBe(false);
   });
 
-  test("whatever else comes in its last turn meets open sockets", () => {
+  test("the sockets stay open until the last turn ends", () => {
     stop();
-    ask();
+    sendRequest();
     electionIo.waiting.push(datagram(), datagram());
     elector.script.set("datagram", [
       { kind: "stopped" },
@@ -432,7 +432,7 @@ describe("stopping", () => {
     expect(posted.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
   });
 
-  test("an election that never gets done does not keep it", () => {
+  test("it stops after a timeout if the election never finishes", () => {
     const begun = now;
     let turns = 0;
     for (let goesOn = stop(); goesOn && turns < 100; turns++) goesOn = loop.turn();

@@ -145,7 +145,7 @@ function received(): ArpPacket[] {
   return packets;
 }
 
-function ask(address: string): void {
+function sendRequest(address: string): void {
   client.send(
     encodeArpPacket({
       ethernetDestination: BROADCAST_MAC,
@@ -228,7 +228,7 @@ describe("loop", () => {
     slice([row("192.0.2.80"), row("192.0.2.81", { candidates: [{ node: "node2", score: 0 }] })]);
     const loop = start();
     turns(loop, 1);
-    for (const address of ["192.0.2.80", "192.0.2.81", "192.0.2.80"]) ask(address);
+    for (const address of ["192.0.2.80", "192.0.2.81", "192.0.2.80"]) sendRequest(address);
     turns(loop, 1);
     expect(replies()).toEqual(["192.0.2.80", "192.0.2.80"]);
     expect(counters(loop)).toMatchObject({
@@ -248,7 +248,7 @@ describe("loop", () => {
     const loop = start();
     loop.turn();
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual(["192.0.2.80"]);
     expect(posted.some(({ kind }) => kind === "tableApplied")).toBe(false);
@@ -260,7 +260,7 @@ describe("loop", () => {
   test("a flood on one socket leaves the others their turn", () => {
     const loop = start();
     turns(loop, 1);
-    for (let count = 0; count < MAX_FRAMES_PER_SOCKET + 10; count++) ask("192.0.2.99");
+    for (let count = 0; count < MAX_FRAMES_PER_SOCKET + 10; count++) sendRequest("192.0.2.99");
     loop.turn();
     expect(opened.get(2)?.waiting).toBe(10);
   });
@@ -277,7 +277,7 @@ describe("loop", () => {
     beats = 0;
     for (let turn = 0; turn < 40; turn++) {
       for (let count = 0; count < MAX_FRAMES_PER_SOCKET; count++) {
-        ask(count === 0 ? "192.0.2.80" : "192.0.2.99");
+        sendRequest(count === 0 ? "192.0.2.80" : "192.0.2.99");
       }
       interfaces.set([eth0, { ...eth0, index: 50 + turn, name: `docker${turn}` }]);
       clockStep = 0.1;
@@ -298,12 +298,12 @@ describe("loop", () => {
     dead.receive = () => {
       throw new SysError({ code: "ENETDOWN", syscall: "recv" });
     };
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     turns(loop, 4);
     expect(opened.get(2)).not.toBe(dead);
     expect(poller.descriptors.has(dead.fd)).toBe(false);
     expect(received().length).toBeGreaterThan(0);
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual(["192.0.2.80"]);
   });
@@ -327,7 +327,7 @@ describe("loop", () => {
     loop.turn();
     expect(kinds()).toEqual(["interfaces", "lost", "blocked"]);
     expect(poller.descriptors.has(opened.get(2)?.fd ?? 0)).toBe(false);
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual([]);
     posted = [];
@@ -348,7 +348,7 @@ describe("loop", () => {
     loop.turn();
     expect(received().map(({ senderHardwareAddress }) => senderHardwareAddress)).toEqual([other]);
     expect(posted.at(-1)).toMatchObject({ kind: "leads", sinceUnixMs: 1_700_000_000_000 });
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(received().at(-1)).toMatchObject({
       operation: ArpOperation.reply,
@@ -378,7 +378,7 @@ describe("loop", () => {
     ]);
   });
 
-  test("without the right to open sockets it ends", () => {
+  test("ends without the permission to open sockets", () => {
     openError = new SysError({ code: "EPERM", syscall: "socket" });
     expect(start).toThrow("EPERM");
   });
@@ -390,7 +390,7 @@ describe("loop", () => {
     const socket = opened.get(2);
     if (socket === undefined) throw new Error("no socket");
     network.setDown(socket, true);
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(counters(loop)).toMatchObject({
       addresses: [{ responsesSent: 0, requestsReceived: 1 }],
@@ -407,8 +407,8 @@ describe("loop", () => {
     socket.send = () => {
       throw new SysError({ code: "EPERM", syscall: "send" });
     };
-    ask("192.0.2.80");
-    ask("192.0.2.80");
+    sendRequest("192.0.2.80");
+    sendRequest("192.0.2.80");
     loop.turn();
     expect(posted.filter(({ kind }) => kind === "warning")).toEqual([
       { kind: "warning", event: "sendFailed", fields: { code: "EPERM", syscall: "send" } },
@@ -416,7 +416,7 @@ describe("loop", () => {
     expect(counters(loop)).toMatchObject({ dropped: { sendFailed: 2 } });
   });
 
-  test("a socket that is none is a mistake of ours, and ends the thread", () => {
+  test("an invalid descriptor is a bug, and ends the thread", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);
@@ -424,7 +424,7 @@ describe("loop", () => {
     expect(() => turns(loop, 5)).toThrow("EBADF");
   });
 
-  test("a row that goes takes the address and its counts with it", () => {
+  test("removing a row withdraws its address and deletes its counters", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 1);

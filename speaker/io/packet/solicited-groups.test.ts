@@ -73,7 +73,7 @@ test("joins an address's group on its interfaces, and leaves it with the address
   expect(await members()).toEqual([]);
 });
 
-test("addresses that end alike share a group until the last one goes", async () => {
+test("addresses with the same last 24 bits share a group until the last one goes", async () => {
   want("fd00::1:2345");
   want("fd00:1::1:2345");
   want("fd00:1::1:2345");
@@ -152,7 +152,7 @@ test("beyond the maximum nothing is joined until something is left", async () =>
   );
 });
 
-test("whatever happens, in the end the groups are those of the table where IPv6 is", async () => {
+test("converges on the table's groups on all IPv6 interfaces", async () => {
   const address = fc.constantFrom("fd00::1", "fd00::2", "fd00:1::2", "fd00::3");
   const on = fc.subarray([eth0, eth1], { minLength: 1 });
   const step = fc.oneof(

@@ -164,7 +164,7 @@ describe.each([
     expect(run(hosts, network).result).toEqual(expected);
   });
 
-  it("finds packets that return to this network", () => {
+  it("detects a routing loop", () => {
     const router = network.own.replace(/2$/, "254");
     expect(
       run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router)

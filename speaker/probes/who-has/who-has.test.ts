@@ -33,7 +33,7 @@ function link(index: number, ...addresses: string[]): LinkState {
  * Probes a network where each of these hosts (by MAC address) has an address. Also returns the
  * interfaces that were used.
  */
-function ask(
+function probe(
   targets: string[],
   links: LinkState[],
   hosts: Readonly<Record<string, string>>,
@@ -84,11 +84,11 @@ function ask(
   return { answers, on };
 }
 
-describe("asking the local network", () => {
+describe("whoHas", () => {
   const links = [link(ETH0, "192.0.2.5/24", "fe80::5/64"), link(ETH1, "198.51.100.5/24")];
 
   it("finds every host with an address", () => {
-    const { answers, on } = ask(["192.0.2.80", "192.0.2.11"], links, {
+    const { answers, on } = probe(["192.0.2.80", "192.0.2.11"], links, {
       "02:00:00:00:00:0a": "192.0.2.80",
       "02:00:00:00:00:0b": "192.0.2.80",
       "02:00:00:00:00:0c": "192.0.2.11",
@@ -103,14 +103,14 @@ describe("asking the local network", () => {
   });
 
   it("probes IPv6 addresses too", () => {
-    expect(ask(["2001:db8::80"], links, { "02:00:00:00:00:0a": "2001:db8::80" }).answers).toEqual([
-      { address: "2001:db8::80", mac: "02:00:00:00:00:0a" },
-    ]);
+    expect(probe(["2001:db8::80"], links, { "02:00:00:00:00:0a": "2001:db8::80" }).answers).toEqual(
+      [{ address: "2001:db8::80", mac: "02:00:00:00:00:0a" }],
+    );
   });
 
   it("probes on all interfaces with an address if none is in the subnet", () => {
     expect(
-      ask(["203.0.113.80"], [...links, link(4)], { "02:00:00:00:00:0a": "203.0.113.80" }),
+      probe(["203.0.113.80"], [...links, link(4)], { "02:00:00:00:00:0a": "203.0.113.80" }),
     ).toMatchObject({ answers: [{ address: "203.0.113.80" }], on: [ETH0, ETH1] });
   });
 });
