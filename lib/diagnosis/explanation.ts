@@ -1,4 +1,4 @@
-/** What is wrong, as programs and people read it. */
+/** The parts of a diagnosis: a reason for programs, and sentences for people. */
 
 /** What is wrong, in words. */
 export interface Explanation {
@@ -11,7 +11,7 @@ export interface Explanation {
   readonly command?: string;
 }
 
-/** Herald's messages end with a sentence about what to do. */
+/** Splits a message before its last sentence, which says what to do. */
 export function splitAdvice(message: string): Pick<Explanation, "message" | "nextStep"> {
   const [, what = message, advice = ""] =
     /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];

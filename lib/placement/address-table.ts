@@ -7,8 +7,10 @@
  * the same candidates:
  *
  * - the nodes that may announce all Services of the group, each with its highest score;
- * - otherwise, the candidates of the Service whose key comes first. That happens if Services share an
- *   address but have their endpoints on different nodes. Some of the traffic still arrives.
+ * - otherwise, the candidates of the Service whose key comes first.
+ *
+ * The second case occurs if Services share an address but have their endpoints on different nodes.
+ * Some of the traffic still arrives, and every node decides the same.
  *
  * An address is announced on the interfaces of all the Services that have it.
  */

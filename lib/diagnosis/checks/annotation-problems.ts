@@ -7,17 +7,16 @@ export function annotationProblems({ snapshot: { services } }: ClusterView): Pro
   return services.flatMap(({ metadata }): Problem[] => {
     const { namespace = "", name } = metadata;
     const unknown = unknownAnnotation(metadata);
-    return unknown === undefined
-      ? []
-      : [
-          {
-            severity: "warning",
-            subject: { kind: "Service", namespace, name },
-            reason: "UnknownAnnotation",
-            message: unknown,
-            nextStep: "Correct the name of the annotation.",
-            command: `kubectl edit service ${name} --namespace ${namespace}`,
-          },
-        ];
+    if (unknown === undefined) return [];
+    return [
+      {
+        severity: "warning",
+        subject: { kind: "Service", namespace, name },
+        reason: "UnknownAnnotation",
+        message: unknown,
+        nextStep: "Correct the name of the annotation.",
+        command: `kubectl edit service ${name} --namespace ${namespace}`,
+      },
+    ];
   });
 }

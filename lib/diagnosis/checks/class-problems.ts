@@ -1,6 +1,6 @@
 /**
- * Services that Herald ignores because of their loadBalancerClass, and that have no address or
- * still one of Herald.
+ * Services that Herald ignores because of their loadBalancerClass, if they have no address or still
+ * have one from Herald.
  */
 import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
@@ -18,28 +18,25 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
         spec: { loadBalancerIP = "" },
       } = service;
       const info = serviceInfo(service);
-      const isSilent = wasServed(info, cluster);
-      if (!isSilent && info.ingress.length > 0) return [];
+      const hasOurAddress = wasServed(info, cluster);
+      if (!hasOurAddress && info.ingress.length > 0) return [];
       // Kubernetes allows a change of the class only together with the type. The type NodePort
       // keeps the ports.
+      const target = `service ${name} --namespace ${namespace}`;
       const patch = (spec: object, metadata?: object): string =>
-        `kubectl patch service ${name} --namespace ${namespace} --patch '${JSON.stringify({ metadata, spec })}'`;
-      // The change of the type takes the address away, so the Service requests it.
-      const request =
-        !isSilent || loadBalancerIP !== ""
-          ? undefined
-          : {
-              annotations: {
-                [`${ANNOTATION_PREFIX}${LOAD_BALANCER_IPS}`]: info.ingress.join(","),
-              },
-            };
+        `kubectl patch ${target} --patch '${JSON.stringify({ metadata, spec })}'`;
+      // Changing the type releases the address, so the Service must request it again.
+      const annotations = { [ANNOTATION_PREFIX + LOAD_BALANCER_IPS]: info.ingress.join(",") };
+      const request = hasOurAddress && loadBalancerIP === "" ? { annotations } : undefined;
+      const toNodePort = patch({ type: "NodePort" }, request);
+      const toLoadBalancer = patch({ type: "LoadBalancer", loadBalancerClass: own });
       return [
         {
           ...explainClass(info, cluster),
-          severity: isSilent ? "error" : "warning",
+          severity: hasOurAddress ? "error" : "warning",
           subject: { kind: "Service", namespace, name },
           nextStep: "If Herald should handle this Service, change its class with this command.",
-          command: `${patch({ type: "NodePort" }, request)} && ${patch({ type: "LoadBalancer", ...(own === undefined ? {} : { loadBalancerClass: own }) })}`,
+          command: `${toNodePort} && ${toLoadBalancer}`,
         },
       ];
     });

@@ -1,5 +1,5 @@
 /**
- * Faults outside of Herald's namespace. Herald's own programs can't read these objects, so only
+ * Problems outside Herald's namespace. Herald's own programs can't read these objects, so only
  * `kubectl herald doctor` finds them.
  */
 import type { CustomResource, KubeObject } from "../../kube/objects.ts";
@@ -24,13 +24,12 @@ export function environmentProblems(
   { namespace, pools }: ClusterReport,
 ): Problem[] {
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
+  const usesIpvs = /^mode: *"?ipvs"?\s*$/m.test(kubeProxy);
+  const hasStrictArp = /^ +strictARP: *true\s*$/m.test(kubeProxy);
+  const lacksStrictArp = hasLayer2 && usesIpvs && !hasStrictArp;
   return [
     ...(metalLb === undefined ? [] : [metalLbRuns(metalLb)]),
-    ...(hasLayer2 &&
-    /^mode: *"?ipvs"?\s*$/m.test(kubeProxy) &&
-    !/^ +strictARP: *true\s*$/m.test(kubeProxy)
-      ? [WITHOUT_STRICT_ARP]
-      : []),
+    ...(lacksStrictArp ? [WITHOUT_STRICT_ARP] : []),
     ...resources.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
     ...misplaced.map(({ kind, object: { metadata } }) =>
       wrongNamespace(kind, metadata.namespace ?? "", metadata.name, namespace),
@@ -45,22 +44,32 @@ const WITHOUT_STRICT_ARP: Problem = {
   subject: { kind: "ConfigMap", namespace: "kube-system", name: "kube-proxy" },
   reason: "KubeProxyWithoutStrictArp",
   message:
-    "kube-proxy runs in IPVS mode without strict ARP. Every node answers ARP requests for every Service address, instead of only the leader.",
+    "kube-proxy runs in IPVS mode without strict ARP. " +
+    "Every node answers ARP requests for every Service address, instead of only the leader.",
   nextStep: "Turn on strict ARP. This command also restarts kube-proxy.",
-  command: `kubectl get configmap ${PROXY} --output yaml | sed 's/strictARP: false/strictARP: true/' | kubectl replace --filename - && kubectl rollout restart daemonset ${PROXY}`,
+  command:
+    `kubectl get configmap ${PROXY} --output yaml` +
+    " | sed 's/strictARP: false/strictARP: true/'" +
+    " | kubectl replace --filename -" +
+    ` && kubectl rollout restart daemonset ${PROXY}`,
 };
 
 function metalLbRuns({ name, namespace = "" }: NonNullable<Environment["metalLb"]>): Problem {
+  // The name of a pod is that of its Deployment with two suffixes.
+  const deployment = name.replace(/(-[^-]+){2}$/, "");
   return {
     severity: "error",
     subject: { kind: "Pod", namespace, name },
     reason: "MetalLBRuns",
     message:
-      "MetalLB's controller is still running. Two controllers would overwrite each other's assignments, so Herald's controller waits at startup.",
+      "MetalLB's controller is still running. " +
+      "Two controllers would overwrite each other's assignments, " +
+      "so Herald's controller waits at startup.",
     nextStep:
-      "Stop MetalLB's controller. Don't run 'helm uninstall metallb' and don't delete MetalLB's manifests, because both also delete your address pools.",
-    // A pod's name is that of its Deployment and two more words.
-    command: `kubectl scale deployment ${name.replace(/(-[^-]+){2}$/, "")} --replicas=0 --namespace ${namespace}`,
+      "Stop MetalLB's controller. " +
+      "Don't run 'helm uninstall metallb' and don't delete MetalLB's manifests, " +
+      "because both also delete your address pools.",
+    command: `kubectl scale deployment ${deployment} --replicas=0 --namespace ${namespace}`,
   };
 }
 
@@ -89,8 +98,14 @@ function wrongNamespace(kind: string, from: string, name: string, to: string): P
     severity: "error",
     subject: { kind, namespace: from, name },
     reason: "WrongNamespace",
-    message: `Herald ignores ${kind} "${name}", because it's in the namespace ${from}. Herald reads only its own namespace, ${to}.`,
+    message:
+      `Herald ignores ${kind} "${name}", because it's in the namespace ${from}. ` +
+      `Herald reads only its own namespace, ${to}.`,
     nextStep: "Move the resource with this command.",
-    command: `kubectl get ${resource} --output yaml | sed 's/^  namespace: .*/  namespace: ${to}/; /^  resourceVersion: /d' | kubectl create --filename - && kubectl delete ${resource}`,
+    command:
+      `kubectl get ${resource} --output yaml` +
+      ` | sed 's/^  namespace: .*/  namespace: ${to}/; /^  resourceVersion: /d'` +
+      " | kubectl create --filename -" +
+      ` && kubectl delete ${resource}`,
   };
 }

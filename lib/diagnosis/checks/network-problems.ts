@@ -1,5 +1,5 @@
 /**
- * Faults that speakers and controllers report as events: closed ports, and other programs or
+ * Problems that speakers and controllers report as events: closed ports, and other programs or
  * machines that use a Service's address.
  */
 import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
@@ -27,15 +27,11 @@ const LASTS_MS: Readonly<Record<string, number>> = {
 export function networkProblems(view: ClusterView): Problem[] {
   const { pods } = view.snapshot;
   // A new speaker doesn't know what the former one reported.
-  const unreachable = podsOf(pods, "speaker").flatMap(
-    ({ metadata: { creationTimestamp = "" }, spec: { nodeName: name = "" } = {} }) =>
-      recent(
-        view,
-        { kind: "Node", name },
-        ["SpeakersUnreachable", "SpeakersReachable"],
-        creationTimestamp,
-      ),
-  );
+  const unreachable = podsOf(pods, "speaker").flatMap(({ metadata, spec }) => {
+    const node = { kind: "Node", name: spec?.nodeName ?? "" };
+    const reasons = ["SpeakersUnreachable", "SpeakersReachable"];
+    return recent(view, node, reasons, metadata.creationTimestamp);
+  });
   return [
     ...unreachable,
     ...[...view.services.values()].flatMap((entry) => conflictsOf(view, entry)),
@@ -48,15 +44,8 @@ export function addressConflict(entry: ServiceEntry, view: ClusterView): Problem
 }
 
 /** Other programs or machines that use the address of the Service. */
-function conflictsOf(
-  view: ClusterView,
-  {
-    object: {
-      metadata: { namespace = "", name },
-    },
-    info,
-  }: ServiceEntry,
-): Problem[] {
+function conflictsOf(view: ClusterView, { object, info }: ServiceEntry): Problem[] {
+  const { namespace = "", name } = object.metadata;
   const subject = { kind: "Service", namespace, name };
   const pool = poolOfService(info, view.cluster)?.name;
   const conflicts = recent(view, subject, [ADDRESS_CONFLICT])
@@ -71,7 +60,9 @@ function conflictsOf(
     );
   const overwritten = recent(view, subject, ["StatusContested"]).map((problem) => ({
     ...problem,
-    command: `kubectl get service ${name} --namespace ${namespace} --output yaml --show-managed-fields`,
+    command:
+      `kubectl get service ${name} --namespace ${namespace} --output ` +
+      "yaml --show-managed-fields",
   }));
   return [...conflicts, ...overwritten];
 }
@@ -90,13 +81,9 @@ function recent(
   const event = events
     .get(subjectKey(subject))
     ?.findLast(({ reason = "" }) => reasons.includes(reason));
-  if (
-    event?.reason === undefined ||
-    timeOf(event) < since ||
-    Date.parse(at) - Date.parse(timeOf(event)) > (LASTS_MS[event.reason] ?? 0)
-  ) {
-    return [];
-  }
+  if (event?.reason === undefined || timeOf(event) < since) return [];
+  const ageMs = Date.parse(at) - Date.parse(timeOf(event));
+  if (ageMs > (LASTS_MS[event.reason] ?? 0)) return [];
   return [
     { severity: "error", subject, reason: event.reason, ...splitAdvice(event.message ?? "") },
   ];

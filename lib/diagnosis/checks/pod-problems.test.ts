@@ -24,7 +24,8 @@ describe("pods of Herald that can't start", () => {
     ];
     expect(problemsOf({ pods })).toEqual(["error ImageMissing Pod/speaker-node2"]);
     expect(explainCluster(snapshotWith({ pods })).problems[0]?.message).toBe(
-      "The image herald:0.1.0 isn't on node2 and node3, and can't be pulled. Herald's pods can't start there.",
+      "The image herald:0.1.0 isn't on node2 and node3, and can't be pulled. " +
+        "Herald's pods can't start there.",
     );
     expect(
       problemsOf({ pods: [...pods.slice(1), stuck("controller", "node2", "ErrImagePull")] }),

@@ -49,17 +49,10 @@ export function faultOf(pod: Pod): Fault | undefined {
   return undefined;
 }
 
-function explain(
-  {
-    pod: {
-      metadata: { name },
-    },
-    reason,
-    cause,
-  }: Fault,
-  same: readonly Fault[],
-  namespace: string,
-): Problem {
+function explain(fault: Fault, same: readonly Fault[], namespace: string): Problem {
+  const { reason, cause } = fault;
+  const { name } = fault.pod.metadata;
+  const pods = listOf(same.map(({ pod }) => pod.metadata.name));
   const nodes = [...new Set(same.flatMap(({ pod }) => pod.spec?.nodeName ?? []))].sort();
   const problem = { severity: "error", subject: { kind: "Pod", namespace, name }, reason } as const;
   const describe = `kubectl describe pod ${name} --namespace ${namespace}`;
@@ -67,14 +60,19 @@ function explain(
     case "ImageMissing":
       return {
         ...problem,
-        message: `The image ${cause} isn't on ${listOf(nodes)}, and can't be pulled. Herald's pods can't start there.`,
-        nextStep: `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, or correct its name in the Helm values. This command shows the error from the registry.`,
+        message:
+          `The image ${cause} isn't on ${listOf(nodes)}, and can't be pulled. ` +
+          "Herald's pods can't start there.",
+        nextStep:
+          `Load the image onto ${nodes.length === 1 ? "this node" : "these nodes"}, ` +
+          "or correct its name in the Helm values. " +
+          "This command shows the error from the registry.",
         command: describe,
       };
     case "NotScheduled":
       return {
         ...problem,
-        message: `Kubernetes can't schedule ${listOf(same.map(({ pod }) => pod.metadata.name))}: ${cause}`,
+        message: `Kubernetes can't schedule ${pods}: ${cause}`,
         nextStep: "Fix the cause in this message, such as a host port that is in use, or a taint.",
         command: describe,
       };

@@ -12,18 +12,16 @@ import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
 
 /** The speakers repeat a warning every 5 minutes while it is true (milliseconds). */
 const WARNING_LASTS_MS = 11 * 60_000;
-const POOL_WARNINGS: Readonly<Record<string, Problem["severity"]>> = {
-  NodeAddressInPool: "error",
-  GatewayInPool: "error",
-  PoolOutsideNetwork: "warning",
-};
+const POOL_WARNINGS: ReadonlyMap<string, Problem["severity"]> = new Map([
+  ["NodeAddressInPool", "error"],
+  ["GatewayInPool", "error"],
+  ["PoolOutsideNetwork", "warning"],
+]);
 
-export function poolProblems(
-  { snapshot: { namespace, at }, cluster, events }: ClusterView,
-  pools: readonly PoolReport[],
-): Problem[] {
+export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): Problem[] {
+  const { cluster } = view;
+  const { namespace } = view.snapshot;
   const { config } = cluster.parts;
-  const since = Date.parse(at) - WARNING_LASTS_MS;
   if (pools.length === 0) return [withoutPools(namespace)];
   return pools.flatMap((pool): Problem[] => {
     const subject = { kind: "IPAddressPool", namespace, name: pool.name };
@@ -47,36 +45,42 @@ export function poolProblems(
         severity: "warning",
         subject,
         reason: "PoolNotAnnounced",
-        message: `No advertisement includes pool "${pool.name}", so no node announces its addresses.`,
+        message:
+          `No advertisement includes pool "${pool.name}", ` + "so no node announces its addresses.",
         ...createAdvertisement(pool.name, cluster),
       });
     }
-    // An L2Advertisement for all pools also includes those that routers know.
-    const isRouted =
-      pool.bgpAdvertisements.length > 0 ||
-      config.l2Advertisements.some(
-        ({ nextHops, pools: included }) => nextHops !== undefined && included.includes(pool.name),
-      );
-    const warnings = (events.get(subjectKey(subject)) ?? []).filter(
-      (event) =>
-        Object.hasOwn(POOL_WARNINGS, event.reason ?? "") &&
-        !(isRouted && event.reason === "PoolOutsideNetwork") &&
-        Date.parse(timeOf(event)) >= since &&
-        isStillTrue(event.message ?? "", config.pools.get(pool.name)),
-    );
-    // Several nodes can write the same.
-    const byMessage = new Map(warnings.map((event) => [event.message, event]));
-    return [
-      ...problems,
-      ...[...byMessage.values()].map(({ reason = "", message = "" }): Problem => ({
-        severity: POOL_WARNINGS[reason] ?? "warning",
-        subject,
-        reason,
-        ...splitAdvice(message),
-        command: edit,
-      })),
-    ];
+    const warnings = warningsAbout(pool, view).map((each) => ({ ...each, subject, command: edit }));
+    return [...problems, ...warnings];
   });
+}
+
+/** The warnings that speakers have recorded about the pool, if they still apply. */
+function warningsAbout(
+  { name, bgpAdvertisements }: PoolReport,
+  { snapshot: { namespace, at }, cluster, events }: ClusterView,
+): Omit<Problem, "subject">[] {
+  const { config } = cluster.parts;
+  const since = Date.parse(at) - WARNING_LASTS_MS;
+  // An L2Advertisement for all pools also includes those that routers know.
+  const hasNextHops = config.l2Advertisements.some(
+    ({ nextHops, pools }) => nextHops !== undefined && pools.includes(name),
+  );
+  const isRouted = bgpAdvertisements.length > 0 || hasNextHops;
+  const recent = events
+    .get(subjectKey({ kind: "IPAddressPool", namespace, name }))
+    ?.filter((event) => Date.parse(timeOf(event)) >= since);
+
+  // Several nodes can record the same message.
+  const byMessage = new Map<string, Omit<Problem, "subject">>();
+  for (const { reason = "", message = "" } of recent ?? []) {
+    const severity = POOL_WARNINGS.get(reason);
+    if (severity === undefined) continue;
+    if (isRouted && reason === "PoolOutsideNetwork") continue;
+    if (!isStillTrue(message, config.pools.get(name))) continue;
+    byMessage.set(message, { severity, reason, ...splitAdvice(message) });
+  }
+  return [...byMessage.values()];
 }
 
 function withoutPools(namespace: string): Problem {
@@ -86,7 +90,8 @@ function withoutPools(namespace: string): Problem {
     reason: "NoPools",
     message: `There is no IPAddressPool in the namespace ${namespace}, so Services get no address.`,
     nextStep:
-      "Create an IPAddressPool with unused addresses from the subnet of your nodes, and an L2Advertisement. The quick start in Herald's README has an example.",
+      "Create an IPAddressPool with unused addresses from the subnet of your nodes, " +
+      "and an L2Advertisement. The quick start in Herald's README has an example.",
   };
 }
 

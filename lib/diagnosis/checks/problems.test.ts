@@ -51,7 +51,8 @@ describe("problems", () => {
           reason: "NoFreeAddress",
           lastTransitionTime: "",
           message:
-            "Pool \"p\" doesn't have free IPv4 addresses. Add a range to a pool, or delete a Service that you don't need.",
+            'Pool "p" doesn\'t have free IPv4 addresses. ' +
+            "Add a range to a pool, or delete a Service that you don't need.",
         },
       ],
     };
@@ -147,7 +148,8 @@ describe("problems", () => {
             "IPAddressPool",
             "pool",
             "GatewayInPool",
-            "The pool contains 10.0.0.254, the default gateway of this node. Remove it from the pool: a Service that gets this address cuts the node off",
+            "The pool contains 10.0.0.254, the default gateway of this node. " +
+              "Remove it from the pool: a Service that gets this address cuts the node off",
           ),
         ],
       },
@@ -161,7 +163,8 @@ describe("problems", () => {
             "IPAddressPool",
             "pool",
             "GatewayInPool",
-            "The pool contains 10.9.0.254, the default gateway of this node. Remove it from the pool",
+            "The pool contains 10.9.0.254, the default gateway of this node. " +
+              "Remove it from the pool",
           ),
         ],
       },
@@ -213,7 +216,8 @@ describe("problems", () => {
             "Node",
             "node1",
             "SpeakersUnreachable",
-            "The speaker of node1 can't reach those of these nodes: node2. Open port 7947 for UDP and TCP between all nodes.",
+            "The speaker of node1 can't reach those of these nodes: node2. " +
+              "Open port 7947 for UDP and TCP between all nodes.",
           ),
         ],
       },
@@ -336,7 +340,8 @@ describe("problems", () => {
             "DaemonSet",
             "speaker",
             "FailedCreate",
-            'Error creating: pods "speaker-x" is forbidden: violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
+            'Error creating: pods "speaker-x" is forbidden: ' +
+              'violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
           ),
         ],
       },

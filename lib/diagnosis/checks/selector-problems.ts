@@ -1,14 +1,10 @@
-/** Advertisements and routers whose nodeSelectors match no node. */
+/** Advertisements and BGPPeers whose nodeSelectors match no node. */
 import { matchesAny } from "../../config/label-selector.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
-export function selectorProblems({
-  snapshot: { namespace },
-  cluster: {
-    parts: { nodes, config, bgp },
-  },
-}: ClusterView): Problem[] {
+export function selectorProblems({ snapshot: { namespace }, cluster }: ClusterView): Problem[] {
+  const { nodes, config, bgp } = cluster.parts;
   const resources = [
     ...config.l2Advertisements.map((resource) => ({ kind: "L2Advertisement", ...resource })),
     ...bgp.advertisements.map((resource) => ({ kind: "BGPAdvertisement", ...resource })),

@@ -27,7 +27,8 @@ export function serviceProblems(
             reason: "ConnectionTimeout",
             message: summary,
             nextStep:
-              "Check the NetworkPolicies in the namespace of the Service, and the firewalls of the nodes.",
+              "Check the NetworkPolicies in the namespace of the Service, " +
+              "and the firewalls of the nodes.",
             command: `kubectl get networkpolicies --namespace ${namespace}`,
           },
         ];

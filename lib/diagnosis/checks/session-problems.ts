@@ -2,14 +2,9 @@
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 
-export function sessionProblems({
-  snapshot: { namespace },
-  cluster: {
-    parts: { sessions },
-  },
-}: ClusterView): Problem[] {
-  // The report already has the node whose sessions are unknown.
-  return sessions
+export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterView): Problem[] {
+  // The state is unknown if the node is down, which is a problem of its own.
+  return cluster.parts.sessions
     .filter(
       ({ state, lastError }) =>
         state !== "Unknown" && (state !== "Established" || lastError !== ""),
@@ -21,7 +16,7 @@ export function sessionProblems({
       message:
         state === "Established"
           ? `The BGP session of ${node} with ${peer} has a problem: ${lastError}`
-          : `The BGP session of ${node} with ${peer} isn't established.${lastError === "" ? "" : ` ${lastError}`}`,
+          : `The BGP session of ${node} with ${peer} isn't established. ${lastError}`.trimEnd(),
       nextStep: "Check the BGPPeer, port 179, and the configuration of the router.",
       command: `kubectl get bgpsessionstates --namespace ${namespace}`,
     }));

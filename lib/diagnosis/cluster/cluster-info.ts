@@ -1,4 +1,4 @@
-/** What the answer for every Service depends on, apart from the Service itself. */
+/** The cluster-wide state that the diagnosis of every Service depends on. */
 import type { Config } from "../../config/config.ts";
 import type { BgpConfig } from "../../config/parse-bgp.ts";
 import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
@@ -23,12 +23,12 @@ export interface ClusterParts {
 /** Build it once, and again after a change of one of its parts. */
 export class ClusterInfo {
   readonly parts: ClusterParts;
-  /** The speakers decide with the same class. */
+  /** The speakers use the same class to decide which nodes are eligible. */
   readonly coverage: Coverage;
 
   constructor(parts: ClusterParts) {
     this.parts = parts;
-    // Only the interfaces depend on the own node, and the model doesn't use them.
+    // Only the interfaces depend on the node, and diagnosis doesn't use them.
     this.coverage = new Coverage(parts.config, parts.nodes, {
       ...parts.speakers.settings,
       node: "",

@@ -1,4 +1,4 @@
-/** A snapshot, read and indexed once for everything that asks about it. */
+/** A snapshot, parsed and indexed once for all reports and checks. */
 import { compareText } from "../../compare-text.ts";
 import type { FieldError } from "../../config/config.ts";
 import { parseBgp } from "../../config/parse-bgp.ts";
@@ -33,7 +33,7 @@ export interface ClusterView {
   readonly cluster: ClusterInfo;
   /**
    * Errors in the configuration. Speakers can still use the version of an object before its error,
-   * which the model doesn't know.
+   * which a snapshot doesn't contain.
    */
   readonly errors: readonly FieldError[];
   /** By "namespace/name", sorted. */
@@ -46,6 +46,8 @@ export interface ClusterView {
   readonly events: ReadonlyMap<string, readonly CoreEvent[]>;
 }
 
+const UNKNOWN_SESSION = { state: "Unknown", bfd: "Unknown", lastError: "" };
+
 export function viewOf(snapshot: Snapshot): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
   const notReady = new Set(snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name));
@@ -54,15 +56,9 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     pools: snapshot.pools,
     l2Advertisements: snapshot.l2Advertisements,
   });
-  const {
-    bgpPeers: peers,
-    bgpAdvertisements: advertisements,
-    communities,
-    bfdProfiles,
-    pools,
-  } = snapshot;
+  const { bgpPeers, bgpAdvertisements, communities, bfdProfiles, pools } = snapshot;
   const bgp = parseBgp(
-    { peers, advertisements, communities, bfdProfiles, pools },
+    { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools },
     nodes.map(({ labels }) => labels),
   );
   // While an address moves, the old and the new leader can both have an object.
@@ -72,20 +68,18 @@ export function viewOf(snapshot: Snapshot): ClusterView {
       .sort((a, b) => compareText(a.since, b.since))
       .map((status) => [status.service, status]),
   );
+  // A node without power can't report that its sessions have ended.
+  const isDown = (node: string): boolean => notReady.has(node) && !speakers.ready.has(node);
+  const sessions = snapshot.bgpSessions
+    .map(sessionStatus)
+    .map((session) => (isDown(session.node) ? { ...session, ...UNKNOWN_SESSION } : session));
   const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
     nodes,
     notReady,
     config: config.config,
     bgp: bgp.config,
-    // A node without power can't report that its sessions have ended.
-    sessions: snapshot.bgpSessions
-      .map(sessionStatus)
-      .map((session) =>
-        notReady.has(session.node) && !speakers.ready.has(session.node)
-          ? { ...session, state: "Unknown", bfd: "Unknown", lastError: "" }
-          : session,
-      ),
+    sessions,
     speakers,
     nextHops: nextHopsIn(config.config, (key) => leaders.get(key)),
   });
@@ -102,16 +96,14 @@ export function viewOf(snapshot: Snapshot): ClusterView {
   };
 }
 
-/** "Kind namespace/name". */
-export function subjectKey({
-  kind,
-  namespace,
-  name,
-}: {
+interface Subject {
   readonly kind: string;
   readonly namespace?: string | undefined;
   readonly name: string;
-}): string {
+}
+
+/** "Kind namespace/name". */
+export function subjectKey({ kind, namespace, name }: Subject): string {
   return `${kind} ${namespace ?? ""}/${name}`;
 }
 

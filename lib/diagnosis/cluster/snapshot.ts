@@ -1,4 +1,4 @@
-/** The Kubernetes objects that the model reads, and where to find them. */
+/** The Kubernetes objects that diagnosis reads, and where to find them. */
 import {
   bfdProfiles,
   bgpAdvertisements,
@@ -25,7 +25,7 @@ import {
   services,
 } from "../../kube/objects.ts";
 
-/** Objects as the API server returns them, in any order. The model changes none of them. */
+/** Objects as the API server returns them, in any order. Diagnosis never changes them. */
 export interface SnapshotLists {
   readonly services: readonly Service[];
   readonly endpointSlices: readonly EndpointSlice[];

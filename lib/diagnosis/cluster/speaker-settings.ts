@@ -13,12 +13,9 @@ export interface Speakers {
   /** Names of the nodes that have a speaker pod in any state. */
   readonly all: ReadonlySet<string>;
   readonly settings: Omit<EligibilityOptions, "node">;
-  /** The speakers talk to each other. */
+  /** The speakers run the leader election and the failure detector with each other. */
   readonly hasMembership: boolean;
-  /**
-   * The address of a Service always goes to the first candidate, also if another one leads it
-   * already.
-   */
+  /** Failback is on: a VIP always goes to its highest-ranked node, even if it has a leader. */
   readonly movesToFirst: boolean;
 }
 
@@ -27,7 +24,12 @@ export function podsOf(pods: readonly Pod[], component: "speaker" | "controller"
   return pods.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === component);
 }
 
-/** Whether the pod works. */
+/** A command that lists Herald's pods of one kind. */
+export function listPods(namespace: string, component: "speaker" | "controller"): string {
+  return `kubectl get pods --namespace ${namespace} --selector ${COMPONENT_LABEL}=${component}`;
+}
+
+/** Whether the pod is running and ready, and isn't terminating. */
 export function isReady({ metadata, status }: Pod): boolean {
   return (
     metadata.deletionTimestamp === undefined &&
@@ -45,23 +47,14 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
   const args = [...speakers, ...podsOf(pods, "controller")]
     .flatMap(({ spec }) => spec?.containers ?? [])
     .flatMap((container) => container.args ?? []);
-  const flag = (name: string): string | undefined =>
-    args
-      .map((argument) => new RegExp(`^--?${name}(?:=(.*))?$`, "s").exec(argument))
-      .find((match) => match !== null)
-      ?.slice(1)
-      .map((value) => value ?? "true")[0];
+  const flag = (name: string): string | undefined => flagValue(args, name);
   const nodesOf = (some: readonly Pod[]): ReadonlySet<string> =>
     new Set(some.flatMap(({ spec }) => spec?.nodeName ?? []));
   const lbClass = flag("lb-class") ?? "";
-  const hasMembership =
-    flag("ml-bindaddr") !== undefined ||
-    containers.every(
-      ({ name, env }) =>
-        name !== "speaker" ||
-        env === undefined ||
-        env.some((each) => each.name === "METALLB_ML_BIND_ADDR"),
-    );
+  const hasBindAddress = containers
+    .filter(({ name }) => name === "speaker")
+    .every(({ env }) => env?.some(({ name }) => name === "METALLB_ML_BIND_ADDR") ?? true);
+  const hasMembership = flag("ml-bindaddr") !== undefined || hasBindAddress;
   return {
     ready: nodesOf(speakers.filter(isReady)),
     all: nodesOf(speakers),
@@ -72,4 +65,14 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
       ignoreExcludeLb: /^(1|t|true)$/i.test(flag("ignore-exclude-lb") ?? ""),
     },
   };
+}
+
+/** The value of a Go-style flag: "true" if it has none, undefined if the flag is absent. */
+function flagValue(args: readonly string[], name: string): string | undefined {
+  const pattern = new RegExp(`^--?${name}(?:=(.*))?$`, "s");
+  for (const argument of args) {
+    const match = pattern.exec(argument);
+    if (match !== null) return match[1] ?? "true";
+  }
+  return undefined;
 }

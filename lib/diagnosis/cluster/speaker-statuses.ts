@@ -4,7 +4,7 @@
  */
 import type { CustomResource } from "../../kube/objects.ts";
 
-/** A ServiceL2Status: the node that answers for a Service on the local network. */
+/** A ServiceL2Status: the layer 2 leader of a Service. */
 export interface LeaderStatus {
   /** "namespace/name". */
   readonly service: string;

@@ -3,9 +3,9 @@ export interface Move {
   /** "namespace/name". */
   readonly service: string;
   readonly addresses: readonly string[];
-  /** The node that answers now. Absent if no node does. */
+  /** The current leader. Absent if there is none. */
   readonly from?: string;
-  /** The node that will answer. Absent if no node will. */
+  /** The next leader. Absent if there will be none. */
   readonly to?: string;
   /** What happens and when, as a sentence. */
   readonly message: string;

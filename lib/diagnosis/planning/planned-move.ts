@@ -63,10 +63,8 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
 
 /** Why there is nothing to move. */
 function whyNothingMoves(entry: ServiceEntry, { cluster }: ClusterView): string {
-  const state = reachabilityOf(
-    entry.leader === undefined ? entry : { ...entry, leader: undefined, routes: [] },
-    cluster,
-  );
+  const unled = entry.leader === undefined ? entry : { ...entry, leader: undefined, routes: [] };
+  const state = reachabilityOf(unled, cluster);
   if (state === undefined) return `${entry.info.key} has no address yet.`;
   return state.kind !== "unreachable"
     ? `${state.message} It has no layer 2 leader, so there is nothing to move.`

@@ -28,19 +28,16 @@ export function planRebalance(view: ClusterView, drained?: string): BalancingMov
   const others = view.cluster.parts.speakers.movesToFirst
     ? []
     : view.table.rows().filter(({ order }) => order === undefined);
-  // Together, a node that returns could get all next hops, and with them all traffic of a router.
+  // Balance next hops separately. Otherwise, a node that returns could get all of them, and with
+  // them all traffic of a router.
   return [...planNextHops(view, drained), ...planMoves(others, view, drained)];
 }
 
 /** The moves of next hops. */
 export function planNextHops(view: ClusterView, drained?: string): BalancingMove[] {
-  return view.cluster.parts.speakers.hasMembership
-    ? planMoves(
-        view.table.rows().filter(({ order }) => order !== undefined),
-        view,
-        drained,
-      )
-    : [];
+  if (!view.cluster.parts.speakers.hasMembership) return [];
+  const nextHops = view.table.rows().filter(({ order }) => order !== undefined);
+  return planMoves(nextHops, view, drained);
 }
 
 function planMoves(
@@ -63,12 +60,8 @@ function planMoves(
     if (drained !== undefined && leader !== drained) continue;
     const addresses = rows.map(({ address }) => address).sort();
     const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
-    if (
-      !ready.has(leader) ||
-      together.some((key) => services.get(key)?.info.preferredNode !== undefined)
-    ) {
-      continue;
-    }
+    const isPinned = together.some((key) => services.get(key)?.info.preferredNode !== undefined);
+    if (isPinned || !ready.has(leader)) continue;
     const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter(
       (node) => ready.has(node) && !cordoned.has(node),
     );
@@ -105,7 +98,8 @@ function nextMove(
       const to = others.reduce((best, node) => (loadOf(node) < loadOf(best) ? node : best), from);
       if (to === from || loadOf(to) > loadOf(from) - 2) continue;
       movable.get(from)?.splice(index, 1);
-      loads.set(from, loadOf(from) - 1).set(to, loadOf(to) + 1);
+      loads.set(from, loadOf(from) - 1);
+      loads.set(to, loadOf(to) + 1);
       return { ...group, from, to };
     }
   }

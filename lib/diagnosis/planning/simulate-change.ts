@@ -38,9 +38,10 @@ const LISTS: Readonly<Record<string, ConfigList>> = {
  */
 export function simulateChange(snapshot: Snapshot, changed: readonly CustomResource[]): Simulation {
   const { snapshot: next, errors: misplaced } = applied(snapshot, changed);
-  const [before, after] = [viewOf(snapshot), viewOf(next)];
+  const before = viewOf(snapshot);
+  const after = viewOf(next);
   const known = new Set(before.errors.map(describeFieldError));
-  // An error costs only its own resource. So one that exists already has no effect on the others.
+  // An invalid resource doesn't affect the others, so ignore existing errors in unchanged ones.
   const own = after.errors.filter(
     (error) =>
       !known.has(describeFieldError(error)) ||
@@ -100,6 +101,13 @@ interface Change {
   readonly leaders: Map<string, string | undefined>;
 }
 
+interface RowChange {
+  /** The row before the change. */
+  readonly old: AddressRow | undefined;
+  readonly row: AddressRow;
+  readonly change: Change;
+}
+
 /** Undefined if nothing changes for the Service. */
 function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
   const { before, after, succession } = change;
@@ -109,13 +117,13 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
   const subject = { ...subjectOf(entry), ...(from === undefined ? {} : { from }) };
   if (subject.addresses.length === 0) return undefined;
   if (poolOfService(info, after.cluster) === undefined) {
-    return poolOfService(info, before.cluster) === undefined
-      ? undefined
-      : {
-          ...subject,
-          message:
-            "The address is no longer in a pool. Herald assigns a new one, and clients must switch to it.",
-        };
+    if (poolOfService(info, before.cluster) === undefined) return undefined;
+    return {
+      ...subject,
+      message:
+        "The address is no longer in a pool. " +
+        "Herald assigns a new one, and clients must switch to it.",
+    };
   }
   const row = rowOf(after, key);
   if (from !== undefined && row !== undefined) {
@@ -179,14 +187,8 @@ function rowOf({ table }: ClusterView, key: string): AddressRow | undefined {
  * The node that leads the address afterwards. An address moves only if it must, or if you changed a
  * preference.
  */
-function nextLeader(
-  from: string,
-  {
-    old,
-    row,
-    change: { after, succession, leaders },
-  }: { readonly old: AddressRow | undefined; readonly row: AddressRow; readonly change: Change },
-): string | undefined {
+function nextLeader(from: string, { old, row, change }: RowChange): string | undefined {
+  const { after, succession, leaders } = change;
   if (leaders.has(row.group)) return leaders.get(row.group);
   const own = row.candidates.find(({ node }) => node === from);
   let to: string | undefined = from;
@@ -195,11 +197,8 @@ function nextLeader(
   } else if (after.cluster.parts.speakers.movesToFirst && row.order === undefined) {
     to = succession.first(row);
   } else if (old !== undefined && hasOtherScores(scoresOf(old), scoresOf(row))) {
-    to =
-      succession.next(
-        { ...row, candidates: row.candidates.filter(({ score }) => score > own.score) },
-        from,
-      ) ?? from;
+    const preferred = row.candidates.filter(({ score }) => score > own.score);
+    to = succession.next({ ...row, candidates: preferred }, from) ?? from;
   }
   leaders.set(row.group, to);
   if (to !== from) succession.moved(from, to);
@@ -211,23 +210,11 @@ function scoresOf({ candidates }: AddressRow): ReadonlyMap<string, number> {
 }
 
 /** Whether a node may announce the Service over BGP. */
-function isAnnounced(
-  { info, serving }: ServiceEntry,
-  {
-    cluster: {
-      coverage,
-      parts: { bgp, nodes },
-    },
-  }: ClusterView,
-): boolean {
+function isAnnounced({ info, serving }: ServiceEntry, { cluster }: ClusterView): boolean {
+  const { bgp, nodes } = cluster.parts;
+  const { config, options } = cluster.coverage;
   if (bgp.peers.size === 0) return false;
   return nodes.some(
-    (node) =>
-      announcementsOf(info, serving, {
-        config: coverage.config,
-        options: coverage.options,
-        bgp,
-        node,
-      }).length > 0,
+    (node) => announcementsOf(info, serving, { config, options, bgp, node }).length > 0,
   );
 }

@@ -30,14 +30,10 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
       row === undefined ? undefined : succession.next({ group, candidates: row.candidates }, node);
     succession.moved(node, to);
     const message = messageFor({ node, to, leaves, hasRow: row !== undefined });
-    (leaves ? early : late).push(
-      ...entries.map((entry): Move => ({
-        ...subjectOf(entry),
-        from: node,
-        ...(to === undefined ? {} : { to }),
-        message,
-      })),
-    );
+    const moves = leaves ? early : late;
+    for (const entry of entries) {
+      moves.push({ ...subjectOf(entry), from: node, ...(to === undefined ? {} : { to }), message });
+    }
   }
   for (const { address } of now.cluster.parts.nextHops.filter((hop) => hop.node === node)) {
     const row = now.table.row(address);
@@ -54,19 +50,21 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
   return { moves: [...early, ...late, ...lostRoutes(now, node)], errors: [] };
 }
 
-function messageFor({
-  node,
-  to,
-  leaves,
-  hasRow,
-}: {
+interface DrainEffect {
   readonly node: string;
   readonly to: string | undefined;
+  /** The address moves with the pods, before the node stops. */
   readonly leaves: boolean;
+  /** The address can still be announced after the drain. */
   readonly hasRow: boolean;
-}): string {
+}
+
+function messageFor({ node, to, leaves, hasRow }: DrainEffect): string {
   if (!hasRow) {
-    return `All its ready pods are on ${node}. After the drain, the address is unreachable until a new pod is ready on another node.`;
+    return (
+      `All its ready pods are on ${node}. ` +
+      "After the drain, the address is unreachable until a new pod is ready on another node."
+    );
   }
   const when = leaves ? `its pods leave ${node}` : `${node} stops`;
   return to === undefined
@@ -116,7 +114,9 @@ function lostRoutes({ services }: ClusterView, node: string): Move[] {
   return only.map((entry) => ({
     ...subjectOf(entry),
     from: node,
-    message: `Only ${node} announces it over BGP, so the address is unreachable when the session ends.`,
+    message:
+      `Only ${node} announces it over BGP, so the address is ` +
+      "unreachable when the session ends.",
   }));
 }
 

@@ -55,7 +55,8 @@ describe("a drain", () => {
     ];
     const nodes = [node("node1", { edge: "yes" }), node("node2")];
     expect(textOf(simulateDrain(snapshotWith({ l2Advertisements, nodes }), "node1"))).toEqual([
-      "web: node1 -> no node: No other node can take over, so the address is unreachable as soon as node1 stops.",
+      "web: node1 -> no node: No other node can take over, " +
+        "so the address is unreachable as soon as node1 stops.",
     ]);
   });
 
@@ -152,7 +153,10 @@ describe("a changed configuration", () => {
       ),
     ).toEqual([
       expect.stringMatching(
-        /^web: node1 -> (node[23]): node1 is no longer eligible, so it hands the address over to \1\.$/,
+        new RegExp(
+          "^web: node1 -> (node[23]): node1 is no longer eligible, " +
+            "so it hands the address over to \\1\\.$",
+        ),
       ),
     ]);
   });

@@ -28,7 +28,7 @@ export class Succession {
     for (const leader of leaders.values()) this.#add(leader, 1);
   }
 
-  /** The node that gets the group if `leader` can't lead it any more. Undefined if there is none. */
+  /** The backup: the node that takes over the group from `leader`. Undefined if there is none. */
   next(
     { group, candidates, order: own }: Pick<AddressRow, "group" | "candidates" | "order">,
     leader: string,
@@ -52,7 +52,7 @@ export class Succession {
     return this.#able(candidates).able.map(({ node }) => node);
   }
 
-  /** Counts a move, so that the next answers consider it. */
+  /** Counts a move, so that later predictions consider it. */
   moved(from: string, to: string | undefined): void {
     this.#add(from, -1);
     if (to !== undefined) this.#add(to, 1);

@@ -1,10 +1,10 @@
 /**
- * A node that should answer for a Service has no usable interface for it. Only its speaker knows,
+ * The leader of a Service has no usable interface for it. Only its speaker knows,
  * and reports it as an event.
  */
 import { advertisementsFor } from "../../placement/eligibility.ts";
 import { type ClusterView, type ServiceEntry, subjectKey } from "../cluster/cluster-view.ts";
-import { type Explanation } from "../explanation.ts";
+import type { Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
 import { poolOfService } from "./service-state.ts";
 
@@ -29,9 +29,12 @@ export function explainInterfaces(
       nextStep: "Check that its network interface is up, and that the speakers don't exclude it.",
     };
   }
+  const names = listOf(limited.flatMap(({ interfaces }) => interfaces));
   return {
     reason: "NoUsableInterface",
-    message: `${where} should announce the address, but it has none of the interfaces in the L2Advertisement: ${listOf(limited.flatMap(({ interfaces }) => interfaces))}.`,
+    message:
+      `${where} should announce the address, but it has none of the interfaces in the ` +
+      `L2Advertisement: ${names}.`,
     nextStep: "Correct the interfaces, or remove the field to use all of them.",
     command: `kubectl edit l2advertisement ${first.name} --namespace ${namespace}`,
   };

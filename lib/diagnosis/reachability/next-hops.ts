@@ -12,7 +12,7 @@ import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 import type { Explanation } from "../explanation.ts";
 import { countOf, listOf } from "../wording.ts";
 
-/** A next hop, and the node that answers for it. */
+/** A next hop, and its leader. */
 export interface NextHop {
   readonly address: string;
   readonly node: string | undefined;
@@ -70,9 +70,12 @@ export function explainNextHops(
     ({ family }) => !own.some((hop) => parseIpAddress(hop.address).family === family),
   );
   if (unserved.length > 0) {
+    const unreached = listOf(unserved.map(formatIpAddress));
     return {
       reason: "NoNextHop",
-      message: `No node announces an ${unserved[0]?.family} next hop, so routers can't reach ${listOf(unserved.map(formatIpAddress))}.`,
+      message:
+        `No node announces an ${unserved[0]?.family} next hop, ` +
+        `so routers can't reach ${unreached}.`,
       nextStep:
         "Check the nextHops and the nodeSelectors of the L2Advertisement, and the speaker pods.",
       command: "kubectl herald next-hops",
@@ -80,12 +83,18 @@ export function explainNextHops(
   }
   const without = info.localTraffic ? nodes.filter((node) => !serving.nodes.has(node)) : [];
   if (without.length > 0) {
+    const effect =
+      without.length === 1 ? "has no ready pod and drops" : "have no ready pod and drop";
     return {
       reason: "NextHopWithoutPods",
-      message: `The router also sends the traffic of ${address} to ${listOf(without)}, which ${without.length === 1 ? "has" : "have"} no ready pod and ${without.length === 1 ? "drops" : "drop"} it, because of externalTrafficPolicy: Local.`,
+      message:
+        `The router also sends the traffic of ${address} to ${listOf(without)}, ` +
+        `which ${effect} it, because of externalTrafficPolicy: Local.`,
       nextStep:
-        "Run a pod on each of these nodes, for example with a DaemonSet. Or remove externalTrafficPolicy: Local from the Service.",
+        "Run a pod on each of these nodes, for example with a DaemonSet. " +
+        "Or remove externalTrafficPolicy: Local from the Service.",
     };
   }
-  return `A router sends the traffic of ${address} to ${countOf(own.length, "next hop")} on ${listOf(nodes)}.`;
+  const count = countOf(own.length, "next hop");
+  return `A router sends the traffic of ${address} to ${count} on ${listOf(nodes)}.`;
 }

@@ -35,12 +35,14 @@ export function obstacleOf(
 
 const TEXTS: Readonly<Record<Obstacle, (nodes: string, isOne: boolean) => string>> = {
   networkUnavailable: (nodes, isOne) =>
-    `${nodes} ${isOne ? "reports" : "report"} that ${isOne ? "its" : "their"} network is unavailable`,
+    `${nodes} ${isOne ? "reports" : "report"} that ` +
+    `${isOne ? "its" : "their"} network is unavailable`,
   excluded: (nodes, isOne) => `${nodes} ${isOne ? "has" : "have"} the label ${EXCLUDE_LABEL}`,
   notSelected: (nodes, isOne) =>
-    `no advertisement of this Service selects ${isOne ? "" : "the nodes "}${nodes}`,
+    `no advertisement of this Service selects ${isOne ? nodes : `the nodes ${nodes}`}`,
   noLocalEndpoint: (nodes, isOne) =>
-    `${nodes} ${isOne ? "has" : "have"} no ready pod of the Service, and its externalTrafficPolicy is Local`,
+    `${nodes} ${isOne ? "has" : "have"} no ready pod of the Service, ` +
+    "and its externalTrafficPolicy is Local",
 };
 
 /** One part of a sentence for each obstacle, such as "node1 has the label ...". */

@@ -12,7 +12,8 @@ it("doesn't advise to request a pool with an error", () => {
         reason: "NoPools",
         lastTransitionTime: "",
         message:
-          'No other pool serves this Service automatically. Correct pool "pool", which has an error.',
+          "No other pool serves this Service automatically. " +
+          'Correct pool "pool", which has an error.',
       },
     ],
   };
@@ -37,7 +38,8 @@ it.each<[string, Parameters<typeof service>[2], string]>([
   [
     "AddressNotInPool",
     { loadBalancerIP: "10.9.0.1" },
-    `patch service late --namespace default --type merge --patch '{"spec":{"loadBalancerIP":null}}'`,
+    "patch service late --namespace default --type merge --patch " +
+      `'{"spec":{"loadBalancerIP":null}}'`,
   ],
   [
     "UnknownPool",

@@ -20,6 +20,9 @@ const ABOUT_ADDRESS = [
 ];
 const ABOUT_POOL = ["UnknownPool", "PoolNotAllowed", "PoolHasNoSuchFamily"];
 
+const REMOVES_REQUEST =
+  "This command removes the request, so that the Service gets any free address.";
+
 /** `nextStep` explains the command, after the advice in the condition. */
 export function pendingFix(
   reason: string,
@@ -28,8 +31,9 @@ export function pendingFix(
 ): Pick<Explanation, "nextStep"> & { readonly command: string } {
   const { namespace = "", name, annotations = {} } = metadata;
   const service = `service ${name} --namespace ${namespace}`;
+  const isAboutAddress = ABOUT_ADDRESS.includes(reason);
   const requested = [
-    ...(ABOUT_ADDRESS.includes(reason) ? [LOAD_BALANCER_IPS] : []),
+    ...(isAboutAddress ? [LOAD_BALANCER_IPS] : []),
     ...(ABOUT_POOL.includes(reason) ? [ADDRESS_POOL] : []),
   ];
   const keys = requested
@@ -39,13 +43,13 @@ export function pendingFix(
     .filter((key) => Object.hasOwn(annotations, key));
   if (keys.length > 0) {
     return {
-      nextStep: "This command removes the request, so that the Service gets any free address.",
+      nextStep: REMOVES_REQUEST,
       command: `kubectl annotate ${service} ${keys.map((key) => `${key}-`).join(" ")}`,
     };
   }
-  if (ABOUT_ADDRESS.includes(reason) && spec.loadBalancerIP !== undefined) {
+  if (isAboutAddress && spec.loadBalancerIP !== undefined) {
     return {
-      nextStep: "This command removes the request, so that the Service gets any free address.",
+      nextStep: REMOVES_REQUEST,
       command: `kubectl patch ${service} --type merge --patch '{"spec":{"loadBalancerIP":null}}'`,
     };
   }

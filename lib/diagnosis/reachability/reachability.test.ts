@@ -44,7 +44,10 @@ describe("a Service whose pool has next hops", () => {
     [
       "is unreachable if a node has a next hop, but no pod",
       { l2Statuses, services: local },
-      /^NextHopWithoutPods: The router also sends the traffic of 10.0.0.1 to node3, which has no ready pod/,
+      new RegExp(
+        "^NextHopWithoutPods: The router also sends the traffic of 10.0.0.1 to node3, " +
+          "which has no ready pod",
+      ),
     ],
     [
       "works with a pod on each of these nodes",
@@ -168,7 +171,10 @@ describe("a Service that no node announces", () => {
       {
         l2Advertisements: [resource("layer2", { nodeSelectors: [{ matchLabels: { rack: "a" } }] })],
       },
-      /^NoEligibleNode: .*no advertisement of this Service selects the nodes node1, node2, and node3/,
+      new RegExp(
+        "^NoEligibleNode: .*no advertisement of this Service selects the nodes node1, node2, " +
+          "and node3",
+      ),
     ],
     [
       "every node has the label that excludes it",
@@ -182,12 +188,18 @@ describe("a Service that no node announces", () => {
         endpointSlices: [endpoints("web", "node3")],
         nodes: [node("node1"), node("node3", {}, { NetworkUnavailable: "True" })],
       },
-      /^NoEligibleNode: .*node1 has no ready pod of the Service.*; node3 reports that its network is unavailable/,
+      new RegExp(
+        "^NoEligibleNode: .*node1 has no ready pod of the Service.*; " +
+          "node3 reports that its network is unavailable",
+      ),
     ],
     [
       "no speaker runs on the nodes",
       { pods: [pod("controller", "node1")] },
-      /^NoSpeaker: Only node1, node2, and node3 can announce 10.0.0.1, but no speaker is ready there/,
+      new RegExp(
+        "^NoSpeaker: Only node1, node2, and node3 can announce 10.0.0.1, " +
+          "but no speaker is ready there",
+      ),
     ],
     ["the speakers are starting", {}, /^NotAnnouncedYet: /],
     [
@@ -196,7 +208,10 @@ describe("a Service that no node announces", () => {
         l2Advertisements: [resource("layer2", { interfaces: ["eth9"] })],
         events: [event("Service", "web", "announceFailed", "cannot announce")],
       },
-      /^NoUsableInterface: .* none of the interfaces in the L2Advertisement: eth9\. Correct the interfaces/,
+      new RegExp(
+        "^NoUsableInterface: .* none of the interfaces in the L2Advertisement: eth9\\. " +
+          "Correct the interfaces",
+      ),
     ],
     [
       "the configuration is invalid",
@@ -262,7 +277,10 @@ describe("commands", () => {
       ],
     });
     expect(command).toBe(
-      `echo '{"apiVersion":"metallb.io/v1beta1","kind":"L2Advertisement","metadata":{"name":"pool-layer2","namespace":"metallb-system"},"spec":{"ipAddressPools":["pool"]}}' | kubectl create --filename -`,
+      "echo " +
+        `'{"apiVersion":"metallb.io/v1beta1","kind":"L2Advertisement",` +
+        `"metadata":{"name":"pool-layer2","namespace":"metallb-system"},` +
+        `"spec":{"ipAddressPools":["pool"]}}' | kubectl create --filename -`,
     );
   });
 
@@ -284,32 +302,48 @@ describe("a Service that another node has tested", () => {
   it.each([
     [
       "Refused",
-      /^unreachable ConnectionRefused: node1 announces 10.0.0.1, but the Service's pods refuse connections to port 80\. Compare the targetPort/,
+      new RegExp(
+        "^unreachable ConnectionRefused: node1 announces 10.0.0.1, " +
+          "but the Service's pods refuse connections to port 80\\. Compare the targetPort",
+      ),
     ],
     [
       "OtherHost",
-      /^unreachable AddressConflict: Another machine uses 10.0.0.1.* 02:00:00:00:00:99\. Remove the address/,
+      new RegExp(
+        "^unreachable AddressConflict: Another machine uses 10.0.0.1.* 02:00:00:00:00:99\\. " +
+          "Remove the address",
+      ),
     ],
     [
       "NotForwarded",
-      /^unreachable NotForwarded: .* doesn't forward .* Check kube-proxy and the firewall of node1\.$/,
+      new RegExp(
+        "^unreachable NotForwarded: .* doesn't forward .* Check kube-proxy and " +
+          "the firewall of node1\\.$",
+      ),
     ],
     ["NoHost", /^unreachable NoAnswer: node1 is the leader for 10.0.0.1, but node2 got no ARP/],
     [
       "NoRoute",
-      /^unreachable NoRoute: 10.0.0.1 is outside the subnet of your nodes, and node2 has no route to it\./,
+      new RegExp(
+        "^unreachable NoRoute: 10.0.0.1 is outside the subnet of your nodes, " +
+          "and node2 has no route to it\\.",
+      ),
     ],
     ["OtherNetwork", /^announced : .* because node2 isn't on the subnet of the address\. $/],
     [
       "Silence",
-      /^announced : .* node2 got no answer from port 80\. Clients probably time out too, unless a NetworkPolicy/,
+      new RegExp(
+        "^announced : .* node2 got no answer from port 80\\. " +
+          "Clients probably time out too, unless a NetworkPolicy",
+      ),
     ],
   ])("explains %s", (result, expected) => {
     const [web] = explainCluster(
       snapshotWith({ l2Statuses: [l2Status("web", "node1", "FirstInRank", result)] }),
     ).services;
     expect(
-      `${web?.state} ${web?.problem?.reason ?? ""}: ${web?.summary} ${web?.problem?.nextStep ?? ""}`,
+      `${web?.state} ${web?.problem?.reason ?? ""}: ` +
+        `${web?.summary} ${web?.problem?.nextStep ?? ""}`,
     ).toMatch(expected);
   });
 

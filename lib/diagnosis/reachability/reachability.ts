@@ -1,16 +1,15 @@
 /**
  * Whether a Service is reachable, and if not: why, and what to do. The condition
- * `metallb.io/Announced`, `kubectl herald`, and the problems of the report have these words. The
- * decision comes from the code of the speakers.
+ * `metallb.io/Announced` and `kubectl herald` both show these messages.
  */
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { RouteStatus } from "../cluster/speaker-statuses.ts";
 import type { Explanation } from "../explanation.ts";
 import { countOf } from "../wording.ts";
-import { verdictOf } from "./connection-result.ts";
+import { showPorts, verdictOf } from "./connection-result.ts";
 import { type Reachability, unreachable } from "./result.ts";
-import { type ServiceState, poolOfService, addressesOf, named } from "./service-state.ts";
+import { type ServiceState, poolOfService, addressesOf } from "./service-state.ts";
 import { explainUnannounced } from "./unannounced.ts";
 
 /** Undefined if the Service isn't Herald's, or has no address. */
@@ -42,24 +41,23 @@ export function reachabilityOf(
         "NoTargetPort",
         "The Service's pods have no port with the name in its targetPort, so connections fail.",
         "Correct the targetPort of the Service, or give the port of the pods this name.",
-        `kubectl get service ${named(info).service} --output jsonpath='{.spec.ports}'`,
+        showPorts(info.key),
       ),
       isAnnounced: true,
     };
   }
   const address = addressesOf(info);
-  const parts = [
-    ...(leader === undefined ? [] : [`${leader.node} announces ${address} over layer 2.`]),
-    ...(routes.length === 0
-      ? []
-      : [
-          `${countOf(routes.length, "node")} ${routes.length === 1 ? "announces" : "announce"} ${address} over BGP.`,
-        ]),
-  ];
+  const parts: string[] = [];
+  if (leader !== undefined) parts.push(`${leader.node} announces ${address} over layer 2.`);
+  if (routes.length > 0) {
+    const verb = routes.length === 1 ? "announces" : "announce";
+    parts.push(`${countOf(routes.length, "node")} ${verb} ${address} over BGP.`);
+  }
   if (leader === undefined) {
     return { kind: "announced", protocol: "bgp", message: parts.join(" "), proof: "untestable" };
   }
-  const editPool = `kubectl edit ipaddresspool ${poolOfService(info, cluster)?.name ?? ""} --namespace ${cluster.parts.namespace}`;
+  const pool = poolOfService(info, cluster)?.name ?? "";
+  const editPool = `kubectl edit ipaddresspool ${pool} --namespace ${cluster.parts.namespace}`;
   const verdict = verdictOf(info, leader, {
     otherSpeakers: [...ready].filter((node) => node !== leader.node).length,
     editPool,
@@ -74,10 +72,9 @@ export function reachabilityOf(
   }
   // Otherwise, a failure concerns only the clients of the local network. And a router can send the
   // test back to the node that it comes from.
-  const proof =
-    verdict.kind === "failed" || (verdict.kind === "silent" && routes.length > 0)
-      ? "untestable"
-      : verdict.kind;
+  const isInconclusive =
+    verdict.kind === "failed" || (verdict.kind === "silent" && routes.length > 0);
+  const proof = isInconclusive ? "untestable" : verdict.kind;
   return {
     kind: proof === "connected" ? "reachable" : "announced",
     protocol: "layer2",
@@ -103,21 +100,26 @@ export function explainClass(
   const describe = (name: string | undefined): string =>
     name === undefined ? "no loadBalancerClass" : `the loadBalancerClass "${name}"`;
   const isForeign = info.ingress.length > 0 && !wasServed(info, cluster);
-  const effect = isForeign
-    ? `Another load balancer assigned ${addressesOf(info)}`
-    : info.ingress.length === 0
-      ? "The Service has no address"
-      : `No node announces ${addressesOf(info)} anymore`;
+  const effect = effectOfClass(info, isForeign);
   return {
     reason: "OtherLoadBalancerClass",
-    message: `${effect}. Herald ignores the Service, because it has ${describe(info.loadBalancerClass)}, and Herald handles Services with ${describe(own)}.`,
+    message:
+      `${effect}. Herald ignores the Service, because it has ` +
+      `${describe(info.loadBalancerClass)}, and Herald handles Services with ${describe(own)}.`,
     nextStep: isForeign
       ? "Use the tools of that load balancer to inspect it."
-      : "If Herald should handle this Service, change its class. 'kubectl herald doctor' prints the command.",
+      : "If Herald should handle this Service, change its class. " +
+        "'kubectl herald doctor' prints the command.",
   };
 }
 
-/** Clusters with MetalLB's custom resource definitions have no session states. */
+function effectOfClass(info: ServiceInfo, isForeign: boolean): string {
+  if (isForeign) return `Another load balancer assigned ${addressesOf(info)}`;
+  if (info.ingress.length === 0) return "The Service has no address";
+  return `No node announces ${addressesOf(info)} anymore`;
+}
+
+/** Clusters with MetalLB's CRDs have no session states. */
 function hasSession(
   { node }: Pick<RouteStatus, "node">,
   { parts: { sessions } }: ClusterInfo,

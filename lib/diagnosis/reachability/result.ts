@@ -32,7 +32,8 @@ export type Reachability =
   | ({
       readonly kind: "unreachable";
       readonly reason: UnreachableReason;
-      /** A node announces it, but a test failed. */ readonly isAnnounced?: true;
+      /** A node announces it, but a test failed. */
+      readonly isAnnounced?: true;
     } & Explanation);
 
 /** A Service without pods is usually scaled to zero. So this isn't an error. */

@@ -9,6 +9,7 @@ import {
   type WithdrawReason,
 } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { listPods } from "../cluster/speaker-settings.ts";
 import type { Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
 import { explainNextHops } from "./next-hops.ts";
@@ -36,15 +37,10 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
     eligibility.kind === "announce"
       ? eligibility.candidates.map(({ node }) => node)
       : overBgp.map(({ name }) => name);
-  if (
-    able.length === 0 &&
-    eligibility.kind === "withdraw" &&
-    eligibility.reason === "hasNextHops"
-  ) {
-    return explainRouter(state, cluster);
-  }
   if (able.length === 0 && eligibility.kind === "withdraw") {
-    return explainWithdrawal(eligibility.reason, state, cluster);
+    return eligibility.reason === "hasNextHops"
+      ? explainRouter(state, cluster)
+      : explainWithdrawal(eligibility.reason, state, cluster);
   }
   const running = able.filter((node) => speakers.ready.has(node));
   if (running.length === 0) {
@@ -52,7 +48,7 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
       "NoSpeaker",
       `Only ${listOf(able)} can announce ${address}, but no speaker is ready there.`,
       "Check the speaker pods.",
-      `kubectl get pods --namespace ${namespace} --selector app.kubernetes.io/component=speaker --output wide`,
+      `${listPods(namespace, "speaker")} --output wide`,
     );
   }
   if (eligibility.kind === "withdraw") return explainSessions(running, state, cluster);
@@ -96,15 +92,18 @@ function explainWithdrawal(
   if (reason === "sharedIPWithServiceSelector") {
     return unreachable(
       "SharedAddressWithSelectors",
-      `The Service has a sharing key, but the L2Advertisement of its pool has serviceSelectors. Services that share an address must be eligible on the same nodes.`,
-      "Remove serviceSelectors from the L2Advertisement, or the annotation metallb.io/allow-shared-ip from the Service.",
+      "The Service has a sharing key, but the L2Advertisement of its pool has " +
+        "serviceSelectors. Services that share an address must be eligible on the same nodes.",
+      "Remove serviceSelectors from the L2Advertisement, " +
+        "or the annotation metallb.io/allow-shared-ip from the Service.",
     );
   }
   if (pool === undefined) {
     return unreachable(
       "AddressNotInPool",
       `No pool contains ${address}.`,
-      "To keep the address, add it to an IPAddressPool and fix any invalid pool. Otherwise, wait for Herald to assign another address.",
+      "To keep the address, add it to an IPAddressPool and fix any invalid pool. " +
+        "Otherwise, wait for Herald to assign another address.",
       `kubectl describe service ${service}`,
     );
   }
@@ -125,7 +124,8 @@ function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
     return unreachable(
       "NoPods",
       `The Service has no running pods, so no node announces ${address}.`,
-      `If you scaled them to zero, nothing is wrong. Otherwise, find out why the pods don't start. ${compare}`,
+      "If you scaled them to zero, nothing is wrong. " +
+        `Otherwise, find out why the pods don't start. ${compare}`,
       `${pods} --show-labels`,
     );
   }
@@ -143,9 +143,12 @@ function explainAdvertisements(pool: Pool, info: ServiceInfo, cluster: ClusterIn
     pools.includes(pool.name),
   );
   if (ofPool.length > 0) {
+    const names = listOf(ofPool.map(({ name }) => `"${name}"`));
+    const their = ofPool.length === 1 ? "its" : "their";
     return unreachable(
       "NoAdvertisement",
-      `${listOf(ofPool.map(({ name }) => `"${name}"`))} would announce pool "${pool.name}", but ${ofPool.length === 1 ? "its serviceSelectors don't" : "their serviceSelectors don't"} match the labels of ${info.key}.`,
+      `${names} would announce pool "${pool.name}", ` +
+        `but ${their} serviceSelectors don't match the labels of ${info.key}.`,
       "Add the labels to the Service, or change the serviceSelectors.",
       `kubectl get l2advertisements,bgpadvertisements --namespace ${namespace} --output yaml`,
     );
@@ -153,7 +156,8 @@ function explainAdvertisements(pool: Pool, info: ServiceInfo, cluster: ClusterIn
   const { nextStep, command } = createAdvertisement(pool.name, cluster);
   return unreachable(
     "NoAdvertisement",
-    `No L2Advertisement or BGPAdvertisement includes pool "${pool.name}", so no node announces its addresses.`,
+    `No L2Advertisement or BGPAdvertisement includes pool "${pool.name}", ` +
+      "so no node announces its addresses.",
     nextStep,
     command,
   );
@@ -190,7 +194,8 @@ function explainNodes(
   info: ServiceInfo,
   { parts: { nodes } }: ClusterInfo,
 ): Unreachable {
-  const message = `No node can announce ${addressesOf(info)}: ${nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, criteria)}.`;
+  const why = nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, criteria);
+  const message = `No node can announce ${addressesOf(info)}: ${why}.`;
   const excluded = nodes
     .filter((node) => obstacleOf(node, criteria) === "excluded")
     .map(({ name }) => name);

@@ -7,10 +7,16 @@ import { explainClass } from "./reachability.ts";
 export function explainUnmanagedService(key: string, { snapshot, cluster }: ClusterView): string {
   const info = snapshot.services.map(serviceInfo).find((each) => each.key === key);
   if (info === undefined) {
-    return `There is no Service ${key}. To list Services, run 'kubectl get services --all-namespaces'.`;
+    return (
+      `There is no Service ${key}. ` +
+      "To list Services, run 'kubectl get services --all-namespaces'."
+    );
   }
   if (info.type !== "LoadBalancer") {
-    return `${key} has the type ${info.type}. Only Services of the type LoadBalancer get an address from Herald.`;
+    return (
+      `${key} has the type ${info.type}. ` +
+      "Only Services of the type LoadBalancer get an address from Herald."
+    );
   }
   const { message, nextStep } = explainClass(info, cluster);
   return `${message} ${nextStep}`;

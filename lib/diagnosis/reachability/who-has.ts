@@ -1,6 +1,6 @@
 /**
- * Which hosts have an address on the local network, compared with the node that should.
- * `planProbe` says which speaker has to ask, and for what. `readAnswers` explains the result.
+ * Finds out which hosts answer an ARP or NDP probe for an address, and compares them with the
+ * leader. `planProbe` chooses the speaker that sends the probe. `readAnswers` explains the result.
  */
 import { formatIpAddress, parseIpAddress } from "../../net/ip-address.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
@@ -14,8 +14,8 @@ export interface AddressProbe {
   /** The node that should answer. Undefined if none should. */
   readonly leader: string | undefined;
   /**
-   * The speaker that asks. If possible it isn't the leader, because a host doesn't receive its own
-   * questions.
+   * The speaker that sends the probe. If possible it isn't the leader, because a host doesn't
+   * receive its own probes.
    */
   readonly prober: { readonly node: string; readonly pod: string };
   /** Nodes by their own address. Their answers show which MAC address belongs to which node. */
@@ -34,7 +34,7 @@ export interface AddressReport {
   readonly askedFrom: string;
   /** `node` is absent if the host isn't a known node of the cluster. */
   readonly answers: readonly { readonly mac: string; readonly node?: string }[];
-  /** Only the right node answers. Absent if no speaker could ask that node. */
+  /** Only the right node answers. Absent if no speaker could probe that node. */
   readonly isRight?: boolean;
   readonly message: string;
   /** "" if nothing is wrong. */
@@ -54,8 +54,7 @@ export function planProbe(
   text: string,
 ): AddressProbe | undefined {
   const address = formatIpAddress(parseIpAddress(text));
-  // The table lacks what an error in the configuration hides from the model, but not from the
-  // speakers.
+  // Don't look it up in the table: speakers can still use a resource that has become invalid.
   const leader =
     cluster.parts.nextHops.find((hop) => hop.address === address)?.node ??
     [...services.values()].find(
@@ -63,8 +62,10 @@ export function planProbe(
     )?.leader?.node;
   const able = new Set(table.row(address)?.candidates.map(({ node }) => node));
   // The other candidates are probably on the network of the address.
-  const order = ({ node }: AddressProbe["prober"]): number =>
-    node === leader ? 2 : able.has(node) ? 0 : 1;
+  const order = ({ node }: AddressProbe["prober"]): number => {
+    if (node === leader) return 2;
+    return able.has(node) ? 0 : 1;
+  };
   const speakers = podsOf(snapshot.pods, "speaker")
     .filter(isReady)
     .map(({ metadata, spec }) => ({ node: spec?.nodeName ?? "", pod: metadata.name }));
@@ -85,12 +86,11 @@ export function readAnswers(
   found: readonly HostAnswer[],
   { snapshot }: ClusterView,
 ): AddressReport {
-  const names = new Map([
-    ...found.flatMap(({ address: own, mac }) =>
-      nodes.has(own) ? [[mac, nodes.get(own)] as const] : [],
-    ),
-    ...snapshot.l2Statuses.map(leaderStatus).map(({ mac, node }) => [mac, node] as const),
-  ]);
+  const names = new Map<string, string | undefined>();
+  for (const { address: own, mac } of found) {
+    if (nodes.has(own)) names.set(mac, nodes.get(own));
+  }
+  for (const { mac, node } of snapshot.l2Statuses.map(leaderStatus)) names.set(mac, node);
   const answers = found
     .filter((answer) => answer.address === address)
     .map(({ mac }) => {
@@ -113,33 +113,41 @@ export function readAnswers(
   const unknownMacs = answers.filter(({ node }) => node === undefined).map(({ mac }) => mac);
   const should = leader === undefined ? "no node should" : `only ${leader} should`;
   if (unknownMacs.length > 0) {
+    const hosts = `${countOf(unknownMacs.length, "host")} outside the cluster`;
+    const verb = unknownMacs.length === 1 ? "answers" : "answer";
     return say(
       false,
-      `${countOf(unknownMacs.length, "host")} outside the cluster ${unknownMacs.length === 1 ? "answers" : "answer"} for ${address}, but ${should}: ${listOf(unknownMacs)}.`,
-      "Look up the MAC address in the MAC table of your switch. Give that machine another IP address, or remove this one from the pool.",
+      `${hosts} ${verb} for ${address}, but ${should}: ${listOf(unknownMacs)}.`,
+      "Look up the MAC address in the MAC table of your switch. " +
+        "Give that machine another IP address, or remove this one from the pool.",
     );
   }
   const others = answers.flatMap(({ node }) =>
     node === undefined || node === leader ? [] : [node],
   );
   if (others.length > 0) {
+    const verb = others.length === 1 ? "answers" : "answer";
     return say(
       false,
-      `${listOf(others)} ${others.length === 1 ? "answers" : "answer"} for ${address}, but ${should}.`,
-      `The address may be moving, so run the command again. If the result stays the same, check with 'ip address' whether ${listOf(others)} has the address on an interface.`,
+      `${listOf(others)} ${verb} for ${address}, but ${should}.`,
+      "The address may be moving, so run the command again. " +
+        `If the result stays the same, check with 'ip address' whether ${listOf(others)} has ` +
+        "the address on an interface.",
     );
   }
   if (leader === undefined) return say(true, `No host answers for ${address}, and no node should.`);
   if (prober.node === leader) {
     return say(
       undefined,
-      `${leader} should answer for ${address}, and no other host does. No other node has a ready speaker that could probe ${leader}.`,
+      `${leader} should answer for ${address}, and no other host does. ` +
+        `No other node has a ready speaker that could probe ${leader}.`,
     );
   }
   if (answers.length > 0) return say(true, `${leader} answers for ${address}, as it should.`);
   return say(
     false,
     `No host answers for ${address}, but ${leader} should.`,
-    `Check that ${prober.node} and ${leader} are on the same layer 2 network, and run 'kubectl herald status'.`,
+    `Check that ${prober.node} and ${leader} are on the same layer 2 network, ` +
+      "and run 'kubectl herald status'.",
   );
 }

@@ -1,14 +1,11 @@
-/**
- * The nodes that announce a Service: the leader on the local network, and those that announce it
- * over BGP.
- */
+/** The nodes that announce a Service: its layer 2 leader, and those that announce it over BGP. */
 import type { ServiceReport } from "./service-report.ts";
 
 export function announcingNodes({
   layer2,
   bgp,
 }: Pick<ServiceReport, "layer2" | "bgp">): readonly string[] {
-  return [
-    ...new Set([...(layer2 === undefined ? [] : [layer2.node]), ...bgp.map(({ node }) => node)]),
-  ];
+  const nodes = new Set(layer2 === undefined ? [] : [layer2.node]);
+  for (const { node } of bgp) nodes.add(node);
+  return [...nodes];
 }

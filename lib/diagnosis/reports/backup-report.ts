@@ -8,7 +8,7 @@ import { Succession } from "../planning/succession.ts";
 export interface BackupReport {
   /** The node that takes over if the leader stops. Absent if there is none. */
   readonly next?: string;
-  /** All other nodes that can answer now, sorted by name. */
+  /** All other nodes that can take over now, sorted by name. */
   readonly others: readonly string[];
 }
 

@@ -59,14 +59,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...classProblems(view),
     ...annotationProblems(view),
   ];
-  // Speakers and tests can find the same fault.
-  const unique = [
-    ...new Map(
-      problems
-        .toReversed()
-        .map((problem) => [JSON.stringify([problem.reason, problem.subject]), problem]),
-    ).values(),
-  ].toReversed();
+  const unique = withoutDuplicates(problems);
   const isError = ({ severity }: Problem): boolean => severity === "error";
   return {
     at: snapshot.at,
@@ -78,4 +71,13 @@ export function reportOf(view: ClusterView): ClusterReport {
     nodes,
     sessions: cluster.parts.sessions,
   };
+}
+
+/** Keeps one problem per reason and subject. A speaker and a test can find the same one. */
+function withoutDuplicates(problems: readonly Problem[]): Problem[] {
+  const byKey = new Map<string, Problem>();
+  for (const problem of problems.toReversed()) {
+    byKey.set(JSON.stringify([problem.reason, problem.subject]), problem);
+  }
+  return [...byKey.values()].toReversed();
 }

@@ -2,6 +2,7 @@
 import type { Serving } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Speakers } from "../cluster/speaker-settings.ts";
 import { describeObstacles } from "../reachability/node-obstacles.ts";
 
 export interface NodeReport {
@@ -9,7 +10,7 @@ export interface NodeReport {
   /** As Kubernetes reports it. Herald's speakers find out by themselves whether a node is alive. */
   readonly ready: boolean;
   readonly speaker: "ready" | "notReady" | "missing";
-  /** Services ("namespace/name") and next hops that this node answers for on the local network. */
+  /** Services ("namespace/name") and next hops whose layer 2 leader is this node. */
   readonly leads: readonly string[];
   /** Number of Services that it announces over BGP. */
   readonly bgpServices: number;
@@ -20,11 +21,7 @@ export interface NodeReport {
 const ANYWHERE: Serving = { any: true, nodes: new Map(), ending: new Map() };
 
 export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterView): NodeReport[] {
-  const {
-    speakers: { ready, all, settings },
-    config,
-    bgp,
-  } = parts;
+  const { speakers, config, bgp } = parts;
   const advertisements = [...config.l2Advertisements, ...bgp.advertisements];
   const entries = [...services.values()];
   const led = Map.groupBy(entries, ({ leader }) => leader?.node);
@@ -35,7 +32,7 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
   return snapshot.nodes.map((node) => {
     const info = nodeInfo(node);
     const { name } = info;
-    const speaker = ready.has(name) ? "ready" : all.has(name) ? "notReady" : "missing";
+    const speaker = speakerStateOf(name, speakers);
     const blocked =
       advertisements.length === 0
         ? ""
@@ -43,7 +40,7 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
             service: { localTraffic: false },
             serving: ANYWHERE,
             advertisements,
-            settings,
+            settings: speakers.settings,
           });
     const obstacle = speaker === "ready" ? blocked : "no speaker is ready there";
     return {
@@ -58,4 +55,9 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
       ...(obstacle === "" ? {} : { obstacle }),
     };
   });
+}
+
+function speakerStateOf(node: string, { ready, all }: Speakers): NodeReport["speaker"] {
+  if (ready.has(node)) return "ready";
+  return all.has(node) ? "notReady" : "missing";
 }

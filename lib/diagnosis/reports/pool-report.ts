@@ -22,12 +22,9 @@ export interface PoolUse {
 
 export function poolReport(
   { metadata: { name }, spec, status }: CustomResource,
-  {
-    cluster: {
-      parts: { config, bgp },
-    },
-  }: ClusterView,
+  { cluster }: ClusterView,
 ): PoolReport {
+  const { config, bgp } = cluster.parts;
   const { addresses } = fieldsOf(spec);
   const counters = fieldsOf(status);
   const including = (

@@ -1,4 +1,4 @@
-/** The whole story of one Service. */
+/** The state of one Service: its addresses, the nodes that announce it, and its problem. */
 import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
 import type { Condition, Service } from "../../kube/objects.ts";
 import { describeLeaderReason } from "../../placement/leader-reasons.ts";
@@ -9,6 +9,7 @@ import {
   subjectKey,
   timeOf,
 } from "../cluster/cluster-view.ts";
+import { listPods } from "../cluster/speaker-settings.ts";
 import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 import { splitAdvice, type Explanation } from "../explanation.ts";
 import { explainInterfaces } from "../reachability/blocked-interfaces.ts";
@@ -36,7 +37,7 @@ export interface ServiceReport {
   readonly summary: string;
   /** Why it isn't reachable. */
   readonly problem?: Explanation;
-  /** The node that answers on the local network. */
+  /** The layer 2 leader. */
   readonly layer2?: Layer2Report;
   /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
   readonly bgp: readonly { readonly node: string; readonly peers: readonly string[] }[];
@@ -52,7 +53,7 @@ export interface Layer2Report {
   readonly node: string;
   /** RFC 3339, or "" if unknown. */
   readonly since: string;
-  /** Why this node answers, as a sentence. */
+  /** Why this node is the leader, as a sentence. */
   readonly why: string;
   readonly mac: string;
   /** Empty means all interfaces. */
@@ -101,29 +102,15 @@ function stateOf(
   const { reason, message, nextStep, command } =
     explanation ?? reachability ?? explainPending(entry.object, view);
   const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
-  return {
-    state:
-      reachability === undefined
-        ? "pending"
-        : isStarting(reason, entry, view)
-          ? "starting"
-          : "unreachable",
-    summary: message,
-    problem,
-  };
+  if (reachability === undefined) return { state: "pending", summary: message, problem };
+  const state = isStarting(reason, entry, view) ? "starting" : "unreachable";
+  return { state, summary: message, problem };
 }
 
-function isStarting(
-  reason: string,
-  {
-    object: {
-      metadata: { creationTimestamp = "" },
-    },
-  }: ServiceEntry,
-  { snapshot: { at } }: ClusterView,
-): boolean {
-  const age = Date.parse(at) - Date.parse(creationTimestamp);
-  return (reason === "NoPods" || reason === "NoReadyEndpoint") && age >= 0 && age < PODS_START_MS;
+function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: ClusterView): boolean {
+  const ageMs = Date.parse(snapshot.at) - Date.parse(object.metadata.creationTimestamp ?? "");
+  const isNew = ageMs >= 0 && ageMs < PODS_START_MS;
+  return isNew && (reason === "NoPods" || reason === "NoReadyEndpoint");
 }
 
 function explainPending(service: Service, { cluster }: ClusterView): Explanation {
@@ -142,7 +129,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
     reason: "NotAssignedYet",
     message: "Herald hasn't processed this Service yet.",
     nextStep: "Wait a few seconds. If nothing changes, check the controller pods.",
-    command: `kubectl get pods --namespace ${cluster.parts.namespace} --selector app.kubernetes.io/component=controller`,
+    command: listPods(cluster.parts.namespace, "controller"),
   };
 }
 

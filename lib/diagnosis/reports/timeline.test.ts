@@ -22,7 +22,8 @@ it("tells which node took an address from which one, and why, the newest first",
     ["2026-01-01T00:00:01Z", 'announcing from node "node3" with protocol "bgp"'],
     [
       "2026-01-01T00:00:05Z",
-      'announcing from node "node2" with protocol "layer2". Failed over from another node. Interruption: at most 1.3 seconds.',
+      'announcing from node "node2" with protocol "layer2". Failed over from another node. ' +
+        "Interruption: at most 1.3 seconds.",
     ],
     ["2026-01-01T00:00:09Z", 'announcing from node "node2" with protocol "layer2"'],
   ]);
