@@ -16,10 +16,10 @@ import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";
 
 /**
- * Usually, the speakers need less than a second. They wait for up to a minute if the address has
- * moved often.
+ * A handover usually takes less than a second. The rest is for a slow API server: the speakers must
+ * receive the annotation, and the new leader must write its status.
  */
-const TIMEOUT_MS = 75_000;
+const TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
 /** Time in which every speaker has received a change of a Service. */
 const SETTLED_MS = 1000;

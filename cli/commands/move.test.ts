@@ -95,7 +95,7 @@ describe("kubectl herald move", () => {
     expect(await herald("move web node2 --yes")).toMatchObject({
       code: 1,
       out: expect.stringMatching(
-        /^node2 didn't take over 10.0.0.1 within 75\.\d s, so node1 is still the leader/,
+        /^node2 didn't take over 10.0.0.1 within 30\.\d s, so node1 is still the leader/,
       ),
     });
   });
