@@ -40,7 +40,11 @@ describe("kubectl herald status", () => {
     });
     expect(code).toBe(1);
     expect(out).toMatch(
-      /^1 error found\. [^\n]*\n\nERROR {2}Service default\/web: NoReadyEndpoint\n {2}None of the Service's pods is ready/,
+      new RegExp(
+        "^1 error found\\. [^\n" +
+          "]*\n\n" +
+          "ERROR {2}Service default/web: NoReadyEndpoint\n {2}None of the Service's pods is ready",
+      ),
     );
     expect(out).toContain(
       "\n    kubectl get pods --namespace default --selector app=web,tier=front\n",
@@ -51,7 +55,10 @@ describe("kubectl herald status", () => {
     const { code, out } = await herald("status", { endpointSlices: [], l2Statuses: [] });
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^1 warning found\. 0 of 1 Service is reachable.*\n\nWARNING {2}Service default\/web: NoPods\n/,
+      new RegExp(
+        "^1 warning found\\. 0 of 1 Service is reachable.*\n\n" +
+          "WARNING {2}Service default/web: NoPods\n",
+      ),
     );
   });
 
@@ -84,7 +91,7 @@ describe("kubectl herald status", () => {
     expect(result.err).toMatch(message);
   });
 
-  it("works with the custom resource definitions of MetalLB, which lack the BGP sessions", async () => {
+  it("works with the CRDs of MetalLB, which lack the BGP sessions", async () => {
     const client = new FakeKubeClient();
     client.failNext({
       plural: "bgpsessionstates",
@@ -94,11 +101,10 @@ describe("kubectl herald status", () => {
   });
 
   it("waits until there are no problems", async () => {
-    const meanwhile = (client: FakeKubeClient): void =>
-      void (
-        client.put(endpointSlices, endpoints("web", "node1")),
-        client.put(serviceL2Statuses, l2Status("web", "node1"))
-      );
+    const meanwhile = (client: FakeKubeClient): void => {
+      client.put(endpointSlices, endpoints("web", "node1"));
+      client.put(serviceL2Statuses, l2Status("web", "node1"));
+    };
     expect(await herald("status --wait", UNREADY, { meanwhile })).toMatchObject({
       code: 0,
       out: expect.stringMatching(/^No problems found\./),
@@ -137,7 +143,10 @@ describe("kubectl herald doctor", () => {
     expect(await herald("doctor")).toEqual({
       code: 0,
       err: "",
-      out: "No problems found. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, Herald's configuration and pods, MetalLB's controller, resources in other namespaces, the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
+      out:
+        "No problems found. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, " +
+        "Herald's configuration and pods, MetalLB's controller, resources in other namespaces, " +
+        "the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
     });
   });
 
@@ -190,7 +199,12 @@ describe("kubectl herald explain", () => {
     const { code, out } = await herald(`explain ${name}`);
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^default\/web is reachable\. node1 announces 10\.0\.0\.1 over layer 2\. node2 connected to port 80\.\n\nAddress: 10\.0\.0\.1 from pool "pool"\nLeader: {2}node1, MAC address 02:00:00:00:00:01\n/,
+      new RegExp(
+        "^default/web is reachable\\. node1 announces 10\\.0\\.0\\.1 over layer 2\\. " +
+          "node2 connected to port 80\\.\n\n" +
+          'Address: 10\\.0\\.0\\.1 from pool "pool"\n' +
+          "Leader: {2}node1, MAC address 02:00:00:00:00:01\n",
+      ),
     );
     expect(out).toMatch(
       /Backup: {2}node[23] takes over if node1 fails\. Eligible nodes: node2 and node3\./,
@@ -211,7 +225,10 @@ describe("kubectl herald explain", () => {
     ["internal", /^default\/internal has the type ClusterIP\./],
     [
       "foreign",
-      /^The Service has no address\. Herald ignores the Service, because it has the loadBalancerClass "x"/,
+      new RegExp(
+        "^The Service has no address\\. " +
+          'Herald ignores the Service, because it has the loadBalancerClass "x"',
+      ),
     ],
     ["elsewhere", /^Another load balancer assigned 10\.9\.0\.1\. Herald ignores the Service, /],
   ])(
@@ -235,7 +252,10 @@ describe("kubectl herald simulate", () => {
     const { code, out } = await herald("simulate drain node1");
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\ndefault\/web +10\.0\.0\.1 +node1 +(node[23]) +\1 takes over when node1 stops\.\n$/,
+      new RegExp(
+        "^SERVICE +ADDRESS +FROM +TO +WHAT HAPPENS\n" +
+          "default/web +10\\.0\\.0\\.1 +node1 +(node[23]) +\\1 takes over when node1 stops\\.\n$",
+      ),
     );
   });
 

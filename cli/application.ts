@@ -29,6 +29,9 @@ import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
 import { convertCommand } from "./convert/command.ts";
 import { adviceFor } from "./read-snapshot.ts";
 
+/** Cobra's ShellCompDirectiveNoFileComp: the shell must not propose file names. */
+const NO_FILE_COMPLETION = 4;
+
 const routes = buildRouteMap({
   routes: {
     status: statusCommand,
@@ -48,7 +51,9 @@ const routes = buildRouteMap({
   docs: {
     brief: "Inspect, test, and troubleshoot Herald",
     fullDescription:
-      "Inspect, test, and troubleshoot Herald.\n\nTo convert the ConfigMap of MetalLB 0.12 or earlier, see 'kubectl herald convert --help'.",
+      "Inspect, test, and troubleshoot Herald.\n\n" +
+      "To convert the ConfigMap of MetalLB 0.12 or earlier, " +
+      "see 'kubectl herald convert --help'.",
   },
 });
 
@@ -61,7 +66,7 @@ const application: Application<CliContext> = buildApplication(routes, {
     disableAnsiColor: true,
     onlyRequiredInUsageLine: true,
   },
-  localization: { text: { ...text_en, exceptionWhileRunningCommand: messageOf } },
+  localization: { text: { ...text_en, exceptionWhileRunningCommand: describeFailure } },
   determineExitCode: () => COULD_NOT_FIND_OUT,
 });
 
@@ -80,17 +85,12 @@ export async function runCommand(words: readonly string[], context: CliContext):
  */
 export async function complete(words: readonly string[], context: CliContext): Promise<void> {
   const proposals = await proposeCompletions(application, withDefaultCommand(words), context);
-  const NO_FILES = 4;
+
   const wantsFlag = words.at(-1)?.startsWith("-") === true;
-  context.process.stdout.write(
-    [
-      ...proposals
-        .filter(({ kind }) => wantsFlag || kind !== "argument:flag")
-        .map(({ completion, brief }) => `${completion}\t${brief}`),
-      `:${NO_FILES}`,
-      "",
-    ].join("\n"),
-  );
+  const lines = proposals
+    .filter(({ kind }) => wantsFlag || kind !== "argument:flag")
+    .map(({ completion, brief }) => `${completion}\t${brief}\n`);
+  context.process.stdout.write(`${lines.join("")}:${NO_FILE_COMPLETION}\n`);
 }
 
 /** MetalLB's converter has flags with the rules of Go, such as `-source`. */
@@ -101,7 +101,7 @@ function convert(words: readonly string[], context: CliContext): void {
   context.process.exitCode = code;
 }
 
-function messageOf(error: unknown): string {
+function describeFailure(error: unknown): string {
   if (error instanceof CliError) return error.message;
   if (error instanceof KubeError) return adviceFor(error);
   return error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -1,6 +1,7 @@
 /** The flags of every command that reads a cluster. */
 import type { FlagParametersForType } from "@stricli/core";
 import type { CliContext, ConnectionFlags } from "./context.ts";
+import { optionalText } from "./flags.ts";
 
 const OUTPUTS = ["table", "json", "yaml"] as const;
 export type Output = (typeof OUTPUTS)[number];
@@ -10,31 +11,11 @@ export interface ClusterFlags extends ConnectionFlags {
   readonly heraldNamespace?: string;
 }
 
-const text = String;
-
 export const clusterFlags: FlagParametersForType<ClusterFlags, CliContext> = {
   output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
-  heraldNamespace: {
-    kind: "parsed",
-    parse: text,
-    optional: true,
-    placeholder: "name",
-    brief: "Namespace of Herald, if it's installed more than once",
-  },
-  kubeconfig: {
-    kind: "parsed",
-    parse: text,
-    optional: true,
-    placeholder: "file",
-    brief: "Kubeconfig file. Defaults to the one that kubectl uses",
-  },
-  context: {
-    kind: "parsed",
-    parse: text,
-    optional: true,
-    placeholder: "name",
-    brief: "Kubeconfig context to use",
-  },
+  heraldNamespace: optionalText("name", "Namespace of Herald, if it's installed more than once"),
+  kubeconfig: optionalText("file", "Kubeconfig file. Defaults to the one that kubectl uses"),
+  context: optionalText("name", "Kubeconfig context to use"),
 };
 
 /** -o works as with kubectl. */

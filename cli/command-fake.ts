@@ -17,7 +17,7 @@ export interface FakeOptions {
   readonly client?: FakeKubeClient;
   /** Text of every file. */
   readonly file?: string;
-  /** The user's answer to a question. Without one, there is no terminal. */
+  /** The user's answer to a prompt. Without one, there is no terminal. */
   readonly answer?: string;
   /** What kubectl prints. */
   readonly kubectl?: (args: readonly string[]) => string;
@@ -48,9 +48,14 @@ export async function herald(
     }
   }
   const written = { out: "", err: "" };
+  const streamTo = (name: "out" | "err"): CliContext["process"]["stdout"] => ({
+    write(text) {
+      written[name] += text;
+    },
+  });
   const program: CliContext["process"] = {
-    stdout: { write: (text) => void (written.out += text) },
-    stderr: { write: (text) => void (written.err += text) },
+    stdout: streamTo("out"),
+    stderr: streamTo("err"),
     env: {},
   };
   const prompt = (text: string): Promise<string | undefined> => {
@@ -61,8 +66,9 @@ export async function herald(
     if (options.kubectl === undefined) throw new Error("kubectl isn't installed");
     return options.kubectl(args);
   };
-  const saveArchive: CliContext["saveArchive"] = async (path, files) =>
-    void options.archives?.set(path, files);
+  const saveArchive: CliContext["saveArchive"] = async (path, files) => {
+    options.archives?.set(path, files);
+  };
   const context: CliContext = {
     process: program,
     clock,
@@ -73,9 +79,10 @@ export async function herald(
     saveArchive,
   };
   const state = { isRunning: true };
-  const running = (options.act ?? runCommand)(words.split(" "), context).finally(
-    () => (state.isRunning = false),
-  );
+  const act = options.act ?? runCommand;
+  const running = act(words.split(" "), context).finally(() => {
+    state.isRunning = false;
+  });
   while (state.isRunning) {
     await clock.advance(STEP_MS);
     options.meanwhile?.(client);

@@ -44,7 +44,7 @@ export interface CliContext extends CommandContext {
    * @throws CliError if the file exists
    */
   readonly saveArchive: (path: string, files: ReadonlyMap<string, string>) => Promise<void>;
-  /** Asks the user a question on standard error. Undefined if standard input isn't a terminal. */
+  /** Prompts the user on standard error. Undefined if standard input isn't a terminal. */
   readonly prompt: (text: string) => Promise<string | undefined>;
   /** The live page. Only the bundled program has it. */
   readonly page?: PageFiles | undefined;
@@ -56,3 +56,8 @@ export const COULD_NOT_FIND_OUT = 2;
 
 /** An error that the user can do something about. Its message is all that they need. */
 export class CliError extends Error {}
+
+/** The message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -46,7 +46,8 @@ export async function isConfirmed({ prompt }: CliContext, what: string): Promise
   const answer = await prompt(`${what}\nMove? [y/N] `);
   if (answer === undefined) {
     throw new CliError(
-      "Nothing was changed, because standard input isn't a terminal. To skip the confirmation prompt, add --yes.",
+      "Nothing was changed, because standard input isn't a terminal. " +
+        "To skip the confirmation prompt, add --yes.",
     );
   }
   return /^y(es)?$/i.test(answer.trim());
@@ -70,11 +71,8 @@ export async function handOver(
   const end = clock.now() + TIMEOUT_MS;
   while (clock.now() < end) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
-    if (
-      items.map(leaderStatus).some(({ service, node }) => services.includes(service) && node === to)
-    ) {
-      return true;
-    }
+    const leaders = items.map(leaderStatus).filter(({ service }) => services.includes(service));
+    if (leaders.some(({ node }) => node === to)) return true;
     await sleep(clock, POLL_MS);
   }
   return false;

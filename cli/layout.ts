@@ -12,15 +12,11 @@ export function tableOf(header: readonly string[], rows: readonly (readonly stri
   const widths = header.map((_, column) =>
     Math.max(...lines.map((line) => line[column]?.length ?? 0)),
   );
-  return lines
-    .map(
-      (line) =>
-        `${line
-          .map((value, column) => value.padEnd((widths[column] ?? 0) + GAP))
-          .join("")
-          .trimEnd()}\n`,
-    )
-    .join("");
+  const format = (line: readonly string[]): string => {
+    const cells = line.map((value, column) => value.padEnd((widths[column] ?? 0) + GAP));
+    return `${cells.join("").trimEnd()}\n`;
+  };
+  return lines.map(format).join("");
 }
 
 /** Writes `data` for programs, or `text` for people. */
@@ -32,12 +28,10 @@ export function print(
   const { stdout } = context.process;
   if (output === "table") {
     stdout.write(text());
+  } else if (output === "json") {
+    stdout.write(`${JSON.stringify(data, undefined, 2)}\n`);
   } else {
-    stdout.write(
-      output === "json"
-        ? `${JSON.stringify(data, undefined, 2)}\n`
-        : dump(data, { lineWidth: -1, noRefs: true }),
-    );
+    stdout.write(dump(data, { lineWidth: -1, noRefs: true }));
   }
 }
 
@@ -65,8 +59,9 @@ export function describeProblem({
   nextStep,
   command,
 }: Problem): string {
+  const key = namespace === undefined ? name : `${namespace}/${name}`;
   const lines = [
-    `${severity.toUpperCase()}  ${kind} ${namespace === undefined ? "" : `${namespace}/`}${name}: ${reason}`,
+    `${severity.toUpperCase()}  ${kind} ${key}: ${reason}`,
     `  ${message}`,
     ...(nextStep === "" ? [] : [`  ${nextStep}`]),
     ...(command === undefined ? [] : [`    ${command}`]),

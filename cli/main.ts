@@ -9,7 +9,13 @@ import { heraldVersion } from "../lib/runtime/version.ts";
 import { complete, runCommand } from "./application.ts";
 import { writeTarFile } from "./bundle/tar-file.ts";
 import { COMPLETE } from "./commands/completion.ts";
-import { type CliContext, CliError, type Connection, type ConnectionFlags } from "./context.ts";
+import {
+  type CliContext,
+  CliError,
+  type Connection,
+  type ConnectionFlags,
+  messageOf,
+} from "./context.ts";
 import { loadUserKubeConfig } from "./kubeconfig.ts";
 import type { PageFiles } from "./page/page-server.ts";
 import { prompt } from "./prompt.ts";
@@ -50,9 +56,7 @@ function connect(flags: ConnectionFlags): Connection {
       namespace: kubeConfig.getContextObject(cluster)?.namespace ?? "default",
     };
   } catch (error) {
-    throw new CliError(
-      `Can't use your kubeconfig. ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new CliError(`Can't use your kubeconfig. ${messageOf(error)}`);
   }
 }
 
@@ -78,7 +82,7 @@ async function saveArchive(path: string, files: ReadonlyMap<string, string>): Pr
     await writeTarFile(path, files);
   } catch (error) {
     throw new CliError(
-      `Can't write ${path}: ${error instanceof Error ? error.message : String(error)}. Choose another file with --filename.`,
+      `Can't write ${path}: ${messageOf(error)}. Choose another file with --filename.`,
     );
   }
 }

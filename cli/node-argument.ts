@@ -8,6 +8,7 @@ export const nodeArgument: TypedPositionalParameter<string, CliContext> = {
   placeholder: "node",
   brief: "Name of the node",
   async proposeCompletions(this: CliContext) {
-    return (await this.connect({}).client.list(nodes)).items.map(({ metadata }) => metadata.name);
+    const { items } = await this.connect({}).client.list(nodes);
+    return items.map(({ metadata }) => metadata.name);
   },
 };

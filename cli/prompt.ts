@@ -1,8 +1,8 @@
-/** Asks the user a question in the terminal. */
+/** Prompts the user in the terminal. */
 import { createInterface } from "node:readline/promises";
 
 /**
- * The answer. Undefined if standard input isn't a terminal. The question goes to standard error, so
+ * The answer. Undefined if standard input isn't a terminal. The prompt goes to standard error, so
  * that it isn't part of a result.
  */
 export async function prompt(text: string): Promise<string | undefined> {

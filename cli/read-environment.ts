@@ -1,7 +1,7 @@
 import type { Environment } from "../lib/diagnosis/checks/environment-problems.ts";
 /**
- * Reads what only `kubectl herald doctor` checks. Without the right to read something, its check is
- * left out.
+ * Reads what only `kubectl herald doctor` checks. Skips the checks that the user has no RBAC
+ * permission for.
  */
 import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
@@ -47,7 +47,8 @@ export async function readEnvironment(
       return found;
     } catch (error) {
       if (!(error instanceof KubeError) || (error.code !== 403 && error.code !== 404)) throw error;
-      (error.code === 403 ? forbidden : checked).push(what);
+      if (error.code === 403) forbidden.push(what);
+      else checked.push(what);
       return undefined;
     }
   };

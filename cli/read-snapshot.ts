@@ -1,4 +1,4 @@
-/** Reads everything that the model needs from the API server. */
+/** Reads everything that diagnosis needs from the API server. */
 import {
   selectionOf,
   SNAPSHOT_SOURCES,
@@ -31,26 +31,12 @@ export async function readSnapshot({
 }: SnapshotOptions): Promise<Snapshot> {
   try {
     const own = namespace ?? (await findNamespace(client));
-    const list = async ([name, source]: [string, SnapshotSource]): Promise<
-      [string, readonly unknown[]]
-    > => {
-      return [
-        name,
-        await client
-          .list(source.type, selectionOf(source, own))
-          .then(({ items }) => items, noneIfUnknown),
-      ];
-    };
-    // Each list has objects of the type in SNAPSHOT_SOURCES.
-    const lists = Object.fromEntries(
-      await Promise.all(Object.entries(SNAPSHOT_SOURCES).map(list)),
-    ) as unknown as SnapshotLists;
-    if (
-      namespace !== undefined &&
-      podsOf(lists.pods, "speaker").length + podsOf(lists.pods, "controller").length === 0
-    ) {
+    const lists = await readLists(client, own);
+    const pods = [...podsOf(lists.pods, "speaker"), ...podsOf(lists.pods, "controller")];
+    if (namespace !== undefined && pods.length === 0) {
       throw new CliError(
-        `Herald has no pods in the namespace ${namespace}. Check the name, or leave out --herald-namespace.`,
+        `Herald has no pods in the namespace ${namespace}. ` +
+          "Check the name, or leave out --herald-namespace.",
       );
     }
     return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
@@ -61,7 +47,19 @@ export async function readSnapshot({
   }
 }
 
-/** Clusters with MetalLB's custom resource definitions lack some of Herald's. */
+async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
+  const read = (source: SnapshotSource): Promise<readonly unknown[]> =>
+    client
+      .list(source.type, selectionOf(source, namespace))
+      .then(({ items }) => items, noneIfUnknown);
+  const entries = await Promise.all(
+    Object.entries(SNAPSHOT_SOURCES).map(async ([name, source]) => [name, await read(source)]),
+  );
+  // Each list has objects of the type in SNAPSHOT_SOURCES.
+  return Object.fromEntries(entries) as SnapshotLists;
+}
+
+/** Clusters with MetalLB's CRDs lack some of Herald's. */
 function noneIfUnknown(error: unknown): [] {
   if (error instanceof KubeError && error.code === 404) return [];
   throw error;
@@ -71,14 +69,11 @@ async function findNamespace(client: KubeClient): Promise<string> {
   const { items } = await client.list(configurationStates);
   const states = items.filter(({ metadata }) => metadata.name === OF_CONTROLLER);
   // A controller that has never started has no state.
-  const found = [
-    ...new Set(
-      (states.length > 0
-        ? states
-        : (await client.list(deployments, { labelSelector: OF_CHART })).items
-      ).map(({ metadata }) => metadata.namespace ?? ""),
-    ),
-  ];
+  const objects =
+    states.length > 0
+      ? states
+      : (await client.list(deployments, { labelSelector: OF_CHART })).items;
+  const found = [...new Set(objects.map(({ metadata }) => metadata.namespace ?? ""))];
   if (found.length > 1) {
     throw new CliError(
       `Herald runs in several namespaces: ${found.join(", ")}. Choose one with --herald-namespace.`,
@@ -86,7 +81,8 @@ async function findNamespace(client: KubeClient): Promise<string> {
   }
   if (found[0] === undefined) {
     throw new CliError(
-      "Herald isn't installed in this cluster. Install Herald, or name its namespace with --herald-namespace.",
+      "Herald isn't installed in this cluster. " +
+        "Install Herald, or name its namespace with --herald-namespace.",
     );
   }
   return found[0];
@@ -98,10 +94,16 @@ export function adviceFor({ code, message }: KubeError): string {
     return `Can't reach the API server. ${message}. Check your kubeconfig and your network.`;
   }
   if (code === 401) {
-    return `The API server rejects your credentials. Log in again, and check with 'kubectl get nodes'.`;
+    return (
+      "The API server rejects your credentials. " +
+      "Log in again, and check with 'kubectl get nodes'."
+    );
   }
   if (code === 403) {
-    return `You lack an RBAC permission for this command: ${message}. Ask your cluster administrator to grant it.`;
+    return (
+      `You lack an RBAC permission for this command: ${message}. ` +
+      "Ask your cluster administrator to grant it."
+    );
   }
   return `The API server returned an error: ${message}. Try again.`;
 }

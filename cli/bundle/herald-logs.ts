@@ -1,8 +1,9 @@
-/** The logs of Herald's pods, for a bug report. */
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { isReady, podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { fieldsOf, numberOf } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
+/** The logs of Herald's pods, for a bug report. */
+import { messageOf } from "../context.ts";
 
 /** In a large cluster, the speakers say nearly the same. */
 const MAX_PODS = 20;
@@ -20,8 +21,8 @@ type Kubectl = (
 ) => Promise<string>;
 
 /**
- * Texts by file name: of the controllers first, then of speakers that aren't ready, and then of
- * others. A failure is a text too.
+ * Logs by file name: controllers first, then speakers that aren't ready, then the others. If a log
+ * can't be read, its file contains the error.
  */
 export async function heraldLogs(
   { pods, namespace }: Snapshot,
@@ -44,7 +45,7 @@ export async function heraldLogs(
       ...more,
     ];
     return kubectl(args, { maxOutput: MAX_BYTES }).catch(
-      (error: unknown) => `${error instanceof Error ? error.message : String(error)}\n`,
+      (error: unknown) => `${messageOf(error)}\n`,
     );
   };
   const chosen = [

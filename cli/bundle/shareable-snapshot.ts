@@ -1,7 +1,7 @@
 /**
  * The parts of a snapshot that a bug report needs. It has no field that can contain a secret: no
  * password, no annotation that Herald doesn't read, and no environment or arguments of other
- * programs. The model reports the same about it.
+ * programs. Its diagnosis is the same as that of the whole snapshot.
  */
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
@@ -17,11 +17,12 @@ const OWN_CONTAINERS = new Set(["controller", "speaker"]);
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   const services = snapshot.services
     .filter(({ spec }) => spec.type === "LoadBalancer")
-    .map(withoutNotes);
+    .map(withStrippedMetadata);
   const keys = new Set(
     services.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`),
   );
-  const clean = <T extends KubeObject>(objects: readonly T[]): T[] => objects.map(withoutNotes);
+  const clean = <T extends KubeObject>(objects: readonly T[]): T[] =>
+    objects.map(withStrippedMetadata);
   return {
     namespace: snapshot.namespace,
     at: snapshot.at,
@@ -51,7 +52,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   };
 }
 
-function withoutNotes<T extends KubeObject>(object: T): T {
+function withStrippedMetadata<T extends KubeObject>(object: T): T {
   return { ...object, metadata: stripMetadata(object.metadata) };
 }
 

@@ -7,6 +7,7 @@ import { heraldLogs } from "../bundle/herald-logs.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import type { CliContext } from "../context.ts";
+import { optionalText } from "../flags.ts";
 import { print, tableOf } from "../layout.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 import { describeReport } from "./status.ts";
@@ -47,36 +48,34 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
       new Map([...files].map(([path, text]) => [`${name}/${path}`, text])),
     );
     const contents = [...files].map(([path, text]) => ({ path, bytes: Buffer.byteLength(text) }));
-    print(this, output, {
-      data: { file, contents },
-      text: () => `${tableOf(
-        ["FILE", "BYTES"],
-        contents.map(({ path, bytes }) => [path, String(bytes)]),
-      )}
-Wrote ${file}. It contains no passwords, Secrets, or annotations of your applications.
-It does contain names and IP addresses of your cluster. Check them before you publish the file.
-`,
-    });
+    print(this, output, { data: { file, contents }, text: () => describe(file, contents) });
   },
   parameters: {
     flags: {
       ...clusterFlags,
-      filename: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "file",
-        brief: "Archive to write. Defaults to a file in the current directory",
-      },
+      filename: optionalText(
+        "file",
+        "Archive to write. Defaults to a file in the current directory",
+      ),
     },
     aliases: { ...clusterAliases, f: "filename" },
   },
   docs: {
     brief: "Write an archive for a bug report, without secrets",
     fullDescription:
-      "Writes an archive for a bug report, with Herald's resources, the Services with an address, events, and logs. It contains no secrets.\nExit codes: 0 if the archive was written, 2 if not.",
+      "Writes an archive for a bug report, with Herald's resources, " +
+      "the Services with an address, events, and logs. It contains no secrets.\n" +
+      "Exit codes: 0 if the archive was written, 2 if not.",
   },
 });
+
+function describe(file: string, contents: readonly { path: string; bytes: number }[]): string {
+  const rows = contents.map(({ path, bytes }) => [path, String(bytes)]);
+  return `${tableOf(["FILE", "BYTES"], rows)}
+Wrote ${file}. It contains no passwords, Secrets, or annotations of your applications.
+It does contain names and IP addresses of your cluster. Check them before you publish the file.
+`;
+}
 
 function jsonOf(value: unknown): string {
   return `${JSON.stringify(value, undefined, 2)}\n`;

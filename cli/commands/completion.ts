@@ -1,4 +1,4 @@
-/** `kubectl herald completion`: kubectl completes the words of a plugin with a program of this name. */
+/** `kubectl herald completion`: prints the script that kubectl runs for shell completion. */
 import { buildCommand } from "@stricli/core";
 import type { CliContext } from "../context.ts";
 
@@ -8,13 +8,18 @@ export const COMPLETE = "__complete";
 export const completionCommand = buildCommand<Record<never, never>, [], CliContext>({
   func() {
     this.process.stdout.write(
-      `#!/bin/sh\n# Save this as kubectl_complete-herald in a directory of your PATH, and make it executable.\nexec kubectl-herald ${COMPLETE} "$@"\n`,
+      "#!/bin/sh\n" +
+        "# Save this as kubectl_complete-herald in a directory of your PATH, " +
+        `and make it executable.\nexec kubectl-herald ${COMPLETE} "$@"\n`,
     );
   },
   parameters: {},
   docs: {
     brief: "Print the completion script for bash, zsh, and fish",
     fullDescription:
-      "Prints the shell completion script. It works wherever kubectl's own completion does.\nTo install it, run:\nkubectl herald completion | sudo install -m 755 /dev/stdin /usr/local/bin/kubectl_complete-herald",
+      "Prints the shell completion script. It works wherever kubectl's own completion does.\n" +
+      "To install it, run:\n" +
+      "kubectl herald completion | sudo install -m 755 /dev/stdin " +
+      "/usr/local/bin/kubectl_complete-herald",
   },
 });

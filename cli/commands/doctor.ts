@@ -1,5 +1,5 @@
 /**
- * `kubectl herald doctor`: finds known faults by name, with the command that fixes each. It also
+ * `kubectl herald doctor`: finds known problems, with a command to fix each. It also
  * checks what `status` can't see.
  */
 import { buildCommand } from "@stricli/core";
@@ -36,9 +36,10 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
       forbidden.length === 0
         ? ""
         : ` Not checked, because you lack the RBAC permission: ${listOf(forbidden)}.`;
+    const everything = listOf([...counts, "Herald's configuration and pods", ...checked], Infinity);
     const diagnosis: Diagnosis = {
       findings: [...environmentProblems(environment, report), ...report.problems],
-      checked: `Checked ${listOf([...counts, "Herald's configuration and pods", ...checked], Infinity)}.${skipped}`,
+      checked: `Checked ${everything}.${skipped}`,
     };
     print(this, output, { data: diagnosis, text: () => describe(diagnosis) });
     if (diagnosis.findings.some(({ severity }) => severity === "error")) {
@@ -51,7 +52,9 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
   docs: {
     brief: "Find known problems, with a command to fix each",
     fullDescription:
-      "Finds known problems, with a command to fix each. Changes nothing.\nExit codes: 0 if there are no errors, 1 if there are, 2 if you lack an RBAC permission or the cluster can't be read.",
+      "Finds known problems, with a command to fix each. Changes nothing.\n" +
+      "Exit codes: 0 if there are no errors, 1 if there are, " +
+      "2 if you lack an RBAC permission or the cluster can't be read.",
   },
 });
 

@@ -31,7 +31,8 @@ describe("kubectl herald move", () => {
       { answer: "y", meanwhile: speakers() },
     );
     expect(err).toBe(
-      "This moves 10.0.0.1 of default/web from node1 to node2.\nNew connections continue to work. Established connections may break.\nMove? [y/N] ",
+      "This moves 10.0.0.1 of default/web from node1 to node2.\n" +
+        "New connections continue to work. Established connections may break.\nMove? [y/N] ",
     );
     expect(out).toMatch(/^Moved 10.0.0.1 from node1 to node2 in 0\.\d s\.\n$/);
     expect(code).toBe(0);

@@ -9,6 +9,7 @@ import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
+import { optionalText, toggle } from "../flags.ts";
 import { handOver, isConfirmed } from "../hand-over.ts";
 import { print } from "../layout.ts";
 import { nodeArgument } from "../node-argument.ts";
@@ -36,50 +37,44 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
       });
       if (!moved && plan.kind !== "done") this.process.exitCode = PROBLEMS_FOUND;
     };
-    if (plan.kind !== "possible") return finish(false, plan.message);
-    if (
-      !yes &&
-      !(await isConfirmed(
-        this,
-        `This moves ${listOf(plan.addresses)} of ${listOf(plan.services)} from ${plan.from} to ${to}.\nNew connections continue to work. Established connections may break.`,
-      ))
-    ) {
-      return finish(false, "Nothing was changed.");
+    if (plan.kind !== "possible") {
+      finish(false, plan.message);
+      return;
+    }
+    const { from } = plan;
+    const addresses = listOf(plan.addresses);
+    const warning =
+      `This moves ${addresses} of ${listOf(plan.services)} from ${from} to ${to}.\n` +
+      "New connections continue to work. Established connections may break.";
+    if (!yes && !(await isConfirmed(this, warning))) {
+      finish(false, "Nothing was changed.");
+      return;
     }
 
     const began = this.clock.now();
     const moved = await handOver({ ...plan, to }, { client, clock: this.clock, view });
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
-    finish(
-      moved,
-      moved
-        ? `Moved ${listOf(plan.addresses)} from ${plan.from} to ${to} in ${seconds} s.`
-        : `${to} didn't take over ${listOf(plan.addresses)} within ${seconds} s, so ${plan.from} is still the leader. Run 'kubectl herald status' to find the cause, and try again.`,
-    );
+    const failure =
+      `${to} didn't take over ${addresses} within ${seconds} s, so ${from} is still the leader. ` +
+      "Run 'kubectl herald status' to find the cause, and try again.";
+    finish(moved, moved ? `Moved ${addresses} from ${from} to ${to} in ${seconds} s.` : failure);
   },
   parameters: {
     flags: {
       ...clusterFlags,
-      namespace: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "name",
-        brief: "Namespace of the Service",
-      },
-      yes: {
-        kind: "boolean",
-        default: false,
-        withNegated: false,
-        brief: "Skip the confirmation prompt",
-      },
+      namespace: optionalText("name", "Namespace of the Service"),
+      yes: toggle("Skip the confirmation prompt"),
     },
     aliases: { ...clusterAliases, n: "namespace", y: "yes" },
     positional: { kind: "tuple", parameters: [serviceArgument, nodeArgument] },
   },
   docs: {
     brief: "Move the address of a Service to another node",
-    fullDescription: `Moves the address of a Service to another node. New connections continue to work. Established connections may break.\nThe Service gets the annotation ${PREFERRED_NODE}.\nExit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.`,
+    fullDescription:
+      "Moves the address of a Service to another node. New connections continue to work. " +
+      "Established connections may break.\n" +
+      `The Service gets the annotation ${PREFERRED_NODE}.\n` +
+      "Exit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.",
   },
 });
 

@@ -1,6 +1,7 @@
 /** `kubectl herald next-hops`: the next hops, their nodes, and the commands for the router. */
 import { buildCommand } from "@stricli/core";
 import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { routerCommands, ROUTERS } from "../../lib/diagnosis/reachability/router-commands.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
@@ -12,32 +13,19 @@ interface NextHopsFlags extends ClusterFlags {
 }
 
 const NO_HOPS =
-  "There are no next hops. To create some, set nextHops in an L2Advertisement to free addresses from the subnet of your nodes.\n";
+  "There are no next hops. " +
+  "To create some, set nextHops in an L2Advertisement to free addresses from " +
+  "the subnet of your nodes.\n";
 
 export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   async func({ output, heraldNamespace, router, ...flags }) {
     const { client } = this.connect(flags);
-    const { nextHops, config } = viewOf(
-      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-    ).cluster.parts;
+    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
+    const { nextHops, config } = viewOf(snapshot).cluster.parts;
     const commands = routerCommands(router, config, nextHops);
     print(this, output, {
       data: { nextHops, commands },
-      text: () =>
-        nextHops.length === 0
-          ? NO_HOPS
-          : [
-              tableOf(
-                ["NEXT HOP", "NODE", "POOLS"],
-                nextHops.map(({ address, node = "none", pools }) => [
-                  address,
-                  node,
-                  pools.join(","),
-                ]),
-              ),
-              `\nCommands for the router (${router}):\n`,
-              ...commands.map((command) => `  ${command}\n`),
-            ].join(""),
+      text: () => describe(nextHops, router, commands),
     });
     if (nextHops.some(({ node }) => node === undefined)) this.process.exitCode = PROBLEMS_FOUND;
   },
@@ -56,6 +44,18 @@ export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   docs: {
     brief: "Show the next hops of routed pools, and the commands for your router",
     fullDescription:
-      "Shows the next hops of routed pools, their leaders, and the ECMP commands for your router.\nExit codes: 0 if every next hop has a leader, 1 if not, 2 if the cluster can't be read.",
+      "Shows the next hops of routed pools, their leaders, " +
+      "and the ECMP commands for your router.\n" +
+      "Exit codes: 0 if every next hop has a leader, 1 if not, 2 if the cluster can't be read.",
   },
 });
+
+function describe(hops: readonly NextHop[], router: string, commands: readonly string[]): string {
+  if (hops.length === 0) return NO_HOPS;
+  const rows = hops.map(({ address, node = "none", pools }) => [address, node, pools.join(",")]);
+  return [
+    tableOf(["NEXT HOP", "NODE", "POOLS"], rows),
+    `\nCommands for the router (${router}):\n`,
+    ...commands.map((command) => `  ${command}\n`),
+  ].join("");
+}

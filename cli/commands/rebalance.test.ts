@@ -35,8 +35,9 @@ it("shows the moves with --dry-run, and changes nothing", async () => {
     `SERVICE     ADDRESS    FROM    TO
 default/a   10.0.0.1   node1   node2
 default/b   10.0.0.2   node1   node2
-2 moves, one at a time. Each one breaks the established connections to its address. All other addresses stay, and new connections continue to work.
-`,
+` +
+      "2 moves, one at a time. Each one breaks the established connections to its address. " +
+      "All other addresses stay, and new connections continue to work.\n",
   ]);
 });
 
@@ -86,7 +87,8 @@ it("says that a drained node keeps the Services for which you chose it", async (
     service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }),
   );
   expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe(
-    "node1 has no address that can move. node1 still announces 4 of its addresses. 'kubectl herald simulate drain node1' shows where they go when it stops.\n",
+    "node1 has no address that can move. node1 still announces 4 of its addresses. " +
+      "'kubectl herald simulate drain node1' shows where they go when it stops.\n",
   );
 });
 

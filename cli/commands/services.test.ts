@@ -42,7 +42,8 @@ it.each<[string, string[]]>([
   [
     "services -n production -o wide",
     [
-      "api 10.0.0.3 unreachable pool The Service has no running pods, so no node announces 10.0.0.3.",
+      "api 10.0.0.3 unreachable pool The Service has no running pods, " +
+        "so no node announces 10.0.0.3.",
     ],
   ],
 ])("kubectl herald %s", async (words, expected) => {

@@ -10,12 +10,13 @@ import { listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterFlags, type ClusterFlags } from "../cluster-flags.ts";
 import type { CliContext } from "../context.ts";
+import { optionalText, toggle } from "../flags.ts";
 import { print, tableOf } from "../layout.ts";
 import { LiveSnapshot } from "../page/live-snapshot.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 
 const OUTPUTS = ["table", "wide", "json", "yaml"] as const;
-/** Time between two looks with --watch (milliseconds). */
+/** Time between two checks for changes with --watch (milliseconds). */
 const POLL_MS = 500;
 
 interface ServicesFlags extends Omit<ClusterFlags, "output"> {
@@ -40,14 +41,14 @@ export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
       report.services.filter((service) =>
         isWanted(service, { ...flags, namespace: flags.namespace ?? namespace }),
       );
-    const { output } = flags;
+    const output = flags.output === "wide" ? "table" : flags.output;
     const rows = (services: readonly ServiceReport[]): string =>
       tableOf(
         header(flags),
         services.map((service) => cells(service, flags)),
       );
     const first = found(explainCluster(snapshot));
-    print(this, output === "wide" ? "table" : output, {
+    print(this, output, {
       data: first,
       text: () => (first.length === 0 && !flags.watch ? "No Services found.\n" : rows(first)),
     });
@@ -55,16 +56,17 @@ export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
     const live = new LiveSnapshot({ client, clock: this.clock, namespace: snapshot.namespace });
     await live.start();
     const shown = new Map(first.map((service) => [service.service, cells(service, flags).join()]));
-    for (let version = -1; ; await sleep(this.clock, POLL_MS)) {
-      if (live.version === version) continue;
-      ({ version } = live);
+    let version = -1;
+    for (;;) {
+      while (live.version === version) await sleep(this.clock, POLL_MS);
+      version = live.version;
       const changed = found(explainCluster(live.read())).filter(
         (service) => shown.get(service.service) !== cells(service, flags).join(),
       );
       for (const service of changed) shown.set(service.service, cells(service, flags).join());
       // As kubectl does, a change is another line.
       if (changed.length > 0) {
-        print(this, output === "wide" ? "table" : output, {
+        print(this, output, {
           data: changed,
           text: () => rows(changed).replace(/^.*\n/, ""),
         });
@@ -75,67 +77,27 @@ export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
     flags: {
       ...clusterFlags,
       output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
-      namespace: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "name",
-        brief: "Namespace of the Services",
-      },
-      allNamespaces: {
-        kind: "boolean",
-        default: false,
-        withNegated: false,
-        brief: "Show the Services of all namespaces",
-      },
-      problems: {
-        kind: "boolean",
-        default: false,
-        withNegated: false,
-        brief: "Show only Services with a problem",
-      },
-      node: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "name",
-        brief: "Show only Services that this node announces",
-      },
-      pool: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "name",
-        brief: "Show only Services with an address from this pool",
-      },
-      watch: {
-        kind: "boolean",
-        default: false,
-        withNegated: false,
-        brief: "Keep watching, and print Services as they change",
-      },
+      namespace: optionalText("name", "Namespace of the Services"),
+      allNamespaces: toggle("Show the Services of all namespaces"),
+      problems: toggle("Show only Services with a problem"),
+      node: optionalText("name", "Show only Services that this node announces"),
+      pool: optionalText("name", "Show only Services with an address from this pool"),
+      watch: toggle("Keep watching, and print Services as they change"),
     },
     aliases: { o: "output", n: "namespace", A: "allNamespaces", w: "watch" },
   },
   docs: { brief: "List the Services, with address, node, and state" },
 });
 
-function isWanted(
-  { service, problem, pool, ...report }: ServiceReport,
-  {
-    namespace,
-    allNamespaces,
-    ...wanted
-  }: Pick<ServicesFlags, "allNamespaces" | "problems" | "node" | "pool"> & {
-    readonly namespace: string;
-  },
-): boolean {
-  if (!allNamespaces && !service.startsWith(`${namespace}/`)) return false;
-  return (
-    (!wanted.problems || problem !== undefined) &&
-    (wanted.pool ?? pool) === pool &&
-    (wanted.node === undefined || announcingNodes(report).includes(wanted.node))
-  );
+interface Filter extends Pick<ServicesFlags, "allNamespaces" | "problems" | "node" | "pool"> {
+  readonly namespace: string;
+}
+
+function isWanted(report: ServiceReport, filter: Filter): boolean {
+  if (!filter.allNamespaces && !report.service.startsWith(`${filter.namespace}/`)) return false;
+  if (filter.problems && report.problem === undefined) return false;
+  if (filter.pool !== undefined && filter.pool !== report.pool) return false;
+  return filter.node === undefined || announcingNodes(report).includes(filter.node);
 }
 
 function header({ allNamespaces, output }: ServicesFlags): readonly string[] {

@@ -6,7 +6,7 @@ import { simulateChange } from "../../lib/diagnosis/planning/simulate-change.ts"
 import { simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags, type Output } from "../cluster-flags.ts";
-import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";
+import { CliError, type CliContext, PROBLEMS_FOUND, messageOf } from "../context.ts";
 import { print, tableOf } from "../layout.ts";
 import { nodeArgument } from "../node-argument.ts";
 import { readSnapshot } from "../read-snapshot.ts";
@@ -30,7 +30,9 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
   },
   docs: {
     brief: "Show which addresses move when you drain a node and stop it",
-    fullDescription: `Shows which addresses move when you drain a node and stop it. Changes nothing.\n${EXIT_CODES}`,
+    fullDescription:
+      "Shows which addresses move when you drain a node and stop it. Changes nothing.\n" +
+      EXIT_CODES,
   },
 });
 
@@ -42,14 +44,8 @@ const change = buildCommand<ChangeFlags, [], CliContext>({
   async func({ output, heraldNamespace, filename, ...connection }) {
     const changed = readResources(this.readText(filename));
     const { client } = this.connect(connection);
-    show(
-      this,
-      output,
-      simulateChange(
-        await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-        changed,
-      ),
-    );
+    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
+    show(this, output, simulateChange(snapshot, changed));
   },
   parameters: {
     flags: {
@@ -65,7 +61,9 @@ const change = buildCommand<ChangeFlags, [], CliContext>({
   },
   docs: {
     brief: "Show which addresses move when you apply a file",
-    fullDescription: `Shows which addresses move when you apply a file with Herald resources. Changes nothing.\n${EXIT_CODES}`,
+    fullDescription:
+      "Shows which addresses move when you apply a file with Herald resources. " +
+      `Changes nothing.\n${EXIT_CODES}`,
   },
 });
 
@@ -118,9 +116,7 @@ function readResources(text: string): CustomResource[] {
   try {
     documents = loadAll(text);
   } catch (error) {
-    throw new CliError(
-      `The file isn't valid YAML: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    throw new CliError(`The file isn't valid YAML: ${messageOf(error)}`);
   }
   const resources = documents
     .filter((document) => document !== null && document !== undefined)

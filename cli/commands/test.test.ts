@@ -33,7 +33,13 @@ describe("kubectl herald test", () => {
     );
     expect([code, err]).toEqual([0, ""]);
     expect(out).toMatch(
-      /^1 of 1 Service is reachable\.\n\nSERVICE .*\ndefault\/web +10\.0\.0\.1 +reachable +node1 announces .* node2 connected to port 80\.\n$/s,
+      new RegExp(
+        "^1 of 1 Service is reachable\\.\n\n" +
+          "SERVICE .*\n" +
+          "default/web +10\\.0\\.0\\.1 +reachable +node1 announces .* node2 " +
+          "connected to port 80\\.\n$",
+        "s",
+      ),
     );
   });
 

@@ -19,6 +19,7 @@ import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
+import { optionalText } from "../flags.ts";
 import { describeProblem, print, tableOf } from "../layout.ts";
 import { readSnapshot, type SnapshotOptions } from "../read-snapshot.ts";
 import { serviceArgument, serviceKey } from "../service-argument.ts";
@@ -54,13 +55,7 @@ export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext
   parameters: {
     flags: {
       ...clusterFlags,
-      namespace: {
-        kind: "parsed",
-        parse: String,
-        optional: true,
-        placeholder: "name",
-        brief: "Namespace of the Service",
-      },
+      namespace: optionalText("name", "Namespace of the Service"),
     },
     aliases: { ...clusterAliases, n: "namespace" },
     positional: { kind: "tuple", parameters: [{ ...serviceArgument, optional: true }] },
@@ -68,7 +63,12 @@ export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext
   docs: {
     brief: "Connect to Services as a client would",
     fullDescription:
-      "Connects to a Service as a client would, or to all Services. The connection comes from a node other than the leader.\nRequires RBAC permission to patch servicel2statuses/status in Herald's namespace.\nExit codes: 0 if the connections worked, 1 if one failed, 2 if the result is inconclusive. Without a name, Services that can't be tested don't count.",
+      "Connects to a Service as a client would, or to all Services. " +
+      "The connection comes from a node other than the leader.\n" +
+      "Requires RBAC permission to patch servicel2statuses/status in Herald's namespace.\n" +
+      "Exit codes: 0 if the connections worked, 1 if one failed, " +
+      "2 if the result is inconclusive. " +
+      "Without a name, Services that can't be tested don't count.",
   },
 });
 
@@ -110,6 +110,7 @@ async function testServices(
     services.some(
       ({ problem }) => problem !== undefined && (wanted !== undefined || !isOnPurpose(problem)),
     );
+  if (hasFailed) return { services, problems, exitCode: PROBLEMS_FOUND };
   const counted = services.filter(
     ({ proof }) => proof !== undefined && (wanted !== undefined || proof !== "untestable"),
   );
@@ -117,11 +118,11 @@ async function testServices(
   return {
     services,
     problems,
-    exitCode: hasFailed ? PROBLEMS_FOUND : isProven ? 0 : COULD_NOT_FIND_OUT,
+    exitCode: isProven ? 0 : COULD_NOT_FIND_OUT,
   };
 }
 
-/** Deletes the earlier results, so that the speakers test again. Waits as long as new ones arrive. */
+/** Deletes the earlier results, so that the speakers test again. Waits while new ones arrive. */
 async function testAgain(
   entries: readonly ServiceEntry[],
   { cluster, snapshot: { namespace, l2Statuses } }: ClusterView,
@@ -136,48 +137,43 @@ async function testAgain(
   };
   const services = new Set(entries.filter(isTestable).map(({ info }) => info.key));
   const tested = l2Statuses.filter((object) => services.has(leaderStatus(object).service));
-  for (const {
-    metadata: { name },
-  } of tested) {
+  for (const { metadata } of tested) {
     await client.patch(
       serviceL2Statuses,
-      { namespace, name },
+      { namespace, name: metadata.name },
       { status: { test: null } },
       { subresource: "status" },
     );
   }
   const timeoutMs = TIMEOUT_MS + cluster.parts.speakers.ready.size * PER_SPEAKER_MS;
   let end = clock.now() + timeoutMs;
-  for (let left = tested.length, fewest = left; left > 0 && clock.now() < end;) {
+  let pending = tested.length;
+  while (pending > 0 && clock.now() < end) {
     await sleep(clock, POLL_MS);
     const { items } = await client.list(serviceL2Statuses, { namespace });
-    left = items
+    const untested = items
       .map(leaderStatus)
-      .filter(({ service, test }) => test === undefined && services.has(service)).length;
-    if (left >= fewest) continue;
-    fewest = left;
-    end = clock.now() + timeoutMs;
+      .filter(({ service, test }) => test === undefined && services.has(service));
+    if (untested.length < pending) {
+      pending = untested.length;
+      end = clock.now() + timeoutMs;
+    }
   }
 }
 
 function describeTest({ services, problems }: TestReport): string {
   const reachable = services.filter(({ proof }) => proof === "connected").length;
   const isUnproven = services.some(({ proof = "connected" }) => proof !== "connected");
-  return [
-    `${reachable} of ${countOf(services.length, "Service")} ${services.length === 1 ? "is" : "are"} reachable.${isUnproven ? " Where the state is 'announced', the result says why the test is inconclusive." : ""}\n`,
-    ...problems.map(describeProblem),
-    ...(services.length === 0
-      ? []
-      : [
-          tableOf(
-            ["SERVICE", "ADDRESS", "STATE", "RESULT"],
-            services.map(({ service, addresses, state, summary }) => [
-              service,
-              addresses.join(", "),
-              state,
-              summary,
-            ]),
-          ),
-        ]),
-  ].join("\n");
+  const verb = services.length === 1 ? "is" : "are";
+  const summary = `${reachable} of ${countOf(services.length, "Service")} ${verb} reachable.`;
+  const hint = " Where the state is 'announced', the result says why the test is inconclusive.";
+  const blocks = [`${summary}${isUnproven ? hint : ""}\n`, ...problems.map(describeProblem)];
+  const rows = services.map((each) => [
+    each.service,
+    each.addresses.join(", "),
+    each.state,
+    each.summary,
+  ]);
+  if (rows.length > 0) blocks.push(tableOf(["SERVICE", "ADDRESS", "STATE", "RESULT"], rows));
+  return blocks.join("\n");
 }

@@ -2,7 +2,7 @@
 import { buildCommand } from "@stricli/core";
 import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { clusterFlags } from "../cluster-flags.ts";
-import { CliError, type CliContext, type ConnectionFlags } from "../context.ts";
+import { CliError, type CliContext, type ConnectionFlags, messageOf } from "../context.ts";
 import { LiveSnapshot } from "../page/live-snapshot.ts";
 import { startPageServer } from "../page/page-server.ts";
 import { readSnapshot } from "../read-snapshot.ts";
@@ -16,14 +16,11 @@ const { heraldNamespace, kubeconfig, context } = clusterFlags;
 
 export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   async func({ port, ...flags }) {
-    const {
-      clock,
-      page,
-      process: { stdout },
-    } = this;
+    const { clock, page } = this;
     if (page === undefined) {
       throw new CliError(
-        "This copy of kubectl-herald has no page. Build it with 'npm run build', and run dist/kubectl-herald.",
+        "This copy of kubectl-herald has no page. " +
+          "Build it with 'npm run build', and run dist/kubectl-herald.",
       );
     }
     const { client, cluster } = this.connect(flags);
@@ -33,17 +30,15 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
     await live.start();
     const report = (): string =>
       JSON.stringify({ ...explainCluster(live.read()), isConnected: live.isConnected, cluster });
-    const { url } = await startPageServer(
-      page,
-      { version: () => live.version, report },
-      port,
-    ).catch((error: unknown) => {
-      throw new CliError(
-        `${error instanceof Error ? error.message : String(error)} Choose another one with --port.`,
-      );
+    const source = { version: () => live.version, report };
+    const { url } = await startPageServer(page, source, port).catch((error: unknown) => {
+      throw new CliError(`${messageOf(error)} Choose another one with --port.`);
     });
-    stdout.write(
-      `Open this address in a browser on this machine:\n\n  ${url}\n\nIt works until you press Ctrl+C. Don't share it: any user of this machine who has it can read the page.\n`,
+    this.process.stdout.write(
+      "Open this address in a browser on this machine:\n\n" +
+        `  ${url}\n\n` +
+        "It works until you press Ctrl+C. " +
+        "Don't share it: any user of this machine who has it can read the page.\n",
     );
   },
   parameters: {
@@ -63,7 +58,10 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   docs: {
     brief: "Show the cluster live in your browser",
     fullDescription:
-      "Shows the cluster live in your browser: problems, failover history, pools, nodes, and BGP sessions.\nThe page is served on this machine only, and reads the cluster with your own credentials.",
+      "Shows the cluster live in your browser: problems, failover history, pools, nodes, " +
+      "and BGP sessions.\n" +
+      "The page is served on this machine only, " +
+      "and reads the cluster with your own credentials.",
   },
 });
 

@@ -2,32 +2,37 @@ import { describe, expect, it } from "vitest";
 import { herald } from "../command-fake.ts";
 
 describe("kubectl herald who-has", () => {
-  it("asks from another speaker than the leader's, and names the host", async () => {
-    let asked: readonly string[] = [];
+  it("probes from another speaker than the leader's, and names the host", async () => {
+    let command: readonly string[] = [];
     const kubectl = (args: readonly string[]): string => {
-      asked = args;
+      command = args;
       return '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"}]\n';
     };
     const { code, out } = await herald("who-has 10.0.0.1", {}, { kubectl });
-    expect(asked.join(" ")).toBe(
-      "exec --namespace metallb-system speaker-node2 --container speaker -- node /opt/herald/who-has.mjs 10.0.0.1",
+    expect(command.join(" ")).toBe(
+      "exec --namespace metallb-system speaker-node2 --container speaker -- node " +
+        "/opt/herald/who-has.mjs 10.0.0.1",
     );
     expect(out).toBe(
-      "node1 answers for 10.0.0.1, as it should.\n\nMAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nProbed from node2 for 1 second.\n",
+      "node1 answers for 10.0.0.1, as it should.\n\n" +
+        "MAC ADDRESS         HOST\n02:00:00:00:00:01   node1\n\nProbed from node2 for 1 second.\n",
     );
     expect(code).toBe(0);
   });
 
   it("ends with 1 if another host answers", async () => {
     const kubectl = (): string =>
-      '[{"address":"10.0.0.1","mac":"02:00:00:00:00:01"},{"address":"10.0.0.1","mac":"02:00:00:00:00:99"}]';
+      JSON.stringify([
+        { address: "10.0.0.1", mac: "02:00:00:00:00:01" },
+        { address: "10.0.0.1", mac: "02:00:00:00:00:99" },
+      ]);
     expect(await herald("who-has 10.0.0.1", {}, { kubectl })).toMatchObject({
       code: 1,
       out: expect.stringMatching(/^1 host outside the cluster answers .*\nLook up the MAC address/),
     });
   });
 
-  it("ends with 2 if it can't ask", async () => {
+  it("ends with 2 if it can't send the probe", async () => {
     expect(await herald("who-has 10.0.0")).toMatchObject({
       code: 2,
       err: expect.stringContaining('"10.0.0" isn\'t an IP address'),

@@ -1,6 +1,6 @@
 /**
- * `kubectl herald who-has ADDRESS`: the hosts that answer for an address on the local network, and
- * the node that should.
+ * `kubectl herald who-has ADDRESS`: the hosts that answer for an address (ARP or NDP), and the
+ * node that should.
  */
 import { buildCommand } from "@stricli/core";
 import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
@@ -12,11 +12,17 @@ import {
 } from "../../lib/diagnosis/reachability/who-has.ts";
 import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
-import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
+import {
+  type CliContext,
+  CliError,
+  COULD_NOT_FIND_OUT,
+  PROBLEMS_FOUND,
+  messageOf,
+} from "../context.ts";
 import { print, tableOf } from "../layout.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 
-/** In Herald's image. The speaker's container has the right to send the questions. */
+/** In Herald's image. The speaker's container has the capability to send probes. */
 const PROGRAM = ["node", "/opt/herald/who-has.mjs"];
 
 export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliContext>({
@@ -29,26 +35,23 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     const probe = planProbe(view, address);
     if (probe === undefined) {
       throw new CliError(
-        "No speaker is ready, so Herald can't send a probe. Run 'kubectl herald status' to find the cause.",
+        "No speaker is ready, so Herald can't send a probe. " +
+          "Run 'kubectl herald status' to find the cause.",
       );
     }
     const { prober, nodes } = probe;
-    const answers = await this.kubectl(flags, [
-      "exec",
-      "--namespace",
-      view.snapshot.namespace,
-      prober.pod,
-      "--container",
-      "speaker",
-      "--",
-      ...PROGRAM,
-      probe.address,
-      ...nodes.keys(),
-    ]).catch((error: unknown) => {
-      throw new CliError(
-        `The speaker on ${prober.node} couldn't send the probe: ${error instanceof Error ? error.message : String(error)}\nCheck that you have RBAC permission to run 'kubectl exec' in the namespace ${view.snapshot.namespace}. The plugin and the speaker must have the same version.`,
-      );
-    });
+    const { namespace } = view.snapshot;
+    const exec = ["exec", "--namespace", namespace, prober.pod, "--container", "speaker"];
+    const command = [...PROGRAM, probe.address, ...nodes.keys()];
+    const answers = await this.kubectl(flags, [...exec, "--", ...command]).catch(
+      (error: unknown) => {
+        throw new CliError(
+          `The speaker on ${prober.node} couldn't send the probe: ${messageOf(error)}\n` +
+            "Check that you have RBAC permission to run 'kubectl exec' in the namespace " +
+            `${namespace}. The plugin and the speaker must have the same version.`,
+        );
+      },
+    );
     // The program prints a list of this type.
     const report = readAnswers(probe, JSON.parse(answers) as HostAnswer[], view);
     print(this, output, { data: report, text: () => describe(report) });
@@ -67,7 +70,9 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
   docs: {
     brief: "Find out which hosts answer ARP or NDP for an address",
     fullDescription:
-      "Sends an ARP or NDP probe from a speaker, and checks that only the leader answers.\nRequires RBAC permission to run 'kubectl exec' in Herald's namespace.\nExit codes: 0 if only the right node answers, 1 if not, 2 if the probe couldn't be sent.",
+      "Sends an ARP or NDP probe from a speaker, and checks that only the leader answers.\n" +
+      "Requires RBAC permission to run 'kubectl exec' in Herald's namespace.\n" +
+      "Exit codes: 0 if only the right node answers, 1 if not, 2 if the probe couldn't be sent.",
   },
 });
 
@@ -78,7 +83,8 @@ function checkAddress(text: string): void {
   } catch (error) {
     if (error instanceof AddressError) {
       throw new CliError(
-        `"${text}" isn't an IP address. To list the addresses of your Services, run 'kubectl get services'.`,
+        `"${text}" isn't an IP address. ` +
+          "To list the addresses of your Services, run 'kubectl get services'.",
       );
     }
     throw error;

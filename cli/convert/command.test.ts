@@ -70,9 +70,10 @@ describe("kubectl herald convert", () => {
     });
   });
 
-  it("gives a pool of bgp without advertisements an empty one, and a peer without hold time the former default", () => {
+  it("fills in a missing BGP advertisement, and the former default hold time", () => {
     const result = convertConfigMap(
-      "peers: [{my-asn: 1, peer-asn: 2, peer-address: 10.0.0.1}]\naddress-pools: [{name: a, protocol: bgp, addresses: [10.0.0.0/24]}]",
+      "peers: [{my-asn: 1, peer-asn: 2, peer-address: 10.0.0.1}]\n" +
+        "address-pools: [{name: a, protocol: bgp, addresses: [10.0.0.0/24]}]",
       { onlyData: true },
     );
     expect(result).toMatchObject({
@@ -128,7 +129,8 @@ describe("kubectl herald convert", () => {
       {
         kind: "converted",
         warnings: [
-          "peers[0].peer-port: the API server rejects a BGPPeer with a port above 16384, and this is 16385",
+          "peers[0].peer-port: the API server rejects a BGPPeer with a port above 16384, " +
+            "and this is 16385",
         ],
       },
     ]);
@@ -152,7 +154,7 @@ describe("kubectl herald convert", () => {
     ],
     ["peers: [{my-asn: one}]", "peers[0].my-asn: must be a whole number"],
     ["peers: {}", "peers: must be a list"],
-    ["colour: red", "colour: unknown key"],
+    ["color: red", "color: unknown key"],
     ["address-pools: [{name: a, color: red}]", "address-pools[0].color: unknown key"],
     [
       "address-pools: [{name: a, addresses: [10.0.0.0/24]}, {name: A, addresses: [10.1.0.0/24]}]",
@@ -163,7 +165,8 @@ describe("kubectl herald convert", () => {
       "overlaps with already defined CIDR",
     ],
     [
-      "address-pools: [{name: a, protocol: bgp, addresses: [10.0.0.0/24], bgp-advertisements: [{communities: [none]}]}]",
+      "address-pools: [{name: a, protocol: bgp, addresses: [10.0.0.0/24], bgp-advertisements: " +
+        "[{communities: [none]}]}]",
       'unknown community "none"',
     ],
     [

@@ -1,10 +1,11 @@
+import { dump } from "js-yaml";
+import { defineFlags, parseFlags } from "../../lib/runtime/flags.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 /**
  * `kubectl herald convert`: its flags and its output. Pure, except for the function that reads the
  * file.
  */
-import { dump } from "js-yaml";
-import { defineFlags, parseFlags } from "../../lib/runtime/flags.ts";
-import { heraldVersion } from "../../lib/runtime/version.ts";
+import { messageOf } from "../context.ts";
 import { convertConfigMap } from "./config-map.ts";
 
 const flags = defineFlags({
@@ -31,7 +32,8 @@ const flags = defineFlags({
 });
 
 const HELP =
-  "kubectl herald convert: converts the ConfigMap of MetalLB 0.12 or earlier to resources, and prints them\n\n";
+  "kubectl herald convert: converts the ConfigMap of MetalLB 0.12 or earlier to resources, " +
+  "and prints them\n\n";
 
 /** What a command prints and ends with. */
 export interface CommandResult {
@@ -57,7 +59,7 @@ export function convertCommand(
   try {
     text = read(source);
   } catch (error) {
-    return refusal([error instanceof Error ? error.message : String(error)]);
+    return refusal([messageOf(error)]);
   }
   const result = convertConfigMap(text, {
     onlyData: parsed.values["only-data"],

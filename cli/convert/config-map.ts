@@ -1,7 +1,3 @@
-/**
- * Converts the ConfigMap of MetalLB 0.12 and earlier to resources. Pure: text in, objects and
- * warnings out. The parsers for the real configuration check the result.
- */
 import { load } from "js-yaml";
 import { parseGoDuration } from "../../lib/config/bgp-peer.ts";
 import { describeFieldError } from "../../lib/config/config.ts";
@@ -21,6 +17,11 @@ import {
 import { parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
+/**
+ * Converts the ConfigMap of MetalLB 0.12 and earlier to resources. Pure: text in, objects and
+ * warnings out. The parsers for the real configuration check the result.
+ */
+import { messageOf } from "../context.ts";
 
 /** Namespace of the resources if the ConfigMap has none. */
 export const DEFAULT_NAMESPACE = "metallb-system";
@@ -40,10 +41,7 @@ export type Conversion =
   /** Errors in the source or in the result, as sentences. */
   | { readonly kind: "refused"; readonly errors: readonly string[] };
 
-/**
- * @param onlyData whether the text contains only the configuration, without the ConfigMap around
- *   it. Never throws.
- */
+/** Never throws. With `onlyData`, the text is the bare configuration, without the ConfigMap. */
 export function convertConfigMap(
   text: string,
   options: { readonly onlyData: boolean; readonly namespace?: string },
@@ -54,7 +52,7 @@ export function convertConfigMap(
       : readConfigMap(text);
     return new Converter(options.namespace ?? namespace ?? DEFAULT_NAMESPACE).convert(load(data));
   } catch (error) {
-    return { kind: "refused", errors: [error instanceof Error ? error.message : String(error)] };
+    return { kind: "refused", errors: [messageOf(error)] };
   }
 }
 
@@ -75,7 +73,8 @@ function readConfigMap(text: string): { data: string; namespace: string | undefi
   );
   if (object["kind"] !== "ConfigMap" || typeof data !== "string") {
     throw new Error(
-      `the file contains no ConfigMap with a configuration at data.${DATA_KEY}. If it contains only the configuration, add --only-data`,
+      `the file contains no ConfigMap with a configuration at data.${DATA_KEY}. ` +
+        "If it contains only the configuration, add --only-data",
     );
   }
   return { data, namespace };
@@ -171,7 +170,8 @@ class Converter {
     const peerPort = readInteger(of("peer-port")) || undefined;
     if (peerPort !== undefined && peerPort > MAX_PEER_PORT) {
       this.#warnings.push(
-        `${of("peer-port").path}: the API server rejects a BGPPeer with a port above ${MAX_PEER_PORT}, and this is ${peerPort}`,
+        `${of("peer-port").path}: the API server rejects a BGPPeer with a port above ` +
+          `${MAX_PEER_PORT}, and this is ${peerPort}`,
       );
     }
     this.#add(
@@ -244,17 +244,23 @@ class Converter {
       );
     } else if (protocol !== "bgp") {
       this.#warnings.push(
-        `pool ${JSON.stringify(given)}: protocol ${JSON.stringify(protocol ?? "")} is neither layer2 nor bgp: nothing announces the pool`,
+        `pool ${JSON.stringify(given)}: protocol ${JSON.stringify(protocol ?? "")} is neither ` +
+          "layer2 nor bgp: nothing announces the pool",
       );
     }
     if (protocol !== "bgp") {
       if (advertisements.length > 0) {
         this.#warnings.push(
-          `pool ${JSON.stringify(given)}: its bgp-advertisements are ignored, because its protocol isn't bgp`,
+          `pool ${JSON.stringify(given)}: its bgp-advertisements are ignored, ` +
+            "because its protocol isn't bgp",
         );
       }
       return;
     }
+    this.#bgpAdvertisementsOf(name, advertisements);
+  }
+
+  #bgpAdvertisementsOf(name: string, advertisements: readonly Field[]): void {
     if (advertisements.length === 0) this.#bgpAdvertisement(name, {});
     for (const advertisement of advertisements) {
       const [, part] = this.#entry(advertisement, [
@@ -372,7 +378,7 @@ class Converter {
     return `${Math.trunc((ms ?? 0) / 1000)}s`;
   }
 
-  /** A valid name for Kubernetes: lower case, starting with the first letter, at most 63 characters. */
+  /** A valid Kubernetes name: lower case, from the first letter on, at most 63 characters. */
   #safeName(name: string): string {
     const safe = name
       .toLowerCase()

@@ -43,7 +43,7 @@ it("follows the cluster, and notices when the API server doesn't answer", async 
   await stopped;
 });
 
-it("starts with the custom resource definitions of MetalLB, which lack the BGP sessions", async () => {
+it("starts with the CRDs of MetalLB, which lack the BGP sessions", async () => {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
   client.failNext({

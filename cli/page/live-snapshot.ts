@@ -1,7 +1,4 @@
-/**
- * Follows all objects that the model reads, so that a page shows changes at once, without new
- * lists.
- */
+/** Watches all objects of a snapshot with informers, so that the page shows changes at once. */
 import {
   selectionOf,
   SNAPSHOT_SOURCES,
@@ -16,10 +13,7 @@ import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
-/**
- * Longest wait for the BGP sessions (milliseconds). Clusters with MetalLB's custom resource
- * definitions have none.
- */
+/** Longest wait for the BGP sessions, which clusters with MetalLB's CRDs don't have. */
 const SESSIONS_WITHIN_MS = 1_000;
 
 export interface LiveSnapshotOptions {
@@ -29,7 +23,7 @@ export interface LiveSnapshotOptions {
   readonly namespace: string;
 }
 
-/** See the head of the file. Call `start` and `stop` once each. */
+/** A snapshot that stays up to date. Call `start` and `stop` once each. */
 export class LiveSnapshot {
   readonly #options: LiveSnapshotOptions;
   readonly #informers: ReadonlyMap<string, Informer<KubeObject>>;
@@ -40,28 +34,30 @@ export class LiveSnapshot {
     this.#options = options;
     const { client, clock, namespace } = options;
     const common = { client, clock, random, log: createLogger("none") };
-    const onChange = (): void => void (this.#changes += 1);
+    const onChange = (): void => {
+      this.#changes += 1;
+    };
     this.#informers = new Map(
       Object.entries(SNAPSHOT_SOURCES).map(([name, source]) => [
         name,
         new Informer({
-          // The model reads more fields than the speakers and the controller do.
           ...common,
           ...selectionOf(source, namespace),
           type: source.type,
           onChange,
+          // Diagnosis reads more fields than the speakers and the controller do.
           transform: (object) => object,
         }),
       ]),
     );
-    this.#freshness = new ApiFreshness({ ...common, followed: this.#certain(), onChange });
+    this.#freshness = new ApiFreshness({ ...common, followed: this.#required(), onChange });
   }
 
   /** Resolves when all objects are known. */
   async start(): Promise<void> {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
-    await Promise.all(this.#certain().map((informer) => informer.whenSynced()));
+    await Promise.all(this.#required().map((informer) => informer.whenSynced()));
     await Promise.race([
       this.#informers.get("bgpSessions")?.whenSynced(),
       sleep(this.#options.clock, SESSIONS_WITHIN_MS),
@@ -69,7 +65,7 @@ export class LiveSnapshot {
   }
 
   /** The informers of the kinds that every cluster has. */
-  #certain(): readonly Informer<KubeObject>[] {
+  #required(): readonly Informer<KubeObject>[] {
     return [...this.#informers].flatMap(([name, informer]) =>
       name === "bgpSessions" ? [] : [informer],
     );

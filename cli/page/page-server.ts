@@ -34,10 +34,20 @@ export interface PageServer extends HttpServer {
 }
 
 const HOST = "127.0.0.1";
-const PAGE = `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Herald</title><link rel="stylesheet" href="page.css"><link rel="icon" href="data:,"><main></main><script src="page.js"></script></html>`;
+const PAGE = `<!doctype html>
+<html lang="en">
+  <meta charset="utf-8">
+  <meta name="viewport" content="width=device-width">
+  <title>Herald</title>
+  <link rel="stylesheet" href="page.css">
+  <link rel="icon" href="data:,">
+  <main></main>
+  <script src="page.js"></script>
+</html>`;
 const HEADERS = {
   "content-security-policy":
-    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; " +
+    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   "cache-control": "no-store",
   "cross-origin-resource-policy": "same-origin",
   "referrer-policy": "no-referrer",
@@ -90,6 +100,7 @@ export async function startPageServer(
 }
 
 function isEqual(given: string, expected: string): boolean {
-  const [a, b] = [Buffer.from(given), Buffer.from(expected)];
+  const a = Buffer.from(given);
+  const b = Buffer.from(expected);
   return a.length === b.length && timingSafeEqual(a, b);
 }

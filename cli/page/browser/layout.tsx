@@ -17,7 +17,7 @@ export function Section({
 }
 
 /** A list whose end is folded. */
-export function Long<T>({
+export function FoldedList<T>({
   items,
   show,
   shown = 20,

@@ -13,8 +13,8 @@ const INTERVAL_MS = 1000;
 const TIMEOUT_MS = 10_000;
 
 /**
- * Asks for the report until the page is closed. The key is in the address behind #, which browsers
- * never send.
+ * Polls for the report until the page is closed. The key is in the fragment of the URL, which
+ * browsers never send.
  */
 export async function follow(
   onReport: (report: LiveReport) => void,

@@ -3,25 +3,17 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 
-export function toneOf(problems: readonly Problem[]): "good" | "warning" | "error" {
-  return problems.some(({ severity }) => severity === "error")
-    ? "error"
-    : problems.length > 0
-      ? "warning"
-      : "good";
+/** The color of a state. */
+export type Tone = "good" | "warning" | "error";
+
+export function toneOf(problems: readonly Problem[]): Tone {
+  if (problems.some(({ severity }) => severity === "error")) return "error";
+  return problems.length > 0 ? "warning" : "good";
 }
 
-export function ClusterProblem({
-  problem: {
-    severity,
-    subject: { kind, name },
-    message,
-    nextStep,
-    command,
-  },
-}: {
-  readonly problem: Problem;
-}): JSX.Element {
+export function ClusterProblem({ problem }: { readonly problem: Problem }): JSX.Element {
+  const { severity, message, nextStep, command } = problem;
+  const { kind, name } = problem.subject;
   return (
     <li class="card">
       <details>
@@ -43,11 +35,8 @@ export function ClusterProblem({
 
 const SEVERITY = { error: "Error", warning: "Warning" } as const;
 
-export function Explained({
-  problem: { severity, message, nextStep, command },
-}: {
-  readonly problem: Problem;
-}): JSX.Element {
+export function ServiceProblem({ problem }: { readonly problem: Problem }): JSX.Element {
+  const { severity, message, nextStep, command } = problem;
   return (
     <div class="problem">
       <p>

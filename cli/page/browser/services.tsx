@@ -6,10 +6,10 @@ import { announcingNodes } from "../../../lib/diagnosis/reports/announcing-nodes
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 import type { TimelineEntry } from "../../../lib/diagnosis/reports/timeline.ts";
 import { listOf } from "../../../lib/diagnosis/wording.ts";
-import { Section, Long, Time } from "./layout.tsx";
-import { toneOf, Explained } from "./problems.tsx";
+import { Section, FoldedList, Time } from "./layout.tsx";
+import { toneOf, ServiceProblem } from "./problems.tsx";
 
-interface Row {
+export interface Row {
   readonly service: ServiceReport;
   readonly problems: readonly Problem[];
 }
@@ -41,12 +41,10 @@ export function Services({ rows }: { readonly rows: readonly Row[] }): JSX.Eleme
           onInput={({ currentTarget }) => setWanted(currentTarget.value)}
         />
       )}
-      {rows.length === 0 ? (
-        <p>There is no Service of type LoadBalancer yet.</p>
-      ) : found.length === 0 ? (
-        <p>No Service matches.</p>
-      ) : (
-        <Long
+      {rows.length === 0 && <p>There is no Service of type LoadBalancer yet.</p>}
+      {rows.length > 0 && found.length === 0 && <p>No Service matches.</p>}
+      {found.length > 0 && (
+        <FoldedList
           items={found}
           shown={50}
           show={(row) => <ServiceItem key={row.service.service} {...row} />}
@@ -86,19 +84,17 @@ function ServiceItem({ service, problems }: Row): JSX.Element {
         {problems.length === 0 ? (
           <p>{summary}</p>
         ) : (
-          problems.map((problem) => <Explained key={problem.reason} problem={problem} />)
+          problems.map((problem) => <ServiceProblem key={problem.reason} problem={problem} />)
         )}
         <dl>
-          {details.flatMap(([term, value]) =>
-            value === "" ? (
-              []
-            ) : (
+          {details
+            .filter(([, value]) => value !== "")
+            .map(([term, value]) => (
               <div key={term}>
                 <dt>{term}</dt>
                 <dd>{value}</dd>
               </div>
-            ),
-          )}
+            ))}
         </dl>
         {history.length > 0 && (
           <ul class="history">
@@ -117,10 +113,14 @@ function ServiceItem({ service, problems }: Row): JSX.Element {
   );
 }
 
-export function Moves({ entries }: { readonly entries: readonly TimelineEntry[] }): JSX.Element {
+export function FailoverHistory({
+  entries,
+}: {
+  readonly entries: readonly TimelineEntry[];
+}): JSX.Element {
   if (entries.length === 0) return <p>No address has moved in the last hour.</p>;
   return (
-    <Long
+    <FoldedList
       items={entries}
       shown={5}
       show={({ at, service, message }) => (

@@ -41,13 +41,13 @@ export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): P
       });
     }
     if (pool.l2Advertisements.length + pool.bgpAdvertisements.length === 0) {
+      const { name } = pool;
       problems.push({
         severity: "warning",
         subject,
         reason: "PoolNotAnnounced",
-        message:
-          `No advertisement includes pool "${pool.name}", ` + "so no node announces its addresses.",
-        ...createAdvertisement(pool.name, cluster),
+        message: `No advertisement includes pool "${name}", so no node announces its addresses.`,
+        ...createAdvertisement(name, cluster),
       });
     }
     const warnings = warningsAbout(pool, view).map((each) => ({ ...each, subject, command: edit }));

@@ -144,7 +144,7 @@ describe("a changed configuration", () => {
     ).toEqual([]);
   });
 
-  it("moves an address whose node isn't selected any more", () => {
+  it("moves an address whose node isn't selected anymore", () => {
     expect(
       textOf(
         simulateChange(snapshotWith({ nodes }), [

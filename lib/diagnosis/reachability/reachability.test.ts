@@ -125,7 +125,7 @@ describe("a Service whose pool has next hops", () => {
       ["error NextHopFails L2Advertisement/routed"],
     ],
     [
-      "packets that circle",
+      "a routing loop",
       { l2Statuses: [hop("192.0.2.1", "node1", "Circle"), hop("192.0.2.2", "node3")] },
       ["warning PacketsCircle L2Advertisement/routed"],
     ],

@@ -6,7 +6,7 @@ import { planProbe, readAnswers } from "./who-has.ts";
 
 const LEADER = "02:00:00:00:00:01";
 const SECOND = "02:00:00:00:00:02";
-const STRANGER = "02:00:00:00:00:99";
+const UNKNOWN_MAC = "02:00:00:00:00:99";
 
 const nodes = ["node1", "node2", "node3"].map((name, index) => {
   const known = node(name);
@@ -39,7 +39,7 @@ function result(
 }
 
 describe("who has an address", () => {
-  it("asks from a node that isn't the leader", () => {
+  it("probes from a node that isn't the leader", () => {
     const probe = planProbe(viewOf(snapshotWith({ nodes })), "10.0.0.1");
     expect(probe).toMatchObject({
       address: "10.0.0.1",
@@ -58,10 +58,10 @@ describe("who has an address", () => {
     [[], [false, "No host answers for 10.0.0.1, but node1 should.", []]],
     [[SECOND], [false, "node2 answers for 10.0.0.1, but only node1 should.", ["node2"]]],
     [
-      [LEADER, STRANGER],
+      [LEADER, UNKNOWN_MAC],
       [
         false,
-        `1 host outside the cluster answers for 10.0.0.1, but only node1 should: ${STRANGER}.`,
+        `1 host outside the cluster answers for 10.0.0.1, but only node1 should: ${UNKNOWN_MAC}.`,
         ["node1", undefined],
       ],
     ],
@@ -75,9 +75,9 @@ describe("who has an address", () => {
       "No host answers for 10.0.0.9, and no node should.",
       [],
     ]);
-    expect(result([STRANGER], { address: "10.0.0.9" })).toEqual([
+    expect(result([UNKNOWN_MAC], { address: "10.0.0.9" })).toEqual([
       false,
-      `1 host outside the cluster answers for 10.0.0.9, but no node should: ${STRANGER}.`,
+      `1 host outside the cluster answers for 10.0.0.9, but no node should: ${UNKNOWN_MAC}.`,
       [undefined],
     ]);
   });
@@ -107,7 +107,7 @@ describe("who has an address", () => {
     ]);
   });
 
-  it("asks from the leader if there is no other speaker", () => {
+  it("probes from the leader if there is no other speaker", () => {
     expect(result([], { pods: [pod("speaker", "node1")] })).toEqual([
       undefined,
       expect.stringMatching(/^node1 should answer for 10.0.0.1, and no other host does/),
