@@ -212,16 +212,9 @@ describe("the JSON server", () => {
       },
     });
     const socket = await open(server?.port ?? 0);
-    const closed = new Promise<void>(
-      (resolve) => void socket.on("error", () => {}).once("close", () => resolve()),
-    );
-    socket
-      .resume()
-      .write(
-        "POST / HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}".repeat(
-          100,
-        ),
-      );
+    const closed = new Promise((resolve) => socket.once("close", resolve));
+    socket.on("error", () => {});
+    socket.resume().write(`${postHeader(2)}{}`.repeat(100));
     await closed;
     assert.ok(calls <= 1);
   });

@@ -1,0 +1,101 @@
+/** A fake API server that calls the webhooks, for their tests. */
+import assert from "node:assert/strict";
+import { expect } from "vitest";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import {
+  bfdProfiles,
+  bgpAdvertisements,
+  bgpPeers,
+  communities,
+  type CustomResource,
+  ipAddressPools,
+  l2Advertisements,
+  nodes,
+  type ResourceType,
+} from "../../lib/kube/objects.ts";
+import { webhookRoutes } from "./webhooks.ts";
+
+const namespace = "metallb-system";
+export type Kind =
+  | "ipaddresspool"
+  | "l2advertisement"
+  | "bgpadvertisement"
+  | "community"
+  | "bfdprofile"
+  | "bgppeer";
+export const types: Readonly<Record<Kind, ResourceType<CustomResource>>> = {
+  ipaddresspool: ipAddressPools,
+  l2advertisement: l2Advertisements,
+  bgpadvertisement: bgpAdvertisements,
+  community: communities,
+  bfdprofile: bfdProfiles,
+  bgppeer: bgpPeers,
+};
+
+export function object(name: string, spec?: unknown, metadata: object = {}): CustomResource {
+  return { metadata: { namespace, name, ...metadata }, ...(spec === undefined ? {} : { spec }) };
+}
+
+interface Answer {
+  readonly uid: string;
+  readonly allowed: boolean;
+  readonly status?: { readonly message: string; readonly code: number };
+  readonly warnings?: readonly string[];
+}
+
+/** A fake API server with the requests that it sends to webhooks. */
+export class Cluster {
+  readonly client = new FakeKubeClient();
+
+  has(kind: Kind, name: string, spec: unknown, metadata: object = {}): this {
+    this.client.put(types[kind], object(name, spec, metadata));
+    return this;
+  }
+
+  node(name: string, labels: Record<string, string>): this {
+    this.client.put(nodes, { metadata: { name, labels } });
+    return this;
+  }
+
+  async review(kind: Kind, request: object): Promise<Answer> {
+    const version = kind === "bgppeer" ? "v1beta2" : "v1beta1";
+    const route = webhookRoutes({ client: this.client, namespace }).get(
+      `/validate-metallb-io-${version}-${kind}`,
+    );
+    assert.ok(route !== undefined);
+    const review = await route({
+      apiVersion: "admission.k8s.io/v1",
+      kind: "AdmissionReview",
+      request: { uid: "u-1", namespace, ...request },
+    });
+    expect(review).toMatchObject({
+      apiVersion: "admission.k8s.io/v1",
+      kind: "AdmissionReview",
+      response: { uid: "u-1" },
+    });
+    return (review as { response: Answer }).response;
+  }
+
+  create(kind: Kind, name: string, spec: unknown, metadata: object = {}): Promise<Answer> {
+    return this.review(kind, {
+      operation: "CREATE",
+      name,
+      object: object(name, spec, metadata),
+      oldObject: null,
+    });
+  }
+
+  update(
+    kind: Kind,
+    name: string,
+    { from, to, metadata = {} }: { from: unknown; to: unknown; metadata?: object },
+  ): Promise<Answer> {
+    this.client.put(types[kind], object(name, from));
+    return this.review(kind, {
+      operation: "UPDATE",
+      name,
+      object: object(name, to, metadata),
+      oldObject: object(name, from),
+    });
+  }
+}
