@@ -77,7 +77,7 @@ test("reports a missing certificate or a port in use once, and retries", async (
         [
           "webhooksDelayed",
           expect.objectContaining({
-            reason: expect.stringContaining("another process has taken the port"),
+            reason: expect.stringContaining("another process uses the port"),
           }),
         ],
       ]);

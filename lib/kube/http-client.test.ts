@@ -160,7 +160,7 @@ describe("HTTP client", () => {
     const client = await connect(() => asked(), { clock });
     const failed = expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
       code: 0,
-      message: expect.stringContaining("no answer within 10 s"),
+      message: expect.stringContaining("no response within 10 s"),
     });
     await received;
     await clock.advance(10_000);

@@ -195,7 +195,7 @@ class HttpKubeClient implements KubeClient {
         throw new KubeError({
           code: 500,
           reason: "Unreadable",
-          message: `a watch brought something unreadable: ${error.message}`,
+          message: `a watch returned an unreadable event: ${error.message}`,
         });
       }
       throw toKubeError(error, this.#connection.server);

@@ -106,7 +106,7 @@ test("a server that takes the connection and says nothing to a handshake is give
   const call = client.get(namespaces, name).catch((error: unknown) => String(error));
   const socket = await taken.promise;
   await clock.advance(10_000);
-  expect(await call).toContain("no answer within 10 s");
+  expect(await call).toContain("no response within 10 s");
   await new Promise<void>((resolve) => {
     socket.once("close", () => resolve());
     socket.on("error", () => undefined).resume();

@@ -78,10 +78,10 @@ describe("parseFlags", () => {
     [["--prot=1"], "unknown flag --prot. --help lists all flags"],
     [["--constructor=1"], "unknown flag --constructor. --help lists all flags"],
     [["--port=x"], '--port: "x" is not an integer'],
-    [["--port=70000"], "--port: 70000 is more than 65535"],
+    [["--port=70000"], "--port: 70000 is greater than 65535"],
     [["--port=-1"], "--port: -1 is less than 0"],
     [["--port"], "--port needs a value"],
-    [["--log-level=loud"], '--log-level: "loud" is none of debug, info'],
+    [["--log-level=loud"], '--log-level: "loud" must be one of debug, info'],
     [["--quiet=maybe"], '--quiet: "maybe" is neither true nor false'],
     [["--quiet", "true"], 'unexpected argument "true"'],
     [["--", "x"], 'unexpected argument "x"'],
@@ -107,7 +107,7 @@ describe("parseFlags", () => {
     });
     expect(parseFlags(needed, [], {})).toEqual({
       kind: "error",
-      message: "--node-name is needed (or the environment variable NODE)",
+      message: "--node-name is required (or the environment variable NODE)",
     });
     expect(parseFlags(needed, [], { NODE: "n" })).toMatchObject({ kind: "run" });
   });

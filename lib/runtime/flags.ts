@@ -99,7 +99,7 @@ export function parseFlags<T extends FlagTable>(
     if (flag.required === true && value.value === "") {
       const alternative =
         flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`;
-      return error(`--${name} is needed${alternative}`);
+      return error(`--${name} is required${alternative}`);
     }
     if (source !== undefined && flag.notInEffect === true) ignored.push(name);
     values[name] = value.value;
@@ -175,7 +175,7 @@ function readValue(flag: Flag, text: string): Read {
     case "enum":
       return flag.choices.includes(text)
         ? { ok: true, value: text }
-        : { ok: false, problem: `${quoted} is none of ${flag.choices.join(", ")}` };
+        : { ok: false, problem: `${quoted} must be one of ${flag.choices.join(", ")}` };
     case "bool": {
       if (["1", "t", "T", "true", "TRUE", "True"].includes(text)) return { ok: true, value: true };
       if (["0", "f", "F", "false", "FALSE", "False"].includes(text)) {
@@ -192,7 +192,7 @@ function readValue(flag: Flag, text: string): Read {
         return { ok: false, problem: `${value} is less than ${flag.min}` };
       }
       if (flag.max !== undefined && value > flag.max) {
-        return { ok: false, problem: `${value} is more than ${flag.max}` };
+        return { ok: false, problem: `${value} is greater than ${flag.max}` };
       }
       return { ok: true, value };
     }

@@ -48,7 +48,7 @@ test("without a token, or with another scheme, the API server is not asked", asy
   for (const header of [undefined, "", "Bearer", "Bearer a b", "Basic Z29vZA=="]) {
     const answer = await access.check(header);
     assert.equal(answer.kind, "unknown");
-    assert.match(answer.message, /A token is needed/);
+    assert.match(answer.message, /A token is required/);
   }
   assert.deepEqual(client.calls, []);
 });
@@ -75,7 +75,8 @@ test("the API server identifies the user, and then says whether this user may re
   assert.deepEqual(forbidden, {
     kind: "forbidden",
     message:
-      'system:serviceaccount:default:other may not read /metrics: bind it to a ClusterRole with the verb "get" on the nonResourceURL "/metrics".',
+      "system:serviceaccount:default:other has no RBAC permission to read /metrics. " +
+      'Bind it to a ClusterRole with the verb "get" on the nonResourceURL "/metrics".',
   });
   assert.equal(await kindOf("nonsense"), "unknown");
 });
@@ -105,10 +106,7 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
   assert.equal(await kindOf("good"), "allowed");
   const answer = await access.check("Bearer other");
   assert.equal(answer.kind, "unavailable");
-  assert.match(
-    answer.message,
-    /^The API server can't be asked whether this token may read \/metrics: /,
-  );
+  assert.match(answer.message, /^The access review for \/metrics failed: /);
   await clock.advance(1);
   assert.equal(await kindOf("good"), "unavailable");
   client.outage(false);
@@ -135,7 +133,7 @@ test("an API server that does not answer costs five seconds, not the scrape", as
   await clock.advance(5_000);
   assert.deepEqual(await answer, {
     kind: "unavailable",
-    message: "The API server did not say within 5 s whether this token may read /metrics.",
+    message: "The access review for /metrics timed out after 5 s.",
   });
 });
 

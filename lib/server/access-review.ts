@@ -62,7 +62,8 @@ export class AccessReview {
       return {
         kind: "unknown",
         message:
-          "A token is needed: send a ServiceAccount's as the header 'Authorization: Bearer TOKEN'.",
+          "A token is required. " +
+          "Send a ServiceAccount token in the header 'Authorization: Bearer TOKEN'.",
       };
     }
     const key = createHash("sha256").update(token).digest("base64");
@@ -71,7 +72,7 @@ export class AccessReview {
     // A flood of made-up tokens must not keep out a token that was allowed before.
     const isInGrace = age < OUTAGE_GRACE_MS;
     if (this.#reviewsInFlight >= MAX_REVIEWS_IN_FLIGHT && !isInGrace) {
-      return { kind: "unavailable", message: "Too many new tokens at once; try again." };
+      return { kind: "unavailable", message: "Too many token reviews are pending. Try again." };
     }
     const access = await this.#reviewWithTimeout(token);
     if (access.kind === "unavailable") return isInGrace ? { kind: "allowed" } : access;
@@ -98,7 +99,7 @@ export class AccessReview {
     const waiting = new AbortController();
     const timedOut: Access = {
       kind: "unavailable",
-      message: `The API server did not say within ${REVIEW_TIMEOUT_MS / 1000} s whether this token may read ${path}.`,
+      message: `The access review for ${path} timed out after ${REVIEW_TIMEOUT_MS / 1000} s.`,
     };
     const access = await Promise.race([
       review,
@@ -118,7 +119,7 @@ export class AccessReview {
     if (identity?.authenticated !== true || username === undefined) {
       return {
         kind: "unknown",
-        message: "The API server does not accept this token; it may have expired.",
+        message: "The API server rejected this token. It may have expired.",
       };
     }
     const { status } = await client.create(subjectAccessReviews, {
@@ -128,15 +129,19 @@ export class AccessReview {
     if (status?.allowed === true) return { kind: "allowed" };
     return {
       kind: "forbidden",
-      message: `${username} may not read ${path}: bind it to a ClusterRole with the verb "get" on the nonResourceURL "${path}".`,
+      message:
+        `${username} has no RBAC permission to read ${path}. ` +
+        `Bind it to a ClusterRole with the verb "get" on the nonResourceURL "${path}".`,
     };
   }
 
   #describeFailure(error: unknown): string {
     const reason = error instanceof Error ? error.message : String(error);
     if (error instanceof KubeError && error.code === 403) {
-      return `Herald itself may not reviewWithTimeout whose token this is (create tokenreviews and subjectaccessreviews): ${reason}`;
+      return (
+        "Herald requires RBAC permission to create tokenreviews and subjectaccessreviews: " + reason
+      );
     }
-    return `The API server can't be asked whether this token may read ${this.#options.path}: ${reason}`;
+    return `The access review for ${this.#options.path} failed: ${reason}`;
   }
 }

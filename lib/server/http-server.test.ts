@@ -35,7 +35,7 @@ test("a taken port is a clear sentence", async () => {
   await expect(
     startHealthServer({ host, port: first.port, liveness: {}, readiness: {} }),
   ).rejects.toThrow(
-    `Cannot serve health probes on 127.0.0.1:${first.port}: another process has taken the port.`,
+    `Cannot serve health probes on 127.0.0.1:${first.port}: another process uses the port.`,
   );
 });
 

@@ -145,7 +145,7 @@ export async function listen({ purpose, host, port, server }: ListenOptions): Pr
 }
 
 const LISTEN_PROBLEMS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "another process has taken the port.",
-  EACCES: "not permitted to use this port.",
-  EADDRNOTAVAIL: "this machine does not have that address.",
+  EADDRINUSE: "another process uses the port.",
+  EACCES: "permission denied. Choose a port above 1023.",
+  EADDRNOTAVAIL: "this node doesn't have that IP address.",
 };

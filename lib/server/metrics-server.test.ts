@@ -186,20 +186,20 @@ test("HTTPS answers clients that the API server allows, and names the missing pe
   assert.match(allowed.body, /^metallb_k8s_client_updates_total 0$/m);
   const nobody = await get(server);
   assert.deepEqual([nobody.code, nobody.headers["www-authenticate"]], [401, "Bearer"]);
-  assert.match(nobody.body, /A token is needed/);
+  assert.match(nobody.body, /A token is required/);
   assert.deepEqual(
     [(await get(server, { token: "bad" })).code, (await get(server, { token: "someone" })).code],
     [401, 403],
   );
   assert.match(
     (await get(server, { token: "someone" })).body,
-    /^someone may not read \/metrics: .*nonResourceURL "\/metrics"\.$/m,
+    /^someone has no RBAC permission to read \/metrics\. .*nonResourceURL "\/metrics"\.$/m,
   );
   assert.equal((await get(server, { path: "/healthz", token: "prometheus" })).code, 404);
   client.outage(true);
   const away = await get(server, { token: "another" });
   assert.equal(away.code, 503);
-  assert.match(away.body, /The API server can't be asked/);
+  assert.match(away.body, /The access review for \/metrics failed/);
   assert.equal((await get(server, { token: "prometheus" })).code, 200, "remembered");
 });
 
@@ -291,7 +291,7 @@ test("a taken port is a clear sentence, and no certificate is made", async () =>
     guard: guard(),
   });
   await expect(second).rejects.toThrow(
-    `Cannot serve metrics on 127.0.0.1:${first.port}: another process has taken the port.`,
+    `Cannot serve metrics on 127.0.0.1:${first.port}: another process uses the port.`,
   );
   assert.equal(clock.timers, 0);
 });

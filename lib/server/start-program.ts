@@ -49,7 +49,7 @@ export function startProgram<V extends CommonFlags>(
       const log = createLogger(flags["log-level"]);
       onFatal((error) =>
         log.error("fatal", {
-          msg: `The ${name} stops because of an unexpected error`,
+          msg: `The ${name} is exiting because of an unexpected error`,
           error,
           stack: error instanceof Error ? error.stack : undefined,
         }),

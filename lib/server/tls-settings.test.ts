@@ -61,7 +61,7 @@ test("only RSA's suites want an RSA key for a certificate of our own", () => {
 });
 
 test("what is refused is refused by the flag's name", () => {
-  assert.match(problem("VersionTLS11"), /^--tls-min-version: "VersionTLS11" is none of/);
+  assert.match(problem("VersionTLS11"), /^--tls-min-version: "VersionTLS11" must be one of/);
   assert.match(
     problem("VersionTLS13", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"),
     /^--tls-cipher-suites: .*TLS 1\.2 only/,
@@ -69,9 +69,9 @@ test("what is refused is refused by the flag's name", () => {
   assert.match(problem("", "TLS_AES_128_GCM_SHA256"), /^--tls-cipher-suites: .*TLS 1\.2 only/);
   assert.match(
     problem("VersionTLS12", "TLS_RSA_WITH_RC4_128_SHA"),
-    /^--tls-cipher-suites: "TLS_RSA_WITH_RC4_128_SHA" is none of TLS_/,
+    /^--tls-cipher-suites: "TLS_RSA_WITH_RC4_128_SHA" must be one of TLS_/,
   );
-  assert.match(problem("", "", "29,29"), /^--tls-curve-preferences: "29" is there twice/);
-  assert.match(problem("", "", "30"), /^--tls-curve-preferences: "30" is none of 23/);
-  assert.match(problem("", "", "23,"), /^--tls-curve-preferences: "" is none of/);
+  assert.match(problem("", "", "29,29"), /^--tls-curve-preferences: "29" is listed twice/);
+  assert.match(problem("", "", "30"), /^--tls-curve-preferences: "30" must be one of 23/);
+  assert.match(problem("", "", "23,"), /^--tls-curve-preferences: "" must be one of/);
 });

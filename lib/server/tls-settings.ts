@@ -89,13 +89,14 @@ export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
   const minVersion = readMinVersion(texts.minVersion);
   if (minVersion === undefined) {
     return error(
-      `--tls-min-version: ${quoted(texts.minVersion)} is none of VersionTLS12, VersionTLS13`,
+      `--tls-min-version: ${quoted(texts.minVersion)} must be one of VersionTLS12, VersionTLS13`,
     );
   }
   const suites = listOf(texts.cipherSuites);
   if (suites.length > 0 && minVersion === "TLSv1.3") {
     return error(
-      "--tls-cipher-suites: suites can be chosen for TLS 1.2 only, and --tls-min-version is VersionTLS13",
+      "--tls-cipher-suites: applies to TLS 1.2 only. " +
+        "Remove it, or set --tls-min-version=VersionTLS12",
     );
   }
   const chosen: string[] = [];
@@ -105,7 +106,7 @@ export function parseTlsSettings(texts: TlsFlagTexts): ParsedTlsSettings {
       chosen.push(openssl);
     } else if (!TLS13_SUITES.includes(suite)) {
       const known = [...TLS12_SUITES.keys()].join(", ");
-      return error(`--tls-cipher-suites: ${quoted(suite)} is none of ${known}`);
+      return error(`--tls-cipher-suites: ${quoted(suite)} must be one of ${known}`);
     }
   }
   const groups = readGroups(listOf(texts.curvePreferences));
@@ -138,10 +139,10 @@ function readGroups(
     const group = GROUPS.find(({ id, names }) => String(id) === name || names.includes(name));
     if (group === undefined) {
       const known = GROUPS.map(({ id, openssl }) => `${id} (${openssl})`).join(", ");
-      return error(`--tls-curve-preferences: ${quoted(name)} is none of ${known}`);
+      return error(`--tls-curve-preferences: ${quoted(name)} must be one of ${known}`);
     }
     if (chosen.includes(group.openssl)) {
-      return error(`--tls-curve-preferences: ${quoted(name)} is there twice`);
+      return error(`--tls-curve-preferences: ${quoted(name)} is listed twice`);
     }
     chosen.push(group.openssl);
   }

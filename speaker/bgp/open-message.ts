@@ -111,7 +111,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   const holdTimeSeconds = reader.u16();
   if (holdTimeSeconds === 1 || holdTimeSeconds === 2) {
     throw new BgpError(
-      `the router wants a hold time of ${holdTimeSeconds} s`,
+      `the router proposes an invalid hold time of ${holdTimeSeconds} s`,
       Reason.unacceptableHoldTime,
     );
   }

@@ -312,12 +312,12 @@ describe("the end of a BGP session", () => {
     [
       "internal",
       64_999,
-      "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64512, like ours.",
+      "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64512 (iBGP).",
     ],
     [
       "external",
       64_512,
-      "This node ended the session: the router's ASN is 64512, but the BGPPeer expects a different one than ours.",
+      "This node ended the session: the router's ASN is 64512, but the BGPPeer expects another ASN (eBGP).",
     ],
   ] as const)("refuses a router with the wrong ASN (%s)", (peerAsn, asn, problem) => {
     const scene = new Scene({ peerAsn });

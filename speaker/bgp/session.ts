@@ -475,9 +475,9 @@ function checkPeerAsn(received: number, { asn, peerAsn }: SessionSettings): void
       Reason.wrongAsn,
     );
   if (peerAsn === "internal") {
-    if (received !== asn) throw mismatch(`${asn}, like ours`);
+    if (received !== asn) throw mismatch(`${asn} (iBGP)`);
   } else if (peerAsn === "external") {
-    if (received === asn) throw mismatch("a different one than ours");
+    if (received === asn) throw mismatch("another ASN (eBGP)");
   } else if (received !== peerAsn) {
     throw mismatch(peerAsn);
   }

@@ -133,7 +133,10 @@ describe.skipIf(missing)(
       assert.match(allowed.body, /^metallb_k8s_client_updates_total 0$/m);
       const denied = await get(metrics, await tokenOf("outsider"));
       assert.equal(denied.code, 403);
-      assert.match(denied.body, /^system:serviceaccount:default:outsider may not read \/metrics: /);
+      assert.match(
+        denied.body,
+        /^system:serviceaccount:default:outsider has no RBAC permission to read \/metrics\. /,
+      );
       const token = await tokenOf("prometheus");
       assert.equal(
         (await get(metrics, `${token.slice(0, -8)}AAAAAAAA`)).code,
@@ -160,7 +163,7 @@ describe.skipIf(missing)(
         assert.equal((await get(metrics, known)).code, 200);
         const { code, body } = await get(metrics, unasked);
         assert.equal(code, 503, body);
-        assert.match(body, /The API server can't be asked/);
+        assert.match(body, /The access review for \/metrics failed/);
       } finally {
         await server.startServer();
       }

@@ -57,7 +57,7 @@ export class SessionLog {
       });
     } else {
       this.#log.warn("bgpSessionDown", {
-        msg: `There is no BGP session with ${peer}. This node keeps trying`,
+        msg: `The BGP session with ${peer} is down; trying again`,
         name,
         peer,
         reason: problem,
