@@ -1,7 +1,7 @@
 /**
  * An API server in memory, for tests: resource versions, conflicts, the status subresource,
  * patches, and watches with history. It has no admission, defaults, validation, garbage collection,
- * or field ownership. It passes the tests in `client-compliance.ts`.
+ * or field ownership. It passes the tests in `test/apiserver/client-compliance.ts`.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -52,7 +52,7 @@ const withStatus = new Set([
   "bgpsessionstates",
 ]);
 
-/** See the head of the file. All objects are copied on their way in and out. */
+/** All objects are copied on their way in and out. */
 export class FakeKubeClient implements KubeClient {
   /** All calls so far, with those that failed. */
   readonly calls: Call[] = [];
@@ -111,7 +111,7 @@ export class FakeKubeClient implements KubeClient {
     this.#failures.push({ failure, left: failure.times ?? 1 });
   }
 
-  /** Calls `onReview` when an object of this type is created, and stores nothing. For reviews. */
+  /** Handles the creation of a review, such as a TokenReview. Nothing is stored. */
   onReview<T extends KubeObject>(type: ResourceType<T>, onReview: (review: T) => T): void {
     // Only objects of this type are created under its key.
     this.#reviewers.set(typeKey(type), (object) => onReview(object as T));
@@ -124,7 +124,7 @@ export class FakeKubeClient implements KubeClient {
   }
 
   /**
-   * While true, no answer comes, as after a cable is cut: calls reject with code 0. Watches that
+   * While true, no response comes, as after a cable is cut: calls reject with code 0. Watches that
    * were open stay silent, also afterwards.
    */
   hang(hanging: boolean): void {
@@ -198,7 +198,7 @@ export class FakeKubeClient implements KubeClient {
       body: asJson(object),
     });
     const onReview = this.#reviewers.get(typeKey(type));
-    // An answer to a question of this type is an object of it.
+    // A reviewer returns an object of the type that it was registered for.
     if (onReview !== undefined) return structuredClone(onReview(asJson(object))) as T;
     return structuredClone(this.#create(type, asJson(object)));
   }

@@ -1,5 +1,5 @@
 /**
- * The interface to the API server. `http-client.ts` is the real client, `fake-client.ts` the fake
+ * The interface to the API server. `http-client.ts` is the real client, `client-fake.ts` the fake
  * for tests. One suite tests both.
  */
 import type { KubeObject, ResourceType } from "./objects.ts";
@@ -10,17 +10,17 @@ export interface ObjectName {
   readonly name: string;
 }
 
-/** A refusal of the API server, or a request without an answer. */
+/** An error status from the API server, or a request without a response. */
 export class KubeError extends Error {
   override readonly name = "KubeError";
-  /** HTTP status; 0 when no answer came. */
+  /** HTTP status; 0 when there was no response. */
   readonly code: number;
   /**
-   * `reason` of the Status object, such as "Conflict". With code 0: "Unreachable" without an
-   * answer, "Silent" for a watch that brought nothing for too long.
+   * `reason` of the Status object, such as "Conflict". With code 0: "Unreachable" without a
+   * response, or "Silent" for a watch that was idle for too long.
    */
   readonly reason: string;
-  /** Seconds the server asks to wait (Retry-After), when it did. */
+  /** The value of the Retry-After header, if there was one. */
   readonly retryAfterSeconds: number | undefined;
 
   constructor(options: {
@@ -94,8 +94,8 @@ export interface KubeClient {
   ): Promise<T>;
   delete<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<void>;
   /**
-   * Resolves when the API server answers a cheap question within this time (milliseconds). Needs no
-   * rights, and waits for no other call.
+   * Resolves when the API server responds to a cheap request in time. Requires no RBAC permission,
+   * and doesn't queue behind other calls.
    */
   probe(timeoutMs: number): Promise<void>;
 }

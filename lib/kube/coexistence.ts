@@ -9,7 +9,7 @@ import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { type Pod, pods } from "./objects.ts";
 
-/** Labels of MetalLB's controller: as its chart has them, and as its manifests have them. */
+/** Labels of MetalLB's controller: from its Helm chart, and from its manifests. */
 const CONTROLLER_LABELS = [
   "app.kubernetes.io/name=metallb,app.kubernetes.io/component=controller",
   "app=metallb,component=controller",
@@ -20,7 +20,7 @@ const POLL_INTERVAL_MS = 1_000;
 /**
  * The pod of MetalLB's controller, if there is one.
  *
- * @throws KubeError when the API server doesn't answer
+ * @throws KubeError when the API server is unreachable
  */
 export async function findMetalLb(
   client: Pick<KubeClient, "list">,
@@ -57,7 +57,7 @@ export interface CoexistenceOptions {
   readonly podName: string;
 }
 
-/** Returns when MetalLB's controller doesn't run. */
+/** Resolves once MetalLB's controller isn't running. */
 export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, namespace } = options;
   let isReported = false;

@@ -12,10 +12,7 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** Longest summary, in characters. The API server takes 32,768, which is too long to read. */
 const MAX_SUMMARY = 4_096;
-/**
- * Time before an edited or deleted object is written again (milliseconds): another program may
- * insist on its edit.
- */
+/** Delay before restoring an edited or deleted object, in case another program keeps editing it. */
 const REWRITE_MS = 1_000;
 const KEY = "state";
 

@@ -30,12 +30,12 @@ export interface EventRecorderOptions {
 
 /** Events that wait to be written; further ones are dropped. */
 export const maxQueuedEvents = 10_000;
-/** Events that are remembered to count repeats. The event with the oldest repeat is forgotten first. */
+/** Size of the LRU cache that counts repeated events. */
 const maxRememberedEvents = 4_096;
 /** A repeat within this time raises the count of the first event (milliseconds). */
 export const repeatWindowMs = 600_000;
 const maxMessageLength = 1_024;
-/** Time between two attempts while the API server is busy or away (milliseconds). */
+/** Time between two attempts while the API server is overloaded or unreachable (milliseconds). */
 const retryMs = 1_000;
 
 type CountedEvent = CoreEvent & { count: number };
@@ -47,7 +47,7 @@ interface Entry {
   isCreated: boolean;
 }
 
-/** See the head of the file. */
+/** Counts repeats of an event, as client-go's recorder does. */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
   /** By object, type, reason and message. The entry with the oldest repeat comes first. */
@@ -115,7 +115,7 @@ export class EventRecorder {
   }
 
   async #writeAll(): Promise<void> {
-    // Repeats of the same turn make one write.
+    // Repeats within one turn of the event loop result in one write.
     await Promise.resolve();
     for (const entry of this.#queue) {
       this.#queue.delete(entry);
@@ -124,7 +124,7 @@ export class EventRecorder {
     this.#writing = undefined;
   }
 
-  /** Writes one event, or drops it when the API server refuses it. False: try again later. */
+  /** Writes one event, or drops it if the API server rejects it. Returns false to request a retry. */
   async #write(entry: Entry): Promise<boolean> {
     const { client, log } = this.#options;
     const { event } = entry;
@@ -137,7 +137,7 @@ export class EventRecorder {
     } catch (error) {
       const code = error instanceof KubeError ? error.code : -1;
       if (code === 0 || code === 429 || code >= 500) return false;
-      // An earlier attempt created the event, and its answer got lost.
+      // An earlier attempt created the event, and its response was lost.
       if (code === 409) {
         entry.isCreated = true;
         return true;

@@ -1,4 +1,4 @@
-/** The client of a real API server: six verbs and a probe over `http-connection.ts`, with JSON only. */
+/** The Kubernetes API client: six verbs and a probe, as JSON over `http-connection.ts`. */
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import type { Clock } from "../runtime/clock.ts";
 import { systemRandom, type Random } from "../runtime/random.ts";
@@ -38,13 +38,13 @@ export interface KubeClientOptions {
   /** Requests in flight at once, watches not counted; 16 by default. */
   readonly maxInFlight?: number;
   /**
-   * A watch that brings nothing for this time is closed; 150,000 by default. Most API servers send
+   * A watch that is idle for this time is closed; 150,000 by default. Most API servers send
    * a bookmark every minute.
    */
   readonly watchIdleMs?: number;
 }
 
-/** The most objects that one page of a list asks for. */
+/** Maximum number of objects in one page of a list. */
 const pageSize = 500;
 /** Watches end after 5 to 10 minutes, so that they spread over all API servers again. */
 const watchSeconds = 300;
@@ -67,7 +67,7 @@ export function loadKubeConfig({ file, context }: KubeConfigSource = {}): KubeCo
 }
 
 /**
- * Makes a client, which connects with its first call. `close` closes all connections; data that
+ * Creates a client, which connects with its first call. `close` closes all connections; data that
  * they have yet to deliver is lost.
  */
 export function createKubeClient(options: KubeClientOptions): KubeClient & { close(): void } {
@@ -78,7 +78,7 @@ interface WriteRequest {
   readonly method: "POST" | "PATCH" | "DELETE";
   readonly path: string;
   readonly query?: Readonly<Record<string, string | undefined>>;
-  /** JSON when nothing is said. */
+  /** JSON by default. */
   readonly contentType?: string;
   readonly body: string;
 }
@@ -249,7 +249,7 @@ class HttpKubeClient implements KubeClient {
     try {
       await this.#connection.text({ method: "GET", path: "/version", timeoutMs });
     } catch (error) {
-      // A refusal is an answer too. A 5xx may come from a proxy whose API server is away.
+      // A 4xx proves that the server is up. A 5xx may come from a proxy in front of it.
       const isClientError = error instanceof KubeError && error.code >= 400 && error.code < 500;
       if (!isClientError) throw error;
     }
@@ -282,7 +282,7 @@ class HttpKubeClient implements KubeClient {
 
   #parse<R>(text: string): R {
     try {
-      // The API server answers with the object or list asked for.
+      // The API server responds with the requested object or list.
       return JSON.parse(text) as R;
     } catch (error) {
       throw toKubeError(error, this.#connection.server);
@@ -305,7 +305,7 @@ function watchEvent<T extends KubeObject>(
     case "ADDED":
     case "MODIFIED":
     case "DELETED":
-      // A watch of a type brings objects of its shape; `transform` keeps it.
+      // A watch of a type returns objects of its shape; `transform` keeps it.
       return { type: event.type, object: transform(event.object) as T };
     case "BOOKMARK":
       return { type: "BOOKMARK", resourceVersion: event.object.metadata.resourceVersion ?? "" };

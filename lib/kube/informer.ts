@@ -1,6 +1,6 @@
 /**
- * A cache of one kind of object that follows the API server by list and watch. It keeps its content
- * during an outage, and reports the differences afterwards.
+ * An informer: a cache of one kind of object, kept up to date by list and watch. It keeps its
+ * content during an outage, and reports the differences afterwards.
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -41,23 +41,20 @@ export interface InformerOptions<T extends KubeObject> extends InformerListener<
   readonly namespace?: string;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;
-  /** Gives what the cache keeps of an object; the default is `stripFor(type)`. */
+  /** Returns what the cache keeps of an object; the default is `stripFor(type)`. */
   readonly transform?: (object: T) => T;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
 
-/**
- * The wait after a failure doubles from the first to the second value (milliseconds); half of it is
- * random.
- */
+/** Exponential backoff after a failure. Half of each delay is jitter. */
 const baseBackoffMs = 200;
 const maxBackoffMs = 10_000;
-/** A watch that ends sooner and brought no event counts as a failure (milliseconds). */
+/** A watch that ends sooner without any event counts as a failure (milliseconds). */
 const shortWatchMs = 1_000;
 
-/** See the head of the file. Never change an object of the cache. */
+/** Never modify the objects that it returns: they are the cache. */
 export class Informer<T extends KubeObject> {
   readonly #options: InformerOptions<T>;
   readonly #listeners: InformerListener<T>[];
@@ -96,7 +93,7 @@ export class Informer<T extends KubeObject> {
     this.#listeners.push(listener);
   }
 
-  /** Starts to follow, and tries until the API server answers. Call it once. */
+  /** Starts to list and watch, and retries until the API server responds. Call it once. */
   start(): void {
     this.#running = this.#run();
   }
@@ -163,7 +160,7 @@ export class Informer<T extends KubeObject> {
         for await (const event of client.watch(type, options)) {
           if (signal.aborted) break;
           version = this.#apply(event) ?? version;
-          // A watch that brings an event works, even if it is short.
+          // A watch that delivers an event works, even if it is short.
           openedMs = -Infinity;
         }
       } catch (error) {
@@ -198,7 +195,7 @@ export class Informer<T extends KubeObject> {
     for (const { onFollowing } of this.#listeners) onFollowing?.();
   }
 
-  /** @throws Error when the signal was aborted before the list came; the cache is unchanged then. */
+  /** @throws Error when the signal is aborted first. The cache is then unchanged. */
   async #relist(signal: AbortSignal): Promise<string> {
     const { items, resourceVersion } = await unlessAborted(
       this.#options.client.list(this.#options.type, this.#list),
@@ -226,7 +223,7 @@ export class Informer<T extends KubeObject> {
     return resourceVersion;
   }
 
-  /** Gives the version from which to resume. */
+  /** Applies an event to the cache, and returns the resourceVersion from which to resume. */
   #apply(event: WatchEvent<T>): string | undefined {
     if (event.type === "BOOKMARK") {
       return event.resourceVersion === "" ? undefined : event.resourceVersion;
@@ -315,9 +312,9 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /**
- * Whether to list again instead of resuming the watch. Resuming helps when the API server was busy
- * or out of reach. Any other error would come again: an event that can't be read, a version that is
- * too old, or one that a restored etcd doesn't know.
+ * Whether to list again instead of resuming the watch. Resuming helps when the API server was
+ * overloaded or unreachable. Any other error would come again: an event that can't be read, a
+ * version that is too old, or one that a restored etcd doesn't know.
  */
 function needsRelist(failure: unknown): boolean {
   return !(failure instanceof KubeError) || ![0, 429, 502, 503].includes(failure.code);

@@ -1,5 +1,5 @@
 /**
- * Finds the objects of one kind that belong to a Service. The objects are those of the informer's
+ * An index of the objects of one kind by their Service. The objects are those of the informer's
  * cache, not copies.
  */
 import { type Change } from "./informer.ts";

@@ -5,8 +5,7 @@ const NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 const DEFAULT_NAMESPACE = "metallb-system";
 
 /**
- * Namespace of Herald's own resources: the one asked for, else the service account's, else
- * metallb-system.
+ * The namespace of Herald's resources: from the flag, the service account, or the default.
  *
  * @param flag value of --namespace; empty when it was not given.
  */

@@ -21,10 +21,7 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
   return result;
 }
 
-/**
- * Lists that a strategic merge patch merges by a key, by the list's field name; others are
- * replaced.
- */
+/** The merge key of each list in a strategic merge patch. Other lists are replaced. */
 const mergeKeys: Readonly<Record<string, string>> = {
   conditions: "type",
   ports: "port",

@@ -1,4 +1,4 @@
-/** Lets at most `limit` pieces of work run at once. The others wait in line. */
+/** A semaphore: at most `limit` tasks run at once. The others wait in FIFO order. */
 export class RequestLimiter {
   #free: number;
   readonly #waiting: (() => void)[] = [];
@@ -7,14 +7,14 @@ export class RequestLimiter {
     this.#free = limit;
   }
 
-  /** Runs `work` when its turn has come. Rejects as `work` does. */
+  /** Runs `work` when a slot is free. Rejects as `work` does. */
   async run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#free > 0) this.#free -= 1;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       return await work();
     } finally {
-      // The next in line takes over the place.
+      // The next task inherits the slot.
       const next = this.#waiting.shift();
       if (next === undefined) this.#free += 1;
       else next();

@@ -1,7 +1,7 @@
 /**
  * The part of an object that an informer keeps: the fields that `objects.ts` declares, and the
- * annotations that Herald reads. Most of an API server's answer is something else: managed fields,
- * pod specifications, images of nodes.
+ * annotations that Herald reads. Most of an API server's response is something else: managed
+ * fields, pod specifications, images of nodes.
  */
 import { ANNOTATIONS_READ, unknownKey } from "../config/annotations.ts";
 import {
@@ -18,7 +18,7 @@ import {
 type AnyObject = KubeObject & Record<string, unknown>;
 
 /**
- * The default transform of an informer for `type`. Pure: gives a new object, and the same result
+ * The default transform of an informer for `type`. Pure: returns a new object, and the same result
  * when applied twice.
  */
 export function stripFor<T extends KubeObject>(type: ResourceType<T>): (object: T) => T {
@@ -45,7 +45,7 @@ const IDENTITY = ["name", "namespace", "uid", "resourceVersion"] as const;
 
 /**
  * Without managed fields, owners, finalizers, and all annotations that Herald doesn't read, except
- * for one that is probably misspelt.
+ * for one that is probably misspelled.
  */
 export function stripMetadata(metadata: ObjectMeta): ObjectMeta {
   const kept: ObjectMeta = defined(metadata, [

@@ -1,16 +1,13 @@
 /**
- * A queue of keys: one worker per key at a time, bounded concurrency, and retries with growing
- * waits.
+ * The work queue of a reconciler, like client-go's: one worker per key at a time, bounded
+ * concurrency, and retries with exponential backoff.
  */
 import type { Clock, Timer } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { KubeError } from "./client.ts";
 
-/**
- * The result of a worker. "retry" waits longer after each failure; "retryAfter" waits `ms`
- * milliseconds.
- */
+/** The result of a worker. "retry" backs off exponentially, and "retryAfter" waits for `ms`. */
 export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
 
 export interface WorkQueueOptions {
@@ -19,17 +16,14 @@ export interface WorkQueueOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /**
-   * The wait after "retry" doubles from the first to the second value (milliseconds); 5 and 30,000
-   * by default.
-   */
+  /** The first and the longest backoff after "retry". 5 ms and 30 s by default. */
   readonly baseBackoffMs?: number;
   readonly maxBackoffMs?: number;
   /** Called with each result. `error` is what the worker threw, which counts as "retry". */
   readonly onResult?: (key: string, result: WorkResult, error?: unknown) => void;
 }
 
-/** See the head of the file. */
+/** A key that is added several times before a worker takes it is processed once. */
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
   /** Keys that wait for a worker, in the order of arrival. */
@@ -130,10 +124,7 @@ export class WorkQueue {
     return result === "done" ? undefined : result.ms;
   }
 
-  /**
-   * The wait after a failure (milliseconds): half of it is random, and it's never shorter than what
-   * the API server asks for.
-   */
+  /** The delay after a failure (ms). Half of it is jitter, and it respects Retry-After. */
   #backoff(key: string, error: unknown): number {
     const { name, log, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
     const failures = this.#failures.get(key) ?? 0;

@@ -5,7 +5,7 @@
 
 export type IpFamily = "IPv4" | "IPv6";
 
-/** An address. Shape: `value` is the address as an unsigned integer, 32 bits for IPv4, 128 for IPv6. */
+/** An IP address. `value` is an unsigned integer: 32 bits for IPv4, and 128 for IPv6. */
 export interface IpAddress {
   readonly family: IpFamily;
   readonly value: bigint;
@@ -18,7 +18,7 @@ export interface IpRange {
   readonly last: bigint;
 }
 
-/** Text that isn't an address, CIDR, or range. The message quotes the text and says what is wrong. */
+/** Text that isn't an address, CIDR, or range. The message quotes it and says what is wrong. */
 export class AddressError extends Error {
   override readonly name = "AddressError";
 }

@@ -1,6 +1,6 @@
-/** The system's clock, as an argument. The fake for tests is `fake-clock.ts`. */
+/** The system's clock, as an argument. The fake for tests is `clock-fake.ts`. */
 
-/** A timer that has been set. Cancelling one that has fired, or was cancelled, does nothing. */
+/** A timer that has been set. Canceling one that has fired, or was canceled, does nothing. */
 export interface Timer {
   cancel(): void;
 }

@@ -33,10 +33,7 @@ export function cryptoRandom(): Random {
   };
 }
 
-/**
- * A repeatable generator for tests: the same seed gives the same numbers. `seed` is taken modulo
- * 2^32.
- */
+/** A repeatable generator for tests: the same seed (modulo 2^32) gives the same numbers. */
 export function seededRandom(seed: number): Random {
   // SplitMix in 32 bits (Steele, Lea, Flood 2014): a counter with a hash on top, so that similar
   // seeds give unrelated numbers.

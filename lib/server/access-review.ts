@@ -1,7 +1,7 @@
 /**
- * Whether the user with this token may read a path of this program. The API server says who the
- * user is (TokenReview) and what the user may do (SubjectAccessReview on a nonResourceURL). Only
- * hashes of tokens are kept.
+ * Authenticates and authorizes requests for a path with Kubernetes RBAC, as kube-rbac-proxy does.
+ * The API server says who the user is (TokenReview) and what the user may do (SubjectAccessReview
+ * on a nonResourceURL). Only hashes of tokens are kept.
  */
 import { createHash } from "node:crypto";
 import { KubeError, type KubeClient } from "../kube/client.ts";
@@ -14,24 +14,21 @@ export type Access =
   | { readonly kind: "unknown"; readonly message: string }
   /** 403: a known user that isn't allowed. */
   | { readonly kind: "forbidden"; readonly message: string }
-  /** 503: the API server gave no answer. */
+  /** 503: the API server didn't respond. */
   | { readonly kind: "unavailable"; readonly message: string };
 
-/** A token that was allowed is asked about again after this time (milliseconds). */
+/** An allowed token is reviewed again after this time. */
 const CACHE_TTL_MS = 60_000;
-/**
- * While the API server doesn't answer, a token stays allowed for this time: metrics matter most
- * during an outage.
- */
+/** How long a token stays allowed during an API server outage, when metrics matter most. */
 const OUTAGE_GRACE_MS = 600_000;
-/** Tokens that are remembered as allowed; the oldest is forgotten. */
+/** Size of the cache of allowed tokens. The oldest is evicted first. */
 const MAX_CACHED_TOKENS = 256;
 /**
- * New tokens that are asked about at once. A speaker has 6 requests in flight, and most must stay
- * free for its work.
+ * Maximum number of concurrent reviews of new tokens. A speaker has 6 requests in flight, and most
+ * must stay free for its work.
  */
 const MAX_REVIEWS_IN_FLIGHT = 2;
-/** Longest wait for the answer (milliseconds): a scrape usually waits 10 s. */
+/** Shorter than the usual scrape timeout of 10 s. */
 const REVIEW_TIMEOUT_MS = 5_000;
 
 export interface AccessReviewOptions {

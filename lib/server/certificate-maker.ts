@@ -1,5 +1,5 @@
 /**
- * Makes X.509 certificates (RFC 5280), with a large library that only the child process of
+ * Creates X.509 certificates (RFC 5280), with a large library that only the child process of
  * `certificates.ts` loads.
  */
 import "reflect-metadata/lite";
@@ -18,7 +18,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 /** Certificates are valid from an hour ago, for clients whose clock is behind. */
 const BACKDATED_MS = 60 * 60 * 1000;
 
-/** Makes a key, and a certificate for it that signs itself. */
+/** Creates a key and a self-signed certificate. */
 export async function makeCertificate({
   names,
   wallMs,

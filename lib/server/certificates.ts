@@ -1,6 +1,6 @@
 /**
- * Makes X.509 certificates. The library that does it would keep 15 MB of memory in each program, so
- * a child process loads it, for 0.15 s.
+ * Creates X.509 certificates. The library that does it would keep 15 MB of memory in each program,
+ * so a child process loads it, for 0.15 s.
  */
 import { runNodeProgram } from "../runtime/child-process.ts";
 
@@ -11,7 +11,7 @@ export interface IssuedCertificate {
   readonly privateKeyPem: string;
 }
 
-/** A certificate for a server. It signs itself, so clients must know it. */
+/** A self-signed server certificate. Clients must trust it explicitly. */
 export interface CertificateRequest {
   /** DNS names and IP addresses as text. */
   readonly names: readonly [string, ...string[]];
@@ -26,7 +26,7 @@ export interface CertificateRequest {
 const makeTimeoutMs = 30_000;
 
 /**
- * Makes a key and its certificate.
+ * Creates a key and its certificate.
  *
  * @throws Error when no process can start
  */

@@ -69,7 +69,7 @@ function checked(checks: Readonly<Record<string, HealthCheck>>): HttpResponse {
   return problems.length === 0 ? text(200, "ok\n") : text(503, problems.join(""));
 }
 
-/** Answers GET and HEAD on these paths, and 404 or 405 to everything else. */
+/** Serves GET and HEAD on these paths. Everything else gets 404 or 405. */
 export function listenerOf(routes: ReadonlyMap<string, Route>): RequestListener {
   return async (request, response) => {
     const [path = ""] = (request.url ?? "").split("?", 1);
@@ -112,7 +112,7 @@ export interface ListenOptions {
  * be used.
  *
  * At most MAX_CONNECTIONS stay open: a new one closes the oldest. Refusing the new one would let a
- * client with that many silent connections keep out the kubelet's probe or the API server's call.
+ * client with that many idle connections block the kubelet's probe or the API server's call.
  */
 export async function listen({ purpose, host, port, server }: ListenOptions): Promise<HttpServer> {
   const connections = new Set<Socket>();

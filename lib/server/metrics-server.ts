@@ -1,6 +1,6 @@
 /**
- * Serves /metrics: over HTTPS to users that the API server allows it, as in MetalLB, or over plain
- * HTTP to everyone on request.
+ * Serves /metrics: over HTTPS to users with RBAC permission, as in MetalLB, or optionally over
+ * plain HTTP to everyone.
  */
 import { createServer as createPlainServer, type IncomingMessage } from "node:http";
 import { createServer } from "node:https";
@@ -37,9 +37,9 @@ export interface MetricsGuard {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tls: TlsSettings;
-  /** Directory with tls.crt and tls.key; "" to make a certificate here. */
+  /** Directory with tls.crt and tls.key; "" for a self-signed certificate. */
   readonly certificateFolder: string;
-  /** Names of this program, for a certificate made here; empty ones are left out. */
+  /** Names of this program, for a self-signed certificate; empty ones are left out. */
   readonly names: readonly string[];
 }
 
@@ -103,13 +103,13 @@ export async function startMetricsServer(
   };
 }
 
-/** What to answer a client that may not read the metrics; undefined when it may. */
+/** The response to a client without access. Undefined if it has access. */
 function denial(access: Access): HttpResponse | undefined {
   switch (access.kind) {
     case "allowed":
       return undefined;
     case "unknown":
-      // RFC 9110 §15.5.2: the answer says how to authenticate.
+      // RFC 9110 §15.5.2: the response says how to authenticate.
       return { ...text(401, `${access.message}\n`), headers: { "www-authenticate": "Bearer" } };
     case "forbidden":
       return text(403, `${access.message}\n`);

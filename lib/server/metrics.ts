@@ -15,7 +15,7 @@ export interface SharedMetrics {
   readonly configStale: Gauge;
 }
 
-/** Makes the shared metrics, in a new registry. */
+/** Creates the shared metrics, in a new registry. */
 export function createSharedMetrics(): SharedMetrics {
   const registry = new Registry();
   const registers = [registry];

@@ -1,33 +1,30 @@
-/** The certificate that a server shows: from a directory, or made here. */
+/** A server's TLS certificate: loaded from a directory, or self-signed. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { type Clock, sleep } from "../runtime/clock.ts";
 import { readTextFileIfPresent } from "../runtime/files.ts";
 import type { Logger } from "../runtime/log.ts";
 import { issueCertificate, type IssuedCertificate } from "./certificates.ts";
 
-/** Time between two looks at the files, and between two attempts after a failure (milliseconds). */
+/** How often to read the files, and to retry after a failure. */
 const POLL_INTERVAL_MS = 10_000;
-/** A certificate made here outlives the process that shows it. */
+/** A self-signed certificate outlives the process that serves it. */
 const SELF_SIGNED_DAYS = 3650;
 
 export interface ServingCertificateOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Directory with tls.crt and tls.key; "" to make a certificate here. */
+  /** Directory with tls.crt and tls.key; "" for a self-signed certificate. */
   readonly folder: string;
-  /** Names in a certificate made here, and the kind of its key. */
+  /** Names in a self-signed certificate, and the kind of its key. */
   readonly names: readonly [string, ...string[]];
   readonly key: "ecdsa" | "rsa";
   /** Called with the first certificate, and with each that replaces it. */
   readonly onCertificate: (certificate: IssuedCertificate) => void;
-  /** Ends the looking. */
+  /** Stops the polling. */
   readonly signal: AbortSignal;
 }
 
-/**
- * Finds the certificate, and follows the files of a directory, which are replaced when it is
- * renewed. Never rejects.
- */
+/** Provides the certificate, and reloads it from the directory after each rotation. Never rejects. */
 export async function followCertificate({
   clock,
   log,

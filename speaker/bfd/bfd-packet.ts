@@ -19,7 +19,7 @@ export const Diagnostic = {
 export interface BfdPacket {
   readonly diagnostic: number;
   readonly state: BfdState;
-  /** The sender asks for an answer with `final`. */
+  /** The sender requests a packet with `final` (a poll sequence, RFC 5880 section 6.5). */
   readonly poll: boolean;
   readonly final: boolean;
   readonly detectMultiplier: number;

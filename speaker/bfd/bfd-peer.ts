@@ -1,4 +1,4 @@
-/** What the speaker wants of a BFD session, and what it learns about it. */
+/** The configuration and the status of a BFD session, as the two threads exchange them. */
 import type { BfdProfile } from "../../lib/config/bfd-profile.ts";
 
 /** A router to watch with BFD. Two BGPPeers for one router share the session. */
@@ -7,7 +7,7 @@ export interface BfdPeer {
   readonly address: string;
   readonly sourceAddress: string | undefined;
   readonly vrf: string | undefined;
-  /** "byNetwork": one hop if the router is on a network of this node, and several hops if it isn't. */
+  /** "byNetwork": single-hop if the router is on a subnet of this node, otherwise multihop. */
   readonly hops: "one" | "several" | "byNetwork";
   readonly profile: BfdProfile;
 }

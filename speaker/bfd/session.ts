@@ -7,8 +7,8 @@
  * - Up: each end receives the other's packets.
  * - AdminDown: the session was shut down on purpose.
  *
- * The echo function, demand mode, and authentication are left out. A session over one hop (RFC 5881)
- * and one over several hops (RFC 5883) differ only in their port and in `minimumTtl`.
+ * The echo function, demand mode, and authentication are left out. Single-hop (RFC 5881) and
+ * multihop (RFC 5883) sessions differ only in their port and in `minimumTtl`.
  */
 
 import type { BfdProfile } from "../../lib/config/bfd-profile.ts";
@@ -40,7 +40,7 @@ export type BfdOutput =
 
 /** Shortest interval between packets while the session isn't up. RFC 5880 section 6.8.3. */
 const SLOW_INTERVAL_MS = 1_000;
-/** Intervals are shortened at random, so that sessions don't send in step. RFC 5880 section 6.8.7. */
+/** Jitter keeps sessions from sending in step. RFC 5880 section 6.8.7. */
 const MIN_JITTER = 0.75;
 const US_PER_MS = 1_000;
 
@@ -168,7 +168,7 @@ export class BfdSession implements Machine<BfdInput, BfdOutput> {
       this.#state === "Up" && state === "Down" && this.#remote?.state !== "AdminDown";
     this.#state = state;
     this.#diagnostic = state === "Up" || state === "Init" ? Diagnostic.none : diagnostic;
-    // From here on, the interval is another one. RFC 5880 section 6.8.3.
+    // The interval changes when the session comes up, which needs a poll. RFC 5880 section 6.8.3.
     this.#isPolling = state === "Up";
     this.#inEffect = this.#settings;
     this.#outputs.push({ kind: "changed", state, isFailure });

@@ -48,7 +48,7 @@ export class AdjRibOut {
   }
 }
 
-/** Routes with the same text fit into one message. */
+/** Routes with the same result can share an UPDATE. */
 function attributesOf({ family, localPref, asPathPrepend, pods = 0, communities }: Route): string {
   const communityList = communities.map(formatCommunity).join(" ");
   return `${family} ${localPref} ${asPathPrepend} ${pods} ${communityList}`;

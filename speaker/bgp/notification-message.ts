@@ -1,15 +1,18 @@
-/** NOTIFICATION messages: why a session ends. RFC 4271 sections 4.5 and 6, RFC 4486, RFC 9003, RFC 9384. */
+/**
+ * NOTIFICATION messages, which say why a session ends. RFC 4271 sections 4.5 and 6, RFC 4486 (Cease
+ * subcodes), RFC 9003 (shutdown communication), and RFC 9384 (BFD Down).
+ */
 
 import { ByteReader } from "../wire/byte-reader.ts";
 
 /**
- * A reason as two numbers. Other data that can follow them in a message is left out, because
+ * An error code and subcode. Other data that can follow them in a message is left out, because
  * routers only log it.
  */
 export interface Notification {
   readonly code: number;
   readonly subcode: number;
-  /** What the router's administrator wrote about the end of the session. */
+  /** The shutdown communication: a message from the router's administrator. */
   readonly text?: string;
 }
 
@@ -31,10 +34,10 @@ export const Reason = {
   bfdDown: { code: 6, subcode: 10 },
 } as const satisfies Readonly<Record<string, Notification>>;
 
-/** The subcodes of a session's end that a text can follow. */
+/** The Cease subcodes that can carry a shutdown communication. */
 const WITH_TEXT: readonly number[] = [2, 4];
 
-/** Words for "code/subcode", as a user understands them. */
+/** Descriptions for users, by "code/subcode" or by code. */
 const DESCRIPTIONS: Readonly<Record<string, string>> = {
   "1/1": "connection not synchronized",
   "1/2": "bad message length",

@@ -9,7 +9,7 @@ import { ByteWriter } from "../wire/byte-writer.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
 export interface OpenMessage {
-  /** The number of the autonomous system, with all four octets. */
+  /** The four-octet autonomous system number (ASN). */
   readonly asn: number;
   /** 0: the session has no hold timer. */
   readonly holdTimeSeconds: number;
@@ -17,11 +17,11 @@ export interface OpenMessage {
   readonly identifier: number;
   /** The families of routes that the speaker accepts (RFC 4760). */
   readonly families: readonly IpFamily[];
-  /** Numbers in the AS_PATH have four octets (RFC 6793). */
+  /** ASNs in the AS_PATH have four octets (RFC 6793). */
   readonly fourOctetAsn: boolean;
   /** An IPv4 route may have an IPv6 next hop (RFC 8950). */
   readonly extendedNextHop: boolean;
-  /** The speaker keeps forwarding while it restarts (RFC 4724). Undefined if it doesn't say so. */
+  /** Graceful restart (RFC 4724). Undefined without the capability. */
   readonly gracefulRestart: GracefulRestart | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface GracefulRestart {
 }
 
 const VERSION = 4;
-/** The number in the two-octet field for a longer one. RFC 6793 section 9. */
+/** Stands for a four-octet ASN in a two-octet field. RFC 6793 section 9. */
 export const AS_TRANS = 23_456;
 const MAX_TWO_OCTET_ASN = 0xffff;
 const CAPABILITIES_PARAMETER = 2;
@@ -44,7 +44,7 @@ const Capability = {
   gracefulRestart: 64,
   fourOctetAsn: 65,
 } as const;
-/** Numbers of address families, and of the routes for ordinary traffic. */
+/** Address family identifiers (AFI), and the subsequent one (SAFI) for unicast. RFC 4760. */
 export const AFI: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 2 };
 export const SAFI_UNICAST = 1;
 const RESTART_FLAG = 0x8000;

@@ -1,7 +1,7 @@
 /**
- * One BGP session, from the first connection to the last: a machine that reacts to what its TCP
- * connection and its timers bring. RFC 4271 section 8, without the parts for accepting connections:
- * Herald always connects to the router.
+ * One BGP session, from the first connection to the last: the finite state machine (FSM) of RFC
+ * 4271 section 8, without the parts for accepting connections: Herald always connects to the
+ * router.
  *
  * - Idle: has no connection, and waits for the next attempt.
  * - Connect: waits for the TCP connection.
@@ -9,9 +9,9 @@
  * - OpenConfirm: has accepted the peer's OPEN, and waits for its KEEPALIVE.
  * - Established: has sent its routes, and expects a message within each hold time.
  *
- * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. After a session
- * that ended soon, this time is longer, and doubles with each one in a row, because each one
- * changes the routes of the whole network.
+ * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. This time
+ * doubles with each short-lived session in a row, because a flapping session changes the routes of
+ * the whole network.
  */
 
 import type { PeerAsn } from "../../lib/config/bgp-peer.ts";
@@ -34,7 +34,7 @@ import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
 import { encodeEndOfRib, type UpdateContext } from "./update-message.ts";
 
 export interface SessionSettings {
-  /** Our number towards this peer. */
+  /** Our ASN for this peer. */
   readonly asn: number;
   readonly peerAsn: PeerAsn;
   /** Our BGP identifier: an IPv4 address as a number. */
@@ -67,10 +67,7 @@ export type SessionInput =
   | { readonly kind: "moved"; readonly local: LocalEnd }
   /** All routes that the peer should have from now on. */
   | { readonly kind: "routes"; readonly routes: Routes }
-  /**
-   * Other timers. The session continues, and only the next one has the new hold time, because both
-   * ends agree on it at the start.
-   */
+  /** New timers. The hold time is negotiated in the OPEN, so it applies only to the next session. */
   | { readonly kind: "timers"; readonly settings: SessionSettings }
   /** Handling an earlier input threw this error. */
   | { readonly kind: "failed"; readonly error: unknown }
@@ -114,19 +111,19 @@ const RESTART_SECONDS = 120;
 const STABLE_MS = 60_000;
 /** The longest time between two attempts, unless `connectTimeSeconds` is longer. */
 const MAX_RETRY_MS = 120_000;
-/** Time to gather the peer's requests for all routes. */
+/** ROUTE-REFRESH requests within this time are served together. */
 const REFRESH_MS = 1_000;
 /** Keepalives within one hold time. RFC 4271 section 10. */
 const KEEPALIVES_PER_HOLD = 3;
 /**
- * Timers are shortened at random, so that nodes that started together spread their messages. RFC
+ * Jitter spreads the messages of nodes that started together. RFC
  * 4271 section 10.
  */
 const MIN_JITTER = 0.75;
 
 const NO_MESSAGES: Readonly<Record<MessageType, number>> = { 1: 0, 2: 0, 3: 0, 4: 0, 5: 0 };
 
-/** What a silent router means in each state. */
+/** What a timeout means in each state. */
 const TIMEOUT_PROBLEMS: Readonly<Record<SessionState, string>> = {
   Idle: "",
   Connect: "No answer. Check the address, the password, and the TTL security of the router.",
@@ -149,7 +146,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #local: LocalEnd = { family: "IPv4", addresses: {} };
   #peer: OpenMessage | undefined;
   #rib: AdjRibOut | undefined;
-  /** Both ends have agreed on it. 0: no hold timer. */
+  /** The negotiated hold time. 0: no hold timer. */
   #holdTimeSeconds = 0;
   #establishedAt: Instant | undefined;
   /** Number of sessions in a row that weren't stable. */

@@ -1,7 +1,7 @@
 /**
- * UPDATE messages: routes that begin or end. RFC 4271 section 4.3, RFC 4760 for IPv6, RFC 8950 for
- * IPv4 routes with an IPv6 next hop. Herald doesn't use the routes of its peers, so it never reads
- * these messages.
+ * UPDATE messages: announcements and withdrawals of routes. RFC 4271 section 4.3, RFC 4760 for
+ * IPv6, RFC 8950 for IPv4 routes with an IPv6 next hop. Herald doesn't use the routes of its peers,
+ * so it never reads these messages.
  */
 
 import type { BgpCommunity } from "../../lib/config/community.ts";
@@ -13,11 +13,11 @@ import { AFI, AS_TRANS, SAFI_UNICAST } from "./open-message.ts";
 
 /** What is the same for all routes of one session. */
 export interface UpdateContext {
-  /** Our number towards this peer. */
+  /** Our ASN for this peer. */
   readonly asn: number;
-  /** The peer has the same number (iBGP). */
+  /** The peer has the same ASN (iBGP). */
   readonly isInternal: boolean;
-  /** The peer reads four octets for each number in the AS_PATH. */
+  /** The peer supports four-octet ASNs in the AS_PATH. */
   readonly fourOctetAsn: boolean;
   /**
    * The next hop for the routes of each family. IPv4 routes can have an IPv6 next hop. Undefined:
@@ -112,7 +112,7 @@ export function encodeWithdrawals(
   );
 }
 
-/** The body of the message that says that all routes of a family were sent. RFC 4724 section 2. */
+/** The End-of-RIB marker: all routes of a family were sent. RFC 4724 section 2. */
 export function encodeEndOfRib(family: IpFamily): Uint8Array {
   if (family === "IPv4") return update({});
   const noPrefixes = Uint8Array.of(0, AFI[family], SAFI_UNICAST);
@@ -123,7 +123,7 @@ function encodeCommonAttributes(
   { localPref, asPathPrepend, communities, pods }: Route,
   { asn, isInternal, fourOctetAsn }: UpdateContext,
 ): Uint8Array {
-  // Only external peers see our number: an internal one would take it for a loop. RFC 4271 section
+  // Only eBGP peers see our ASN: an iBGP peer would detect a loop. RFC 4271 section
   // 5.1.2.
   const path = isInternal ? [] : Array.from({ length: 1 + asPathPrepend }, () => asn);
   const attributes = [
@@ -134,7 +134,7 @@ function encodeCommonAttributes(
     const preference = localPref === 0 ? DEFAULT_LOCAL_PREF : localPref;
     attributes.push(attribute(WELL_KNOWN, Attribute.localPref, numbers([preference])));
   }
-  // The peer passes this on to routers that know longer numbers. RFC 6793 section 4.2.2.
+  // The peer passes this on to routers that support four-octet ASNs. RFC 6793 section 4.2.2.
   if (!fourOctetAsn && path.some((number) => number > MAX_TWO_OCTET_ASN)) {
     attributes.push(attribute(OPTIONAL_TRANSITIVE, Attribute.as4Path, encodeAsPath(path, true)));
   }
@@ -153,8 +153,8 @@ function encodeCommonAttributes(
 }
 
 /**
- * The bandwidth of the link to this node (draft-ietf-idr-link-bandwidth). Routers only compare it
- * with that of other nodes.
+ * The bandwidth of the link to this node (draft-ietf-idr-link-bandwidth). Routers use it as this
+ * node's share in weighted ECMP.
  */
 function encodeBandwidth(asn: number, pods: number): Uint8Array {
   const community = new DataView(new ArrayBuffer(8));

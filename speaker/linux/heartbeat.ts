@@ -1,5 +1,5 @@
 /**
- * Shared memory in which one thread shows that it is alive. The reader doesn't need an answer, so
+ * Shared memory in which one thread shows that it is alive. The reader doesn't need a reply, so
  * it can tell a stuck thread from a busy one. It also contains the writer's eventfd, which the
  * reader needs before the first message.
  */
@@ -25,7 +25,7 @@ export class Heartbeat {
     }
   }
 
-  /** For the writer: a turn has begun. */
+  /** For the writer: an iteration of its loop has begun. */
   beat(): void {
     Atomics.store(this.#time, 0, process.hrtime.bigint());
   }

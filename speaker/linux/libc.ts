@@ -211,7 +211,7 @@ export function bindPacket(
   checked("bind", libc().bind(fd, address.finish(), SOCKADDR_LL_LENGTH));
 }
 
-/** Subscribes a netlink socket to the multicast groups of the mask. The kernel chooses the port ID. */
+/** Subscribes a netlink socket to the multicast groups in a mask. The kernel picks the port ID. */
 export function bindRoute(fd: number, groups: number): void {
   const address = new ByteWriter(SOCKADDR_NL_LENGTH, hostByteOrder);
   address.u16(AF_NETLINK).u16(0).u32(0).u32(groups);
@@ -225,7 +225,7 @@ export function attachFilter(fd: number, program: readonly BpfInstruction[]): vo
   checked("setsockopt", libc().setFilter(fd, SOL_SOCKET, SO_ATTACH_FILTER, fprog, 16));
 }
 
-/** Asks for a receive buffer of `bytes` (the kernel doubles it and caps it at net.core.rmem_max). */
+/** Sets SO_RCVBUF. The kernel doubles the value, and caps it at net.core.rmem_max. */
 export function setReceiveBuffer(fd: number, bytes: number): void {
   checked("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
 }

@@ -45,7 +45,7 @@ export class ByteReader {
     return this.#origin + this.#position;
   }
 
-  /** An error at the next byte, to be thrown by the caller. `clause` defaults to the reader's own. */
+  /** An error at the next byte, for the caller to throw. `clause` defaults to the reader's. */
   error(message: string, clause?: string): DecodeError {
     return new DecodeError(message, { offset: this.offset, clause: clause ?? this.#clause });
   }

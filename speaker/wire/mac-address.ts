@@ -1,7 +1,4 @@
-/**
- * MAC addresses as values: one canonical text (lower case, colons), which is also the key of every
- * map.
- */
+/** MAC addresses in one canonical form (lower case, colons), which is also the key of maps. */
 
 /**
  * Canonical text of an EUI-48 address: "aa:bb:cc:00:11:22". Only the functions here create it, so

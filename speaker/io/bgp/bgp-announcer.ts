@@ -75,10 +75,7 @@ export interface BgpAnnouncerOptions extends StatusObjectsOptions {
   readonly onAnnounced: (service: string) => void;
 }
 
-/**
- * At most this part of the time goes into plans, also with thousands of Services that change all
- * the time.
- */
+/** Maximum share of the time spent on planning, even with thousands of changing Services. */
 const MAX_LOAD = 0.1;
 /**
  * Time for one node to replace a working session, until the router has its routes again
@@ -132,7 +129,7 @@ export class BgpAnnouncer {
   #nextPlanAt = 0;
   /** Set by `start`. */
   #readyAt: Instant = Infinity;
-  /** Stays until the speaker ends, because another one needs new sessions. */
+  /** The router ID. It never changes, because that would reset all sessions. */
   #identifier: number | undefined;
 
   constructor(options: BgpAnnouncerOptions) {
@@ -193,8 +190,8 @@ export class BgpAnnouncer {
   }
 
   /**
-   * Takes a fact of the packet thread. After a failure of a BFD session, the BGP sessions with this
-   * router end at once.
+   * Handles an event from the packet thread. After a failure of a BFD session, the BGP sessions
+   * with this router end at once.
    */
   take(event: FromPacketThread): void {
     if (event.kind === "member") {
@@ -209,8 +206,8 @@ export class BgpAnnouncer {
   }
 
   /**
-   * A dead node can't say that it has no sessions. Some of the others do, because a thousand would
-   * keep the API server busy.
+   * Marks the BGPSessionStates of a dead node as down, which it can't do itself. Only a few nodes
+   * do this, because a thousand would overload the API server.
    */
   #forget(dead: string): void {
     const { node, nodes } = this.#options;
@@ -227,8 +224,8 @@ export class BgpAnnouncer {
   }
 
   /**
-   * Whether a session is established, or had enough time for that. An update mustn't wait on each
-   * node for a router that is down.
+   * Whether a session is established, or had enough time for that. A rolling update must not wait
+   * on each node for a router that is down.
    */
   get isReady(): boolean {
     const peers = this.peers();
@@ -252,7 +249,7 @@ export class BgpAnnouncer {
   }
 
   /**
-   * Resolves when the routers know it. With `keepsRoutes`, those with graceful restart continue to
+   * Ends all sessions. With `keepsRoutes`, those with graceful restart continue to
    * use this node.
    */
   async stop(options: { readonly keepsRoutes: boolean }): Promise<void> {
@@ -329,7 +326,7 @@ export class BgpAnnouncer {
     this.#report();
   }
 
-  /** The same for all sessions of a node, and different on every node. */
+  /** The router ID: the same for all sessions of a node, and different on every node. */
   #identifierOf({ routerId }: BgpPeer): number {
     if (routerId !== undefined) return Number(routerId.value);
     const { node, nodes } = this.#options;

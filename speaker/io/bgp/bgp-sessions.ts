@@ -42,7 +42,7 @@ export interface BgpSessionsOptions {
 
 export class BgpSessions {
   readonly #options: BgpSessionsOptions;
-  /** Also those that have ended, because a new one has to wait until the router has noticed the end. */
+  /** Includes stopped sessions: a new one must wait until the router has noticed the end. */
   readonly #sessions = new Map<string, PeerSession>();
 
   constructor(options: BgpSessionsOptions) {
@@ -82,7 +82,7 @@ export class BgpSessions {
 
   /**
    * What the present session with this peer connects to. Behind an interface, the address is that
-   * of the router that has answered.
+   * of the router that was discovered.
    */
   targetOf(peer: string): RouterTarget | undefined {
     return this.#sessions.get(peer)?.target;
@@ -93,7 +93,7 @@ export class BgpSessions {
     this.#sessions.get(peer)?.handle({ kind: "bfdDown" });
   }
 
-  /** Ends all sessions. With `keepsRoutes`, routers with graceful restart continue to use this node. */
+  /** Ends all sessions. With `keepsRoutes`, routers with graceful restart keep the routes. */
   stop(options: { readonly keepsRoutes: boolean }): void {
     for (const session of this.#sessions.values()) session.stop(options);
     this.#sessions.clear();
@@ -203,8 +203,7 @@ class PeerSession {
   }
 
   #perform(input: SessionInput): void {
-    // The addresses of a node rarely change, and there can be thousands, so it's enough to look now
-    // and then. Without a hold time, no timeout comes.
+    // The addresses of a node rarely change, and there can be thousands, so read them only on timeouts. A session without a hold time has none, and uses route changes.
     const isTime =
       input.kind === "timeout" ||
       (input.kind === "routes" && this.#machine.nextTimeout() === undefined);
@@ -269,8 +268,8 @@ class PeerSession {
 }
 
 /**
- * Equal for plans that one session can follow. A new hold time only needs another session if that
- * costs no traffic.
+ * Equal for plans that one session can follow. A new hold time replaces the session only with
+ * graceful restart, because that loses no traffic.
  */
 function identityOf(plan: SessionPlan): string {
   const { target, settings } = plan;

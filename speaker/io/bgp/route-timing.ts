@@ -1,6 +1,6 @@
 /**
  * Decides when this node's routes begin and end, so that routers always have a node that forwards.
- * A new route waits until this node forwards the Service's traffic. A route to a pod that ends
+ * A new route waits until this node forwards the Service's traffic. A route to a terminating pod
  * stays until another node has had time to take over.
  */
 import {
@@ -15,8 +15,8 @@ import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 
 /**
- * kube-proxy on the other node usually needs less than 0.6 s, and routers need 0.1 s. Many pods end
- * soon after this time.
+ * kube-proxy on the other node usually needs less than 0.6 s, and routers need 0.1 s. Many pods
+ * exit soon after this time.
  */
 const TAKEOVER_MS = 1_000;
 
@@ -40,7 +40,7 @@ export class RouteTiming {
   #taken: ReadonlySet<string> = new Set();
   /** Since when other nodes have a ready pod, by Service with a pod on this node. */
   #othersSince: ReadonlyMap<string, Instant> = new Map();
-  /** When the next route to a pod that ends has stayed long enough. */
+  /** When the next route to a terminating pod has stayed long enough. */
   #endsAt = Infinity;
   #timer: Timer | undefined;
 
@@ -67,7 +67,7 @@ export class RouteTiming {
     return announcements.filter(({ ip }) => !forwarding.isWaiting(ip));
   }
 
-  /** Pods on this node that end count as usable as long as those on other nodes are new. */
+  /** Terminating pods on this node count as ready while the pods on other nodes are new. */
   #keepEnding(
     services: readonly ServedService[],
     node: string,

@@ -52,7 +52,7 @@ export interface InterfaceMonitor {
   close(): void;
 }
 
-/** Maximum size of the kernel's answer to one `recv`: 32 KiB since Linux 4. */
+/** Maximum size of the kernel's response to one `recv`: 32 KiB since Linux 4. */
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
 /** Size of the kernel's queue of events. */
 const SOCKET_BUFFER_BYTES = 1024 * 1024;

@@ -90,7 +90,7 @@ export type NetlinkMessage =
   | { readonly kind: "address" | "addressRemoved"; readonly address: InterfaceAddress }
   /** The end of a dump. */
   | { readonly kind: "done" }
-  /** The answer to a request. errno is 0 if the request succeeded. */
+  /** The acknowledgment of a request. errno is 0 if the request succeeded. */
   | { readonly kind: "error"; readonly errno: number }
   /**
    * Messages were lost, or a change interrupted a dump, which may now lack a link. Request

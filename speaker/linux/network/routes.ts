@@ -99,7 +99,7 @@ export function parseIpv4Gateways(table: string, order: ByteOrder): DefaultGatew
     if (bytes === undefined || !leadsToGateway(flags) || !/^-?\d{1,10}$/.test(metric ?? "")) {
       continue;
     }
-    // A 32-bit number without a sign. The kernel prints it with one.
+    // The metric is an unsigned 32-bit number, but the kernel prints it as signed.
     found.push({
       address: formatIpAddress(ipAddressFromBytes(order === "little" ? bytes.toReversed() : bytes)),
       interfaceName,

@@ -1,9 +1,9 @@
 /**
- * Finds out whether this node already forwards the traffic of a Service, which is kube-proxy's
- * work. It sends the first packet of a connection to the interface `lo`, and looks whether
- * kube-proxy's rules have replaced the destination by a pod. With iptables and nftables, the packet
- * never leaves the node. IPVS sends it on to a pod. No program receives it, because its checksum is
- * wrong.
+ * The forwarding probe finds out whether this node already forwards the traffic of a Service, which
+ * is kube-proxy's work. It sends the first packet of a connection to the interface `lo`, and checks
+ * whether kube-proxy's rules have replaced the destination with a pod (DNAT). With iptables and
+ * nftables, the packet never leaves the node. IPVS sends it on to a pod. No program receives it,
+ * because its checksum is wrong.
  */
 
 import { AddressError, ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts";
@@ -31,7 +31,7 @@ const IPV6_HDRINCL = 36;
 const SO_TIMESTAMPING = 37;
 /**
  * Gives the socket a copy of each packet that leaves, as it is after all rules. The copy is in the
- * queue of errors.
+ * socket's error queue.
  */
 const SOF_TIMESTAMPING_TX_SCHED = 1 << 8;
 const MSG_ERRQUEUE = 0x2000;
@@ -92,15 +92,14 @@ function probe(fd: number, connection: ClientConnection): boolean {
   // IPv6 has no route through `lo` to other addresses. So the packet goes to this node, with
   // another address in its header.
   const to = isIpv6 ? "::1" : address;
-  // The kernel remembers for a time what it did with a connection. So each question has another
-  // port.
+  // Conntrack remembers the verdict for a connection, so each probe uses another port.
   const clientPort = 20_000 + Math.floor(systemRandom.next() * 40_000);
   const failure = trySend(fd, encode(connection, clientPort, SYN), to);
   const result =
     failure === undefined
       ? hasNewDestination(fd, address)
       : failure === FILTERED || (isIpv6 && NO_ROUTE.includes(failure));
-  // This makes the kernel forget the connection.
+  // This ends the conntrack entry.
   if (protocol === "TCP") trySend(fd, encode(connection, clientPort, RST), to);
   return result;
 }
@@ -126,7 +125,7 @@ function hasNewDestination(fd: number, address: string): boolean {
 }
 
 /**
- * An IP packet (RFC 791, RFC 8200) with the first part of a TCP connection (RFC 9293), or an empty
+ * An IP packet (RFC 791, RFC 8200) with a TCP header (RFC 9293), or an empty
  * UDP datagram (RFC 768).
  */
 function encode(

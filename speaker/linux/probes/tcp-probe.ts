@@ -1,13 +1,13 @@
-/** TCP connections that only find out whether a host answers. Nothing here waits. */
+/** A non-blocking TCP probe, which only finds out whether a host responds. */
 
 import { connectionState, connectIp, openIpDescriptor, setResetOnClose } from "../libc-inet.ts";
 import { close } from "../libc.ts";
 import type { IpEndpoint } from "../sockets/socket-address.ts";
 
 export interface TcpProbe {
-  /** The file descriptor to wait for. It's writable when the host has answered. */
+  /** The file descriptor to wait for. It's writable when the host has responded. */
   readonly fd: number;
-  /** @throws SysError ECONNREFUSED, which is an answer too; EHOSTUNREACH, ETIMEDOUT */
+  /** @throws SysError ECONNREFUSED, which proves that the host is up; EHOSTUNREACH, ETIMEDOUT */
   connected(): "pending" | "connected";
   /** Ends the connection with a reset, so that nothing remains of it. Call this once. */
   abort(): void;
@@ -16,8 +16,7 @@ export interface TcpProbe {
 /**
  * Starts to connect.
  *
- * @throws SysError with errors that the kernel knows at once (ENETUNREACH, EADDRNOTAVAIL, EMFILE), or
- *   ECONNREFUSED from this host
+ * @throws SysError ENETUNREACH, EADDRNOTAVAIL, EMFILE, or ECONNREFUSED from this host
  */
 export function connectTcp(to: IpEndpoint): TcpProbe {
   const fd = openIpDescriptor(to.address, "tcp");

@@ -1,11 +1,11 @@
 import { connect } from "node:tls";
 
-/** Time in which a program must answer. */
+/** A kubelet that takes longer counts as hung. */
 const HANDSHAKE_TIMEOUT_MS = 3_000;
 
 /**
- * Whether the program that serves TLS on this port hangs. Then the kernel accepts the connection
- * for it, and nothing else happens. False if the program answers, or if the port can't be reached.
+ * Resolves with true if the kubelet on this port hangs: the kernel accepts the connection, but no
+ * TLS handshake follows. False if the kubelet responds, or if the port is unreachable.
  */
 export function probeKubelet(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {

@@ -6,7 +6,7 @@ import { familyOf } from "./socket-address.ts";
 
 /** Number of replies that a fake socket keeps. Further ones are lost, as in the kernel. */
 const MAX_WAITING_REPLIES = 1024;
-/** Fake descriptors are negative, so that they have no effect if one reaches the kernel by mistake. */
+/** Fake descriptors are negative, so they are harmless if one reaches the kernel by mistake. */
 let nextDescriptor = -40_000;
 
 export class FakeIcmpNetwork {

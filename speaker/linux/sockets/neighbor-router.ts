@@ -30,7 +30,7 @@ const ALL_ROUTERS = "ff02::2";
 const HOP_LIMIT = 0xfff00000 + 7;
 /** Only a sender on the same link can send a packet with this hop limit. RFC 4861 section 6.1.2. */
 const MAX_HOPS = 255;
-/** Time between two looks for an answer, and the longest search (milliseconds). */
+/** How often to check for a router advertisement, and for how long. */
 const POLL_INTERVAL_MS = 100;
 const SEARCH_MS = 8_000;
 

@@ -10,7 +10,7 @@ import type { PacketSocket } from "./packet-socket.ts";
 const ETHER_TYPES: Readonly<Record<IpFamily, number>> = { IPv4: 0x0806, IPv6: 0x86dd };
 /** Number of frames that a fake socket keeps. Further ones are lost, as in the kernel. */
 const MAX_WAITING_FRAMES = 1024;
-/** Fake descriptors are negative, so that they have no effect if one reaches the kernel by mistake. */
+/** Fake descriptors are negative, so they are harmless if one reaches the kernel by mistake. */
 let nextDescriptor = -1000;
 
 /** A fake socket, with additions for tests. */

@@ -47,7 +47,7 @@ const PACKET_OTHERHOST = 3;
 const WHOLE_FRAME = 0xffff;
 
 /**
- * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own questions,
+ * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own ARP probes,
  * and show that the network works. The kernel removes VLAN tags before a packet socket receives the
  * frame, so a request from another VLAN would look like a normal one. But without a device for this
  * VLAN, the kernel marks the frame as one for another host, which the filter checks. Frames with

@@ -1,7 +1,7 @@
 /**
  * TCP connections to routers, for BGP. libc opens the socket and sets the options that Node doesn't
- * know: the password (RFC 2385), the source address and the interface. Node does the rest. The fake
- * for tests is `speaker/io/bgp/router-fake.ts`.
+ * know: the TCP MD5 password (RFC 2385), the source address and the interface. Node does the rest.
+ * The fake for tests is `speaker/io/bgp/router-fake.ts`.
  */
 
 import { Socket } from "node:net";

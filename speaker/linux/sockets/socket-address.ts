@@ -23,7 +23,7 @@ export interface IpEndpoint {
 
 export const AF_INET = 2;
 export const AF_INET6 = 10;
-/** Bytes of `struct sockaddr_in`, and of `struct sockaddr_in6`. The second one has room for both. */
+/** Bytes of `struct sockaddr_in` and `struct sockaddr_in6`. The second has room for either. */
 const SOCKADDR_IN_LENGTH = 16;
 export const SOCKADDR_IN6_LENGTH = 28;
 

@@ -13,7 +13,7 @@ const MAX_WAITING_DATAGRAMS = 8_192;
 const FIRST_FREE_PORT = 32_768;
 /** Maximum payload over IPv4: 65,535 without the headers. */
 const MAX_PAYLOAD = 65_507;
-/** Fake descriptors are negative, so that they have no effect if one reaches the kernel by mistake. */
+/** Fake descriptors are negative, so they are harmless if one reaches the kernel by mistake. */
 let nextDescriptor = -20_000;
 
 interface Waiting {
