@@ -28,18 +28,18 @@ function setUp(): Setup {
     new Informer({
       ...shared,
       type: services,
-      onChange: ({ object }) => void names.push(object.metadata.name),
+      onChange: ({ object }) => names.push(object.metadata.name),
     }),
     new Informer({
       ...shared,
       type: nodes,
-      onChange: ({ object }) => void names.push(object.metadata.name),
+      onChange: ({ object }) => names.push(object.metadata.name),
     }),
   ];
   const freshness = new ApiFreshness({
     ...shared,
     followed: informers,
-    onChange: (fresh) => void changes.push(`${clock.now()} ${fresh}`),
+    onChange: (fresh) => changes.push(`${clock.now()} ${fresh}`),
   });
   for (const informer of informers) informer.start();
   freshness.start();
@@ -58,7 +58,7 @@ describe("ApiFreshness", () => {
     expect(changes).toEqual(["0 true"]);
   });
 
-  test("not fresh while the server is away at the start", async () => {
+  test("not fresh while the server is unreachable at the start", async () => {
     const { client, clock, freshness, changes, stop } = setUp();
     client.outage(true);
     await clock.advance(60_000);
@@ -70,11 +70,11 @@ describe("ApiFreshness", () => {
     await stop();
   });
 
-  test("watches that hang are noticed by the next probe, and opened again as soon as the server answers", async () => {
+  test("the next probe detects hung watches, which reopen after the outage", async () => {
     const { client, clock, freshness, names, stop } = setUp();
     await clock.advance(10_000);
     client.hang(true);
-    client.put(nodes, { metadata: { name: "unheard" } });
+    client.put(nodes, { metadata: { name: "missed" } });
     await clock.advance(2_600);
     expect(freshness.fresh).toBe(false);
     await clock.advance(60_000);
@@ -82,12 +82,12 @@ describe("ApiFreshness", () => {
     client.hang(false);
     await clock.advance(600);
     expect(freshness.fresh).toBe(true);
-    expect(names).toEqual(["unheard"]);
+    expect(names).toEqual(["missed"]);
     await stop();
     expect(client.openWatches).toBe(0);
   });
 
-  test("one watch that is refused is enough not to be fresh", async () => {
+  test("not fresh while any watch is rejected", async () => {
     const { client, clock, freshness, stop } = setUp();
     await clock.advance(1_000);
     client.failNext({

@@ -20,7 +20,7 @@ describe("FakeKubeClient", () => {
     expect(fake.calls.map(({ verb }) => verb)).toEqual(["list", "get", "get", "get"]);
   });
 
-  test("what is stored can't be changed through what was given or taken", async () => {
+  test("stored objects are copies of arguments and results", async () => {
     const fake = new FakeKubeClient();
     const given = {
       metadata: { namespace: "a", name: "s" },
@@ -36,7 +36,7 @@ describe("FakeKubeClient", () => {
     });
   });
 
-  test("a custom resource's status endpoint changes nothing but the status, and only spec changes count generations", async () => {
+  test("a status patch changes only the status; only the spec counts generations", async () => {
     const fake = new FakeKubeClient();
     const name = { namespace: "a", name: "c" };
     await fake.create(configurationStates, { metadata: name, spec: { a: 1 } });
@@ -56,7 +56,7 @@ describe("FakeKubeClient", () => {
     ).rejects.toMatchObject({ code: 415 });
   });
 
-  test("objects arrive as JSON: raw numbers are numbers, and undefined fields are missing", async () => {
+  test("objects are serialized: raw numbers are parsed, undefined is dropped", async () => {
     const fake = new FakeKubeClient();
     const name = { namespace: "a", name: "c" };
     await fake.create(configurationStates, { metadata: name, spec: { gone: undefined } });

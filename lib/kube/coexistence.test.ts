@@ -40,7 +40,7 @@ test.each([CHART, MANIFESTS])("finds MetalLB's controller by %j", async (labels)
   assert.equal((await findMetalLb(client, namespace))?.metadata.name, "controller-x");
 });
 
-test("ignores MetalLB's speakers, pods that have ended or are about to, and Herald with MetalLB's name", async () => {
+test("ignores MetalLB's speakers, terminated pods, and Herald with MetalLB's name", async () => {
   pod("speaker", { labels: { ...CHART, "app.kubernetes.io/component": "speaker" } });
   pod("evicted", { phase: "Failed" });
   pod("deleted", { deletionTimestamp: "2026-01-01T00:00:00Z" });
@@ -48,11 +48,11 @@ test("ignores MetalLB's speakers, pods that have ended or are about to, and Hera
   assert.equal(await findMetalLb(client, namespace), undefined);
 });
 
-test("waits until MetalLB's controller has stopped, says so on its own pod, and asks an API server that is away until it answers", async () => {
+test("waits for MetalLB to stop, records an event, and retries during an outage", async () => {
   const clock = new FakeClock();
-  const told: string[] = [];
+  const recorded: string[] = [];
   const recorder: Pick<EventRecorder, "event"> = {
-    event: ({ name }, { reason }) => void told.push(`${name ?? ""} ${reason}`),
+    event: ({ name }, { reason }) => recorded.push(`${name ?? ""} ${reason}`),
   };
   let isAlone = false;
   pod("controller-x");
@@ -69,7 +69,7 @@ test("waits until MetalLB's controller has stopped, says so on its own pod, and 
   client.outage(true);
   client.remove(pods, { namespace, name: "controller-x" });
   await clock.advance(10_000);
-  assert.deepEqual([told, isAlone], [["herald-1 MetalLBRuns"], false]);
+  assert.deepEqual([recorded, isAlone], [["herald-1 MetalLBRuns"], false]);
   client.outage(false);
   await clock.advance(2_000);
   await waiting;

@@ -32,7 +32,7 @@ function setUp(): { client: FakeKubeClient; clock: FakeClock; recorder: EventRec
 }
 
 describe("EventRecorder", () => {
-  test("writes an event as the API wants it", async () => {
+  test("writes an event with the fields that the API requires", async () => {
     const { client, recorder } = setUp();
     recorder.event(reference, assigned);
     await recorder.flush();
@@ -84,7 +84,7 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events)).toMatchObject([{ count: 2 }]);
   });
 
-  test("an event waits for an API server that is busy, and is dropped when it is refused", async () => {
+  test("an event is retried under overload, and dropped when it is rejected", async () => {
     const { client, clock, recorder } = setUp();
     client.failNext({
       verb: "create",
@@ -103,7 +103,7 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events).map(({ reason }) => reason)).toEqual(["IPAllocated", "Next"]);
   });
 
-  test("during an outage the queue is bounded, one request at a time is tried, and the events follow afterwards", async () => {
+  test("an outage bounds the queue, sends one request at a time, and catches up", async () => {
     const { client, clock, recorder } = setUp();
     client.outage(true);
     for (let index = 0; index < maxQueuedEvents + 500; index += 1) {
@@ -117,7 +117,7 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events)).toHaveLength(maxQueuedEvents);
   });
 
-  test("an event of a cluster-scoped object goes to namespace default, a long message is cut", async () => {
+  test("events of cluster-scoped objects go to default; long messages are cut", async () => {
     const { client, recorder } = setUp();
     recorder.event(referenceTo(nodes, { metadata: { name: "n" } }), {
       ...assigned,

@@ -57,7 +57,7 @@ function answer(
 const node = { metadata: { name: "n" } };
 
 describe("HTTP client", () => {
-  test("says who it is, under the server's own path", async () => {
+  test("sends its user agent, under the server's base path", async () => {
     const seen: unknown[] = [];
     const client = await connect((request, response) => {
       seen.push(request.url, request.headers.authorization, request.headers["user-agent"]);
@@ -67,7 +67,7 @@ describe("HTTP client", () => {
     expect(seen).toEqual(["/root/api/v1/nodes/n", "Bearer secret", "test/1"]);
   });
 
-  test("a refusal keeps its code, reason and the wait it asks for", async () => {
+  test("an error keeps its code, reason, and Retry-After", async () => {
     const client = await connect((_request, response) =>
       answer(
         response,
@@ -84,7 +84,7 @@ describe("HTTP client", () => {
     });
   });
 
-  test("a refusal with a proxy's page", async () => {
+  test("an error with a proxy's HTML page", async () => {
     const client = await connect((_request, response) =>
       answer(response, 502, "<h1>Bad Gateway</h1>"),
     );
@@ -94,7 +94,7 @@ describe("HTTP client", () => {
     });
   });
 
-  test("an answer that is malformed or cut short counts as a failure to connect", async () => {
+  test("a malformed or truncated response counts as a connection failure", async () => {
     const client = await connect((request, response) => {
       if (request.url?.endsWith("cut") === true) {
         response.writeHead(200, { "content-length": "100" }).write("{");
@@ -151,13 +151,13 @@ describe("HTTP client", () => {
     expect(await client.get(nodes, { name: "n" })).toEqual(node);
   });
 
-  test("no answer within ten seconds is Unreachable", async () => {
+  test("no response within ten seconds is Unreachable", async () => {
     const clock = new FakeClock();
-    let asked = (): void => {};
+    let onRequest = (): void => {};
     const received = new Promise<void>((resolve) => {
-      asked = resolve;
+      onRequest = resolve;
     });
-    const client = await connect(() => asked(), { clock });
+    const client = await connect(() => onRequest(), { clock });
     const failed = expect(client.get(nodes, { name: "n" })).rejects.toMatchObject({
       code: 0,
       message: expect.stringContaining("no response within 10 s"),
@@ -231,7 +231,7 @@ describe("HTTP client", () => {
   test("a silent watch is closed", async () => {
     const client = await connect(
       (_request, response) =>
-        void response.writeHead(200).write(`${JSON.stringify({ type: "ADDED", object: node })}\n`),
+        response.writeHead(200).write(`${JSON.stringify({ type: "ADDED", object: node })}\n`),
       { watchIdleMs: 50 },
     );
     const events = client
@@ -245,7 +245,7 @@ describe("HTTP client", () => {
     });
   });
 
-  test("a probe: any answer will do but a server's failure, and none in time is a failure", async () => {
+  test("a probe fails only on a 5xx or a timeout", async () => {
     let code = 200;
     const client = await connect((request, response) => {
       if (request.url === "/root/version" && code !== 0) {

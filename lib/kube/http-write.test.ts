@@ -59,7 +59,7 @@ async function connect(
   return { client, server };
 }
 
-test("a server that speaks no TLS, or speaks it without trust, is unreachable", async () => {
+test("a server without TLS, or with an untrusted certificate, is unreachable", async () => {
   const plain = await connect("http", () => {});
   const port = (plain.server.address() as AddressInfo).port;
   const trusted = await connect("https", () => {});
@@ -82,7 +82,7 @@ test("a server that speaks no TLS, or speaks it without trust, is unreachable", 
   }
 });
 
-test("a server that takes the connection and says nothing to a handshake is given up", async () => {
+test("a TLS handshake that hangs times out", async () => {
   const taken = Promise.withResolvers<Socket>();
   const silent = createTcpServer((socket) => taken.resolve(socket));
   await new Promise<void>((resolve) => {

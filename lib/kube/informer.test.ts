@@ -18,13 +18,14 @@ function setUp(options: Partial<InformerOptions<Service>> = {}): {
   client: FakeKubeClient;
   clock: FakeClock;
   informer: Informer<Service>;
-  told: string[];
+  reported: string[];
 } {
   const client = new FakeKubeClient();
   const clock = new FakeClock();
-  const told: string[] = [];
-  const onChange = (change: Change<Service>): void =>
-    void told.push(`${change.kind} ${change.object.metadata.name}`);
+  const reported: string[] = [];
+  const onChange = (change: Change<Service>): void => {
+    reported.push(`${change.kind} ${change.object.metadata.name}`);
+  };
   const informer = new Informer({
     client,
     type: services,
@@ -34,12 +35,12 @@ function setUp(options: Partial<InformerOptions<Service>> = {}): {
     onChange,
     ...options,
   });
-  return { client, clock, informer, told };
+  return { client, clock, informer, reported };
 }
 
 describe("Informer", () => {
   test("lists, then follows changes", async () => {
-    const { client, clock, informer, told } = setUp();
+    const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
     await informer.whenSynced();
@@ -49,14 +50,14 @@ describe("Informer", () => {
     client.put(services, { ...service("a"), spec: { type: "ClusterIP" } });
     client.remove(services, { namespace: "default", name: "b" });
     await clock.advance(0);
-    expect(told).toEqual(["added a", "added b", "updated a", "deleted b"]);
+    expect(reported).toEqual(["added a", "added b", "updated a", "deleted b"]);
     expect(informer.get("default/a")?.spec.type).toBe("ClusterIP");
     expect(informer.list()).toHaveLength(1);
     await informer.stop();
     expect(client.openWatches).toBe(0);
   });
 
-  test("an API server that is down at start is tried until it is there", async () => {
+  test("retries an API server that is down at the start", async () => {
     const { client, clock, informer } = setUp();
     client.outage(true);
     informer.start();
@@ -73,7 +74,7 @@ describe("Informer", () => {
   });
 
   test("the cache survives an outage, and the watch resumes without a new list", async () => {
-    const { client, clock, informer, told } = setUp();
+    const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
     await clock.advance(1_000);
@@ -83,13 +84,13 @@ describe("Informer", () => {
     client.outage(false);
     client.put(services, service("b"));
     await clock.advance(10_000);
-    expect(told).toEqual(["added a", "added b"]);
+    expect(reported).toEqual(["added a", "added b"]);
     expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(1);
     await informer.stop();
   });
 
   test("a version that is too old leads to a new list, which reports deletions too", async () => {
-    const { client, clock, informer, told } = setUp();
+    const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     client.put(services, service("b"));
     informer.start();
@@ -101,12 +102,12 @@ describe("Informer", () => {
     client.compact();
     client.outage(false);
     await clock.advance(20_000);
-    expect(told.slice(2)).toEqual(["updated b", "added c", "deleted a"]);
+    expect(reported.slice(2)).toEqual(["updated b", "added c", "deleted a"]);
     await informer.stop();
   });
 
-  test("an object that was replaced during an outage is reported as deleted and added", async () => {
-    const { client, clock, informer, told } = setUp();
+  test("an object re-created during an outage is reported as deleted and added", async () => {
+    const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
     await clock.advance(0);
@@ -116,14 +117,14 @@ describe("Informer", () => {
     client.compact();
     client.outage(false);
     await clock.advance(20_000);
-    expect(told).toEqual(["added a", "deleted a", "added a"]);
+    expect(reported).toEqual(["added a", "deleted a", "added a"]);
     await informer.stop();
   });
 
-  test("a kind without news and without bookmarks causes no warnings", async () => {
+  test("an idle kind without bookmarks causes no warnings", async () => {
     const warnings: string[] = [];
     const { client, clock, informer } = setUp({
-      log: { ...silentLogger, warn: (event) => void warnings.push(event) },
+      log: { ...silentLogger, warn: (event) => warnings.push(event) },
     });
     informer.start();
     for (let turn = 0; turn < 9; turn++) {
@@ -140,7 +141,7 @@ describe("Informer", () => {
   });
 
   test("a watch that ends resumes from its last bookmark", async () => {
-    const { client, clock, informer, told } = setUp();
+    const { client, clock, informer, reported } = setUp();
     informer.start();
     await clock.advance(5_000);
     client.put(nodes, { metadata: { name: "n" } });
@@ -151,7 +152,7 @@ describe("Informer", () => {
     await clock.advance(1_000);
     expect(client.openWatches).toBe(1);
     expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(1);
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     await informer.stop();
   });
 
@@ -175,7 +176,7 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("a watch that is always refused is tried ever more slowly, and so are the lists between", async () => {
+  test("a watch that is always rejected backs off, and so do its lists", async () => {
     const { client, clock, informer } = setUp();
     client.failNext({
       verb: "watch",
@@ -207,18 +208,18 @@ describe("Informer", () => {
   });
 
   test("a selector's object that stops matching is deleted", async () => {
-    const { client, clock, informer, told } = setUp({ labelSelector: "x=1" });
+    const { client, clock, informer, reported } = setUp({ labelSelector: "x=1" });
     client.put(services, service("a", { x: "1" }));
     client.put(services, service("b"));
     informer.start();
     await clock.advance(0);
     client.put(services, service("a", { x: "2" }));
     await clock.advance(0);
-    expect(told).toEqual(["added a", "deleted a"]);
+    expect(reported).toEqual(["added a", "deleted a"]);
     await informer.stop();
   });
 
-  test("what the API server asks to wait is waited", async () => {
+  test("respects Retry-After", async () => {
     const { client, clock, informer } = setUp();
     client.failNext({
       verb: "list",
@@ -255,10 +256,10 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("says whether it follows: from the open watch until two failures in a row, not at a watch that ends or is cut once", async () => {
+  test("isFollowing is true from the open watch until two failures in a row", async () => {
     const seen: boolean[] = [];
     const { client, clock, informer } = setUp({
-      onFollowing: () => void seen.push(informer.isFollowing),
+      onFollowing: () => seen.push(informer.isFollowing),
     });
     client.failNext({
       verb: "watch",
@@ -285,16 +286,17 @@ describe("Informer", () => {
     expect(seen).toEqual([true, false, true, false]);
   });
 
-  test("an idle watch that is cut time and again follows all the while, is open again at once, and is worth no warning", async () => {
-    const told: string[] = [];
+  test("an idle watch that is cut repeatedly reopens at once, without a warning", async () => {
+    const reported: string[] = [];
     const note =
       (level: string) =>
-      (event: string): void =>
-        void told.push(`${level} ${event}`);
+      (event: string): void => {
+        reported.push(`${level} ${event}`);
+      };
     const following: boolean[] = [];
     const { client, clock, informer } = setUp({
       log: { ...silentLogger, info: note("info"), warn: note("warn") },
-      onFollowing: () => void following.push(informer.isFollowing),
+      onFollowing: () => following.push(informer.isFollowing),
     });
     informer.start();
     await clock.advance(0);
@@ -310,7 +312,7 @@ describe("Informer", () => {
       expect(client.openWatches, `after cut ${cut}`).toBe(1);
     }
     expect(following).toEqual([true]);
-    expect(told).toEqual([]);
+    expect(reported).toEqual([]);
     await clock.advance(150_000);
     client.endWatches(silent);
     client.outage(true);
@@ -319,13 +321,13 @@ describe("Informer", () => {
     await clock.advance(15_000);
     client.bookmark();
     await clock.advance(0);
-    expect(told).toEqual(["warn watchFailed", "info watchRecovered"]);
+    expect(reported).toEqual(["warn watchFailed", "info watchRecovered"]);
     expect(following).toEqual([true, false, true]);
     await informer.stop();
   });
 
   test("reconnect resumes a watch that hangs, and ends a wait", async () => {
-    const { client, clock, informer, told } = setUp();
+    const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
     await clock.advance(0);
@@ -335,12 +337,12 @@ describe("Informer", () => {
     client.hang(false);
     client.put(services, service("c"));
     await clock.advance(60_000);
-    expect(told).toEqual(["added a"]);
+    expect(reported).toEqual(["added a"]);
     expect(informer.isFollowing).toBe(true);
     informer.reconnect();
     expect(informer.isFollowing).toBe(false);
     await clock.advance(0);
-    expect(told).toEqual(["added a", "added b", "added c"]);
+    expect(reported).toEqual(["added a", "added b", "added c"]);
     expect(informer.isFollowing).toBe(true);
     expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(1);
 
@@ -353,8 +355,8 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("a list that hangs is given up by reconnect, and its late answer counts for nothing", async () => {
-    const { client, clock, informer, told } = setUp();
+  test("reconnect abandons a hung list, and ignores its late response", async () => {
+    const { client, clock, informer, reported } = setUp();
     const list = client.list.bind(client);
     const late = Promise.withResolvers<void>();
     client.list = async (type, options) => {
@@ -370,10 +372,10 @@ describe("Informer", () => {
     client.put(services, service("new"));
     informer.reconnect();
     await clock.advance(0);
-    expect(told).toEqual(["added new"]);
+    expect(reported).toEqual(["added new"]);
     late.resolve();
     await clock.advance(0);
-    expect(told).toEqual(["added new"]);
+    expect(reported).toEqual(["added new"]);
     await informer.stop();
   });
 });

@@ -21,7 +21,10 @@ afterEach(() => {
 });
 
 function large(name: string, version: number): string {
-  return `{"metadata":{"namespace":"evil","name":"${name}","resourceVersion":"${version}"},"spec":{"type":"LoadBalancer","loadBalancerIP":"${TEXT}"}}`;
+  const metadata = { namespace: "evil", name, resourceVersion: String(version) };
+  // TEXT is already escaped as the API server would do it.
+  const spec = `{"type":"LoadBalancer","loadBalancerIP":"${TEXT}"}`;
+  return `{"metadata":${JSON.stringify(metadata)},"spec":${spec}}`;
 }
 
 async function connect(
@@ -30,7 +33,7 @@ async function connect(
   const server = createServer((request: IncomingMessage, response) =>
     handler(new URL(request.url ?? "", "http://x").searchParams, response),
   );
-  await new Promise<void>((resolve) => void server.listen(0, "127.0.0.1", resolve));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const address = server.address();
   if (typeof address !== "object" || address === null) throw new Error("no address");
   const kubeConfig = new KubeConfig();
@@ -52,9 +55,12 @@ test("an informer follows the Services of all users while one of them has 9 MiB"
     if (query.get("watch") === null) {
       response.end(`{"metadata":{"resourceVersion":"10"},"items":[]}`);
     } else if (query.get("resourceVersion") === "10") {
-      response.write(
-        `{"type":"ADDED","object":${large("large", 11)}}\n{"type":"ADDED","object":{"metadata":{"namespace":"good","name":"web","resourceVersion":"12"},"spec":{"type":"LoadBalancer"}}}\n`,
+      const metadata = { namespace: "good", name: "web", resourceVersion: "12" };
+      const small = JSON.stringify({ metadata, spec: { type: "LoadBalancer" } });
+      const events = [large("large", 11), small].map(
+        (json) => `{"type":"ADDED","object":${json}}\n`,
       );
+      response.write(events.join(""));
     }
   });
   const informer = new Informer({
@@ -73,7 +79,7 @@ test("an informer follows the Services of all users while one of them has 9 MiB"
   await informer.stop();
 });
 
-test("a list whose page is too long asks for smaller ones, and for larger ones after that", async () => {
+test("a list shrinks its pages when one is too long, and then grows them again", async () => {
   const total = 200;
   const limits: number[] = [];
   const client = await connect((query, response) => {
@@ -101,8 +107,8 @@ test("a list whose page is too long asks for smaller ones, and for larger ones a
   expect(limits).toEqual([500, 1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64, 128]);
 });
 
-test("a watch that brings something unreadable ends with an error that makes an informer list again", async () => {
-  const client = await connect((_query, response) => void response.write("{\n"));
+test("an unreadable watch event causes an error that makes an informer relist", async () => {
+  const client = await connect((_query, response) => response.write("{\n"));
   const events = client
     .watch(services, { resourceVersion: "1", signal: new AbortController().signal })
     [Symbol.asyncIterator]();

@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { settle } from "../runtime/clock-fake.ts";
 import { RequestLimiter } from "./request-limiter.ts";
 
-test("few run at once, in order, and a failure frees its place", async () => {
+test("limits concurrency, keeps the order, and frees the slot after a failure", async () => {
   const limiter = new RequestLimiter(2);
   const running: { name: string; end: () => void; fail: (error: Error) => void }[] = [];
   const start = (name: string): Promise<void> =>
-    limiter.run(() => new Promise<void>((end, fail) => void running.push({ name, end, fail })));
+    limiter.run(() => new Promise<void>((end, fail) => running.push({ name, end, fail })));
   const names = (): string[] => running.map(({ name }) => name);
   const failed = expect(start("a")).rejects.toThrow("no");
   const rest = ["b", "c", "d"].map(start);

@@ -51,7 +51,7 @@ describe("WorkQueue", () => {
     expect(seen).toEqual(["a", "b"]);
   });
 
-  test("a key never has two workers, and is worked on again when it was added meanwhile", async () => {
+  test("a key has one worker at a time, and runs again if added meanwhile", async () => {
     const { clock, queue } = setUp();
     const { worker, started, finish } = manualWorker();
     queue.run(worker, { concurrency: 4 });
@@ -82,7 +82,7 @@ describe("WorkQueue", () => {
     expect(queue.depth).toBe(0);
   });
 
-  test("retries wait longer and longer, up to 30 s, and start again at 5 ms after success", async () => {
+  test("retries back off up to 30 s, and start again at 5 ms after a success", async () => {
     const { clock, queue } = setUp();
     const times: number[] = [];
     queue.run(async () => {
@@ -123,7 +123,7 @@ describe("WorkQueue", () => {
     ]);
   });
 
-  test("what the API server asks to wait is waited", async () => {
+  test("respects Retry-After", async () => {
     const { clock, queue } = setUp();
     let runs = 0;
     queue.run(async () => {
@@ -173,7 +173,7 @@ describe("WorkQueue", () => {
     expect(times).toEqual([0, 50]);
   });
 
-  test("stop waits for the work in hand and takes nothing more", async () => {
+  test("stop waits for running work, and starts no more", async () => {
     const { clock, queue } = setUp();
     const { worker, started, finish } = manualWorker();
     queue.run(worker);

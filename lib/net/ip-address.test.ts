@@ -19,7 +19,7 @@ import {
 const ipv4 = fc
   .bigInt({ min: 0n, max: 0xffffffffn })
   .map((value): IpAddress => ({ family: "IPv4", value }));
-/** Groups that are mostly zero test the compression of zeros. Mapped addresses are written as IPv4. */
+/** Mostly zero groups test the compression of zeros. Mapped addresses are written as IPv4. */
 const ipv6 = fc
   .array(fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 0xffff })), {
     minLength: 8,
@@ -66,7 +66,7 @@ describe("address text", () => {
     expect(() => parseIpAddress(text)).toThrow(AddressError);
   });
 
-  test("survives the way through text and through bytes", () => {
+  test("round-trips through text and bytes", () => {
     fc.assert(
       fc.property(address, (value) => {
         expect(parseIpAddress(formatIpAddress(value))).toEqual(value);
@@ -85,7 +85,7 @@ describe("address text", () => {
     );
   });
 
-  test("whatever is parsed is an address to Node too; nothing else is thrown", () => {
+  test("accepts only what Node accepts, and throws only AddressError", () => {
     fc.assert(
       fc.property(
         fc.oneof(fc.string(), fc.ipV4(), fc.ipV6(), fc.stringMatching(/^[0-9a-f:.]{0,45}$/)),
@@ -133,7 +133,7 @@ describe("ranges", () => {
     expect(() => parseIpRange(text)).toThrow(message);
   });
 
-  test("a CIDR has 2 to the power of its host bits addresses, starts at a multiple of that, and holds the address it was written with", () => {
+  test("a CIDR has 2^hostBits addresses, is aligned, and contains its address", () => {
     const cidr = fc.oneof(
       fc.tuple(ipv4, fc.integer({ min: 0, max: 32 })),
       fc.tuple(ipv6, fc.integer({ min: 0, max: 128 })),

@@ -16,8 +16,8 @@ test("the fake clock fires timers in order, those set meanwhile too", async () =
     seen.push(`a at ${clock.now()}`);
     clock.after(5, () => seen.push(`c at ${clock.now()}`));
   });
-  const cancelled = clock.after(12, () => seen.push("never"));
-  cancelled.cancel();
+  const canceled = clock.after(12, () => seen.push("never"));
+  canceled.cancel();
   await clock.advance(19);
   expect(seen).toEqual(["a at 10", "c at 15"]);
   await clock.advance(1);

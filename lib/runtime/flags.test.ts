@@ -101,7 +101,7 @@ describe("parseFlags", () => {
     });
   });
 
-  test("a needed flag", () => {
+  test("a required flag", () => {
     const needed = defineFlags({
       "node-name": { kind: "string", default: "", env: "NODE", required: true, help: "" },
     });

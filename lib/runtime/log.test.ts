@@ -3,7 +3,7 @@ import { createLogger, type LogLevel } from "./log.ts";
 
 function written(level: LogLevel): Record<string, unknown>[] {
   const lines: string[] = [];
-  const log = createLogger(level, { write: (line) => void lines.push(line) });
+  const log = createLogger(level, { write: (line) => lines.push(line) });
   log.debug("aDebug");
   log.info("anInfo", { key: "ns/name", error: new Error("boom"), event: "clash" });
   log.warn("aWarning");

@@ -28,11 +28,21 @@ async function run(
 }
 
 test("the first signal is reported, the second ends the process", async () => {
-  const script = `import { stopSignal } from ${url}; setInterval(() => {}, 1000); stopSignal().then((s) => console.log(s)); console.log("up");`;
+  const script = `
+    import { stopSignal } from ${url};
+    setInterval(() => {}, 1000);
+    stopSignal().then((s) => console.log(s));
+    console.log("up");
+  `;
   expect(await run(script, ["SIGTERM", "SIGINT"])).toEqual({ code: 130, out: "up\nSIGTERM\n" });
 });
 
 test("an uncaught error is reported and ends the process with 1", async () => {
-  const script = `import { onFatal } from ${url}; onFatal((e) => console.log(e.message)); Promise.reject(new Error("lost")); setInterval(() => {}, 1000);`;
+  const script = `
+    import { onFatal } from ${url};
+    onFatal((e) => console.log(e.message));
+    Promise.reject(new Error("lost"));
+    setInterval(() => {}, 1000);
+  `;
   expect(await run(script, [])).toEqual({ code: 1, out: "lost\n" });
 });

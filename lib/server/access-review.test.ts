@@ -44,7 +44,7 @@ const kindOf = async (token: string): Promise<string> =>
 const tokenReviewCount = (): number =>
   client.calls.filter(({ plural }) => plural === "tokenreviews").length;
 
-test("without a token, or with another scheme, the API server is not asked", async () => {
+test("without a bearer token, no review is sent", async () => {
   for (const header of [undefined, "", "Bearer", "Bearer a b", "Basic Z29vZA=="]) {
     const answer = await access.check(header);
     assert.equal(answer.kind, "unknown");
@@ -53,7 +53,7 @@ test("without a token, or with another scheme, the API server is not asked", asy
   assert.deepEqual(client.calls, []);
 });
 
-test("the API server identifies the user, and then says whether this user may read the path", async () => {
+test("a TokenReview authenticates, and a SubjectAccessReview authorizes", async () => {
   assert.equal(await kindOf("good"), "allowed");
   assert.deepEqual(
     client.calls.map(({ body }) => body),
@@ -81,7 +81,7 @@ test("the API server identifies the user, and then says whether this user may re
   assert.equal(await kindOf("nonsense"), "unknown");
 });
 
-test("a token that is allowed is asked about once a minute, others each time", async () => {
+test("an allowed token is reviewed once a minute, others each time", async () => {
   await kindOf("good");
   await kindOf("other");
   await clock.advance(59_999);
@@ -99,7 +99,7 @@ test("a token that is allowed is asked about once a minute, others each time", a
   );
 });
 
-test("during an outage a token that was allowed stays so for ten minutes, and others get no access", async () => {
+test("during an outage, only allowed tokens keep access, for ten minutes", async () => {
   await kindOf("good");
   client.outage(true);
   await clock.advance(599_999);
@@ -113,7 +113,7 @@ test("during an outage a token that was allowed stays so for ten minutes, and ot
   assert.equal(await kindOf("other"), "forbidden");
 });
 
-test("rights that Herald itself lacks are named", async () => {
+test("names the RBAC permissions that Herald lacks", async () => {
   client.failNext({
     plural: "tokenreviews",
     error: new KubeError({ code: 403, reason: "Forbidden", message: "no" }),
@@ -123,7 +123,7 @@ test("rights that Herald itself lacks are named", async () => {
   assert.match(answer.message, /create tokenreviews and subjectaccessreviews/);
 });
 
-test("an API server that does not answer costs five seconds, not the scrape", async () => {
+test("a review times out after five seconds, before the scrape does", async () => {
   const silent = new AccessReview({
     client: { create: () => new Promise(() => {}) },
     clock,
@@ -137,15 +137,16 @@ test("an API server that does not answer costs five seconds, not the scrape", as
   });
 });
 
-test("a flood of made-up tokens keeps few requests in flight, and never keeps out a token that was allowed", async () => {
+test("a flood of invalid tokens is limited, and never blocks an allowed token", async () => {
   await kindOf("good");
   await clock.advance(60_000);
   const create = client.create.bind(client);
   let hanging = 0;
-  client.create = (type, object) =>
-    JSON.stringify(object).includes("nonsense")
-      ? (hanging++, new Promise(() => {}))
-      : create(type, object);
+  client.create = (type, object) => {
+    if (!JSON.stringify(object).includes("nonsense")) return create(type, object);
+    hanging += 1;
+    return new Promise(() => {});
+  };
   const flood = Array.from({ length: 600 }, (_, index) => kindOf(`nonsense-${index}`));
   assert.equal(await kindOf("good"), "allowed");
   await clock.advance(5_000);

@@ -19,7 +19,8 @@ test.each(["ecdsa", "rsa"] as const)(
     const parsed = new X509Certificate(certificatePem);
     assert.equal(
       parsed.subjectAltName,
-      "DNS:webhook.metallb-system.svc, DNS:localhost, IP Address:192.0.2.7, IP Address:2001:DB8:0:0:0:0:0:7",
+      "DNS:webhook.metallb-system.svc, DNS:localhost, " +
+        "IP Address:192.0.2.7, IP Address:2001:DB8:0:0:0:0:0:7",
     );
     expect([parsed.ca, parsed.validFromDate.getTime(), parsed.validToDate.getTime()]).toEqual([
       false,

@@ -8,7 +8,7 @@ afterEach(async () => {
   for (const server of open.splice(0)) await server.close();
 });
 
-test("probes answer what the checks say", async () => {
+test("health probes return the results of the checks", async () => {
   let problem: string | undefined = "no configuration yet";
   const server = await startHealthServer({
     host,
@@ -29,7 +29,7 @@ test("probes answer what the checks say", async () => {
   expect(await request("/healthz", "POST")).toEqual([405, "only GET\n"]);
 });
 
-test("a taken port is a clear sentence", async () => {
+test("a port in use gives a clear error", async () => {
   const first = await startHealthServer({ host, port: 0, liveness: {}, readiness: {} });
   open.push(first);
   await expect(
@@ -39,7 +39,7 @@ test("a taken port is a clear sentence", async () => {
   );
 });
 
-test("without a host both families are served: a kubelet of an IPv6-first cluster probes [::]", async () => {
+test("serves both families by default, because a kubelet may probe over IPv6", async () => {
   const server = await startHealthServer({ port: 0, liveness: {}, readiness: {} });
   open.push(server);
   for (const address of ["127.0.0.1", "[::1]"]) {

@@ -132,11 +132,14 @@ function get(
       },
       (response) => {
         const socket = response.socket as TLSSocket;
-        const [protocol, cipher] = [socket.getProtocol(), socket.getCipher().standardName];
+        const protocol = socket.getProtocol();
+        const cipher = socket.getCipher().standardName;
         let body = "";
         response
           .setEncoding("utf8")
-          .on("data", (part: string) => void (body += part))
+          .on("data", (part: string) => {
+            body += part;
+          })
           .on("end", () =>
             resolve({
               code: response.statusCode ?? 0,
@@ -179,7 +182,7 @@ test("plain HTTP on request: metrics under MetalLB's names; port 0 is off", asyn
   assert.deepEqual(client.calls, []);
 });
 
-test("HTTPS answers clients that the API server allows, and names the missing permission to the others", async () => {
+test("HTTPS serves authorized clients, and tells others the missing permission", async () => {
   const server = await start(guard());
   const allowed = await get(server, { token: "prometheus" });
   assert.deepEqual([allowed.code, allowed.protocol], [200, "TLSv1.3"]);
@@ -203,7 +206,7 @@ test("HTTPS answers clients that the API server allows, and names the missing pe
   assert.equal((await get(server, { token: "prometheus" })).code, 200, "remembered");
 });
 
-test("a directory without a certificate fails the handshake, and those who come after it was put there are served", async () => {
+test("handshakes fail until the directory has a certificate", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-metrics-"));
   try {
     const server = await start(guard({ certificateFolder: folder }));
@@ -218,7 +221,7 @@ test("a directory without a certificate fails the handshake, and those who come 
   }
 });
 
-test("the connection of a client that is slow to ask is closed", async () => {
+test("closes the connection of a client that sends its request slowly", async () => {
   const limits = { headersTimeout: 100, requestTimeout: 100, connectionsCheckingInterval: 20 };
   const server = await start(guard(), { limits });
   const letGo = (begin: string): Promise<void> =>
@@ -234,7 +237,7 @@ test("the connection of a client that is slow to ask is closed", async () => {
   await Promise.all([letGo(""), letGo("GET /metrics HTTP/1.1\r\nhost: x\r\nx-slow: ")]);
 });
 
-test("a client of TLS 1.2 is refused unless it is asked for, and then gets a suite that was chosen", async () => {
+test("TLS 1.2 is rejected by default, and otherwise uses the configured suites", async () => {
   const strict = await start(guard());
   await get(strict);
   await assert.rejects(get(strict, { maxVersion: "TLSv1.2" }), /protocol version|EPROTO/);
@@ -252,14 +255,14 @@ test("a client of TLS 1.2 is refused unless it is asked for, and then gets a sui
   assert.equal((await get(chosen)).protocol, "TLSv1.3");
 });
 
-test("curves are those asked for", async () => {
+test("uses the configured curves", async () => {
   const server = await start(guard({ curvePreferences: "24" }));
   assert.equal((await get(server)).code, 401);
   await assert.rejects(get(server, { ecdhCurve: "X25519" }));
   assert.equal((await get(server, { ecdhCurve: "secp384r1" })).code, 401);
 });
 
-test("a certificate from a directory is shown, and its successor without a restart", async () => {
+test("serves a certificate from a directory, and rotates it without a restart", async () => {
   const folder = mkdtempSync(join(tmpdir(), "herald-metrics-"));
   try {
     const [one, two] = await Promise.all(
@@ -282,7 +285,7 @@ test("a certificate from a directory is shown, and its successor without a resta
   }
 });
 
-test("a taken port is a clear sentence, and no certificate is made", async () => {
+test("a port in use gives a clear error, and no certificate is created", async () => {
   const first = await start(undefined);
   const second = startMetricsServer({
     host,

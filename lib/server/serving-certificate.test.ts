@@ -31,7 +31,7 @@ afterEach(() => {
 function follow(from = folder): Promise<void> {
   const log = {
     ...silentLogger,
-    error: (_event: string, fields: object = {}) => void problems.push(JSON.stringify(fields)),
+    error: (_event: string, fields: object = {}) => problems.push(JSON.stringify(fields)),
   };
   return followCertificate({
     clock,
@@ -39,7 +39,7 @@ function follow(from = folder): Promise<void> {
     folder: from,
     names: ["a"],
     key: "ecdsa",
-    onCertificate: (certificate) => void shown.push(certificate),
+    onCertificate: (certificate) => shown.push(certificate),
     signal: stopping.signal,
   });
 }
@@ -53,7 +53,7 @@ function put({ certificatePem, privateKeyPem }: IssuedCertificate): void {
   writeFileSync(join(folder, "tls.key"), privateKeyPem);
 }
 
-test("files are awaited, and taken again when they are replaced", async () => {
+test("waits for the files, and reloads them when they are replaced", async () => {
   const [first, second] = await Promise.all([make("first"), make("second")]);
   void follow();
   await clock.advance(10_000);
@@ -67,7 +67,7 @@ test("files are awaited, and taken again when they are replaced", async () => {
   assert.equal(clock.timers, 0);
 });
 
-test("files that can't be used are reported once, and the last good certificate stays", async () => {
+test("invalid files are reported once, and the last good certificate stays", async () => {
   const [first, second] = await Promise.all([make("first"), make("second")]);
   put(first);
   void follow();

@@ -15,7 +15,7 @@ function problem(minVersion: string, cipherSuites = "", curvePreferences = ""): 
   return parsed.message;
 }
 
-test("TLS 1.3 is the least by default, and OpenSSL takes every setting that is accepted", () => {
+test("the default minimum is TLS 1.3, and OpenSSL accepts every valid setting", () => {
   assert.equal(settings().minVersion, "TLSv1.3");
   const suites = [
     "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
@@ -43,12 +43,13 @@ test("the suites are the chosen ones, and those of TLS 1.3, which can't be chang
   );
   assert.equal(
     ciphers,
-    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:ECDHE-RSA-AES128-GCM-SHA256",
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:" +
+      "ECDHE-RSA-AES128-GCM-SHA256",
   );
   assert.doesNotMatch(settings("VersionTLS12").ciphers, /CBC|-SHA$|(^|:)AES/);
 });
 
-test("only RSA's suites want an RSA key for a certificate of our own", () => {
+test("a self-signed certificate has an RSA key only for RSA suites", () => {
   assert.equal(settings("VersionTLS12", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256").key, "rsa");
   assert.equal(
     settings(
@@ -60,7 +61,7 @@ test("only RSA's suites want an RSA key for a certificate of our own", () => {
   assert.equal(settings("VersionTLS12").key, "ecdsa");
 });
 
-test("what is refused is refused by the flag's name", () => {
+test("errors name the flag", () => {
   assert.match(problem("VersionTLS11"), /^--tls-min-version: "VersionTLS11" must be one of/);
   assert.match(
     problem("VersionTLS13", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"),

@@ -18,7 +18,7 @@ describe("a BFD packet", () => {
     },
   );
 
-  it("breaks one rule of the standard after the other", () => {
+  it("rejects a packet that breaks any one rule of the RFC", () => {
     const valid = [0x20, 0xc0, 3, 24, 0, 0, 0, 1, 0, 0, 0, 2, ...new Uint8Array(12)];
     const broken: readonly (readonly [clause: string, change: Readonly<Record<number, number>>])[] =
       [
@@ -39,7 +39,7 @@ describe("a BFD packet", () => {
     }
   });
 
-  it("survives the way through its bytes, and nothing else than DecodeError comes from others", () => {
+  it("round-trips, and throws only DecodeError for other bytes", () => {
     const u32 = fc.integer({ min: 0, max: 0xffffffff });
     const packet: fc.Arbitrary<BfdPacket> = fc.record({
       diagnostic: fc.integer({ min: 0, max: 31 }),
@@ -53,10 +53,9 @@ describe("a BFD packet", () => {
       requiredMinRxInterval: u32,
     });
     fc.assert(
-      fc.property(
-        packet,
-        (value) => void expect(decodeBfdPacket(encodeBfdPacket(value))).toEqual(value),
-      ),
+      fc.property(packet, (value) => {
+        expect(decodeBfdPacket(encodeBfdPacket(value))).toEqual(value);
+      }),
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {

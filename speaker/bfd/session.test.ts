@@ -116,14 +116,15 @@ describe("two BFD sessions", () => {
     ).toEqual([]);
   });
 
-  it("send slowly until they are up, and then at the negotiated interval, shortened at random", () => {
+  it("send slowly until they are up, then at the negotiated interval with jitter", () => {
     const scene = new Scene({}, { receiveIntervalMs: 200 });
     scene.lost = [scene.b];
     scene.run(10_000);
     expect(Math.min(...gaps(scene.a, 0))).toBeGreaterThanOrEqual(750);
     scene.lost = [];
     scene.run(5_000);
-    const [toB, toA] = [gaps(scene.a, 13_000), gaps(scene.b, 13_000)];
+    const toB = gaps(scene.a, 13_000);
+    const toA = gaps(scene.b, 13_000);
     expect(Math.min(...toB)).toBeGreaterThanOrEqual(150);
     expect(Math.max(...toB)).toBeLessThanOrEqual(200);
     expect(Math.min(...toA)).toBeGreaterThanOrEqual(37.5);
@@ -203,7 +204,7 @@ describe("a BFD session", () => {
       .handle(input, now)
       .flatMap((output) => (output.kind === "send" ? [decodeBfdPacket(output.bytes)] : []));
 
-  it("sends the next packet within the new interval as soon as it's up, not at the end of the slow one", () => {
+  it("switches from the slow interval to the new one as soon as it's up", () => {
     const session = started();
     session.handle({ kind: "timeout" }, 0);
     expect(session.nextTimeout()).toBeGreaterThanOrEqual(750);
@@ -212,7 +213,7 @@ describe("a BFD session", () => {
     expect(session.nextTimeout()).toBeLessThanOrEqual(60);
   });
 
-  it("asks for a confirmation of the new interval until it gets one, and confirms at once", () => {
+  it("polls until the new interval is confirmed, and answers a poll at once", () => {
     const session = started();
     expect(sent(session, { kind: "packet", packet: packet("Init"), ttl: 255 }, 0)).toMatchObject([
       { poll: true, final: false },

@@ -207,7 +207,7 @@ describe("a BGP session", () => {
     expect(scene.now).toBe(1_000);
   });
 
-  it("writes numbers of two octets for a router that doesn't know longer ones", () => {
+  it("writes two-octet ASNs for a router without four-octet support", () => {
     const scene = new Scene({ asn: 4_200_000_000 }, [route("192.0.2.1/32")]);
     scene.timeout();
     scene.handle({ kind: "connected", local });
@@ -219,7 +219,7 @@ describe("a BGP session", () => {
     expect(update).toContain(packed("c011060201 fa56ea00"));
   });
 
-  it("announces its routes again with the new addresses of the node, and withdraws those without a next hop", () => {
+  it("announces new next hops, and withdraws routes that have none", () => {
     const scene = new Scene({ families: ["IPv4", "IPv6"] }, [
       route("192.0.2.1/32"),
       route("fd01::1/128"),
@@ -287,7 +287,8 @@ describe("the timers of a BGP session", () => {
     [
       "OpenSent",
       1,
-      "The router accepted the connection, but didn't start a session. Check that it has this node as a neighbor.",
+      "The router accepted the connection, but didn't start a session. " +
+        "Check that it has this node as a neighbor.",
     ],
     ["OpenConfirm", 2, "The router doesn't receive this node's messages. Check its TTL security."],
   ])("says what a router that stays silent in state %s may mean", (state, steps, problem) => {
@@ -312,12 +313,14 @@ describe("the end of a BGP session", () => {
     [
       "internal",
       64_999,
-      "This node ended the session: the router's ASN is 64999, but the BGPPeer expects 64512 (iBGP).",
+      "This node ended the session: the router's ASN is 64999, " +
+        "but the BGPPeer expects 64512 (iBGP).",
     ],
     [
       "external",
       64_512,
-      "This node ended the session: the router's ASN is 64512, but the BGPPeer expects another ASN (eBGP).",
+      "This node ended the session: the router's ASN is 64512, " +
+        "but the BGPPeer expects another ASN (eBGP).",
     ],
   ] as const)("refuses a router with the wrong ASN (%s)", (peerAsn, asn, problem) => {
     const scene = new Scene({ peerAsn });
@@ -369,7 +372,7 @@ describe("the end of a BGP session", () => {
     },
   );
 
-  it("continues after a message with invalid routes, because this node uses no routes of the router", () => {
+  it("ignores an invalid UPDATE, because it uses no routes of the router", () => {
     const scene = new Scene();
     scene.establish();
     expect(scene.receive(MessageType.update, Uint8Array.of(0xff, 0xff, 0xff)).kinds).toEqual([]);
@@ -387,17 +390,18 @@ describe("the end of a BGP session", () => {
     );
   });
 
-  it("repeats what the router's administrator wrote", () => {
+  it("reports the router's shutdown communication", () => {
     const scene = new Scene();
     scene.establish();
     const text = new TextEncoder().encode("Maintenance\nuntil 14:00");
     scene.receive(MessageType.notification, Uint8Array.of(6, 2, text.length, ...text));
     expect(scene.session.status.problem).toBe(
-      'The router ended the session: session shut down by an administrator (6/2), with the message "Maintenance until 14:00".',
+      "The router ended the session: session shut down by an administrator (6/2), " +
+        'with the message "Maintenance until 14:00".',
     );
   });
 
-  it("waits longer and longer if sessions end soon after they were established", () => {
+  it("backs off exponentially while the session flaps", () => {
     const scene = new Scene();
     const waits = Array.from({ length: 7 }, () => {
       scene.establish();
@@ -412,7 +416,7 @@ describe("the end of a BGP session", () => {
     expect((scene.session.nextTimeout() ?? 0) - scene.now).toBe(5_000);
   });
 
-  it("waits longer only after such a session, and not while the router is away", () => {
+  it("backs off only after a flap, and not while the router is unreachable", () => {
     const scene = new Scene();
     for (let count = 0; count < 7; count++) {
       scene.establish();

@@ -9,7 +9,7 @@ import { createPoller } from "./poll.ts";
 import { closeWakeFd, wake } from "./wake.ts";
 
 describe("heartbeat", () => {
-  test("one side beats, the other sees when", async () => {
+  test("the reader sees the time of the writer's last beat", async () => {
     const reader = new Heartbeat();
     const writer = new Heartbeat(reader.buffer);
     expect(reader.wakeFd).toBeUndefined();
@@ -49,7 +49,7 @@ describe.skipIf(process.platform !== "linux")("eventfd and poll", () => {
 });
 
 describe("files", () => {
-  test("one that is not there is undefined, one that is too long is refused", () => {
+  test("a missing file is undefined, and one that is too long is rejected", () => {
     const folder = mkdtempSync(join(tmpdir(), "herald-files-"));
     try {
       writeFileSync(join(folder, "short"), "äöü");

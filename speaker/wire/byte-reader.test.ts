@@ -29,7 +29,7 @@ describe("byte reader", () => {
     expect(reader.remaining).toBe(1);
   });
 
-  test("what it hands out is a copy", () => {
+  test("returned bytes are a copy", () => {
     const buffer = Uint8Array.of(1, 2);
     const copy = new ByteReader(buffer, { clause }).bytes(2);
     buffer[0] = 9;

@@ -13,7 +13,7 @@ test.each([
   ["4037::1:800:200e:8c6c", "ff02::1:ff0e:8c6c", "33:33:ff:0e:8c:6c"],
   ["fd00:20::1000", "ff02::1:ff00:1000", "33:33:ff:00:10:00"],
   ["::", "ff02::1:ff00:0", "33:33:ff:00:00:00"],
-])("%s is asked for at %s, by frames to %s", (address, group, mac) => {
+])("%s has the solicited-node group %s, with the MAC address %s", (address, group, mac) => {
   const found = solicitedNodeGroup(parseIpAddress(address));
   expect([formatIpAddress(found), multicastMac(found)]).toEqual([group, mac]);
 });

@@ -26,7 +26,7 @@ describe("MAC address", () => {
     expect(() => parseMacAddress(text)).toThrow(MacAddressError);
   });
 
-  test("survives the way through its bytes", () => {
+  test("round-trips through bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 6, maxLength: 6 }), (bytes) => {
         const text = macAddressFromBytes(bytes);

@@ -49,11 +49,10 @@ function sessionsWith(
   };
 }
 
-it("the session of a renamed BGPPeer has its new name when another session ends, because BFD would end without it", async () => {
+it("a renamed session has its new name before another ends, so BFD stays up", async () => {
   const seen: unknown[] = [];
-  const { clock, sessions } = sessionsWith(
-    new FakeRouter(64_513),
-    () => void seen.push(sessions.status("renamed")?.state),
+  const { clock, sessions } = sessionsWith(new FakeRouter(64_513), () =>
+    seen.push(sessions.status("renamed")?.state),
   );
   sessions.replace(
     new Map([
@@ -68,17 +67,20 @@ it("the session of a renamed BGPPeer has its new name when another session ends,
   sessions.stop({ keepsRoutes: false });
 });
 
-it("reads the addresses of the node only now and then, because a node with IPVS has thousands", async () => {
+it("rarely reads the node's addresses, because IPVS adds thousands", async () => {
   const router = new FakeRouter(64_513);
   const { clock, sessions } = sessionsWith(router);
   sessions.replace(new Map([["router", to("172.20.0.1")]]));
   await clock.advance(3_000);
-  let looks = 0;
+  let reads = 0;
   const { localEnd } = router;
-  router.localEnd = () => (looks++, localEnd());
+  router.localEnd = () => {
+    reads += 1;
+    return localEnd();
+  };
   for (let plan = 0; plan < 10; plan++) sessions.replace(new Map([["router", to("172.20.0.1")]]));
-  expect(looks).toBe(0);
+  expect(reads).toBe(0);
   await clock.advance(60_000);
-  expect(looks).toBeGreaterThan(0);
+  expect(reads).toBeGreaterThan(0);
   sessions.stop({ keepsRoutes: false });
 });

@@ -6,7 +6,7 @@ import { silentLogger } from "../../../lib/runtime/log.ts";
 import { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import { RouteTiming, type ServedService } from "./route-timing.ts";
 
-it("doesn't count pods that end while others on this node are ready", async () => {
+it("doesn't count terminating pods while others on this node are ready", async () => {
   const clock = new FakeClock();
   let changes = 0;
   const timing = new RouteTiming({

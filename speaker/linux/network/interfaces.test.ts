@@ -70,7 +70,7 @@ function suite(open: () => Subject): void {
     await until(() => expect(eth0()).toBeUndefined());
   });
 
-  test("an update without news says so", () => {
+  test("an update without changes returns false", () => {
     expect(subject.monitor.update()).toBe(false);
   });
 
@@ -205,7 +205,7 @@ describe.skipIf(why !== undefined)(
       }
     });
 
-    test("knows no addresses of interfaces without ARP, because kube-proxy adds thousands to one", () => {
+    test("ignores addresses of NOARP interfaces, where kube-proxy adds thousands", () => {
       const { close } = open();
       try {
         pair.ip(

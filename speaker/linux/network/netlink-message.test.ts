@@ -87,7 +87,7 @@ describe.each<ByteOrder>(["little", "big"])("netlink messages, %s-endian", (orde
     ]);
   });
 
-  test("an address of another length is none", () => {
+  test("ignores a hardware address that doesn't have six bytes", () => {
     const bytes = message(
       16,
       link(
@@ -109,7 +109,7 @@ describe.each<ByteOrder>(["little", "big"])("netlink messages, %s-endian", (orde
     expect(decodeNetlinkMessages(bytes, order)).toEqual([{ kind: "overrun" }, { kind: "done" }]);
   });
 
-  test("news of a radio are none of the link: they come without its address", () => {
+  test("ignores wireless events, which lack the link's address", () => {
     const bytes = message(
       16,
       link(
@@ -140,7 +140,7 @@ describe.each<ByteOrder>(["little", "big"])("netlink messages, %s-endian", (orde
     ]);
   });
 
-  test("addresses of both families come and go; a link's other end is none of ours", () => {
+  test("decodes addresses of both families, but not that of a link's peer", () => {
     const address = (options: {
       family: number;
       prefixLength: number;
@@ -254,7 +254,7 @@ describe.each<ByteOrder>(["little", "big"])("netlink messages, %s-endian", (orde
     expect(() => decodeNetlinkMessages(lying, order)).toThrow(DecodeError);
   });
 
-  test("any bytes are messages or a DecodeError, and end", () => {
+  test("any bytes decode to messages or throw a DecodeError", () => {
     const wild = fc
       .array(fc.tuple(fc.constantFrom(2, 3, 16, 17, 20, 21, 24), fc.uint8Array({ maxLength: 60 })))
       .map((parts) =>

@@ -12,13 +12,16 @@ eth0\t0000090A\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0
 `;
 const zeros = "0".repeat(32);
 const IPV6 = [
-  `fd090000000000000000000000000000 40 ${zeros} 00 ${zeros} 00000100 00000001 00000000 00000001 eth0`,
-  `${zeros} 00 ${zeros} 00 fe80000000000000000000000000abcd 00000400 00000001 00000000 00000003 eth0`,
+  `fd090000000000000000000000000000 40 ${zeros} 00 ${zeros} ` +
+    "00000100 00000001 00000000 00000001 eth0",
+  `${zeros} 00 ${zeros} 00 fe80000000000000000000000000abcd ` +
+    "00000400 00000001 00000000 00000003 eth0",
   `${zeros} 00 ${zeros} 00 ${zeros} ffffffff 00000001 00000000 00200200 lo`,
-  `${zeros} 01 ${zeros} 00 fe800000000000000000000000000001 00000400 00000001 00000000 00000003 eth0`,
+  `${zeros} 01 ${zeros} 00 fe800000000000000000000000000001 ` +
+    "00000400 00000001 00000000 00000003 eth0",
 ].join("\n");
 
-test("of IPv4's routes those to everywhere by a gateway count, the lowest metric first", () => {
+test("finds IPv4 default routes with a gateway, lowest metric first", () => {
   expect(parseIpv4Gateways(IPV4, "little")).toEqual([
     { address: "10.9.0.1", interfaceName: "eth0", metric: 100 },
     { address: "10.9.0.2", interfaceName: "eth1", metric: 200 },
@@ -26,13 +29,13 @@ test("of IPv4's routes those to everywhere by a gateway count, the lowest metric
   expect(parseIpv4Gateways(IPV4, "big")[0]?.address).toBe("1.0.9.10");
 });
 
-test("of IPv6's routes those to everywhere by a gateway count", () => {
+test("finds IPv6 default routes with a gateway", () => {
   expect(parseIpv6Gateways(IPV6)).toEqual([
     { address: "fe80::abcd", interfaceName: "eth0", metric: 0x400 },
   ]);
 });
 
-test("a metric is 32 bits without a sign, though the kernel prints one for IPv4", () => {
+test("a metric is unsigned, although the kernel prints it as signed for IPv4", () => {
   const line = (metric: string): string =>
     `eth0\t00000000\t0100090A\t0003\t0\t0\t${metric}\t00000000`;
   expect(

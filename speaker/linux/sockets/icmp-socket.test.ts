@@ -72,7 +72,7 @@ function suite(open: () => Subject, address: string, other: string): void {
     expect(() => subject.first.send(other)).toThrow("EAFNOSUPPORT");
   });
 
-  test("a closed one refuses to work, and closing again does nothing", () => {
+  test("a closed socket rejects calls, and close is idempotent", () => {
     subject.first.close();
     subject.first.close();
     expect(() => subject.first.send(address)).toThrow("EBADF");
@@ -126,7 +126,8 @@ describe.skipIf(why !== undefined).each(families)(
         }
         const open = (identifier: number): IcmpSocket =>
           inNetworkNamespace(pair.client, () => openIcmpSocket({ address: from, identifier }));
-        const [first, second] = [open(0xbeef), open(2)];
+        const first = open(0xbeef);
+        const second = open(2);
         warmUp(first, to);
         return {
           first,

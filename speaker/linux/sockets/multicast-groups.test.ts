@@ -43,7 +43,7 @@ function suite(open: () => Subject): void {
     expect(subject.members()).toEqual(["ff02::aa:1", "ff02::aa:2"]);
   });
 
-  test("to join twice is to join once, and to leave what was not joined is nothing", () => {
+  test("joining and leaving are idempotent", () => {
     subject.groups.join(on(1));
     subject.groups.join(on(1));
     subject.groups.leave(on(2));
@@ -65,7 +65,7 @@ function suite(open: () => Subject): void {
     expect(subject.members()).toEqual(["ff02::aa:1"]);
   });
 
-  test("with its end all memberships end; it refuses to work then, and closing again does nothing", () => {
+  test("close ends all memberships, rejects later calls, and is idempotent", () => {
     subject.groups.join(on(1));
     subject.groups.close();
     subject.groups.close();

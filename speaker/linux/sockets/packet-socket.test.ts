@@ -121,7 +121,7 @@ function suite({
     expect(next(pair.b)).toEqual(frame(2));
   });
 
-  test("a closed one refuses to work, and closing again does nothing", () => {
+  test("a closed socket rejects calls, and close is idempotent", () => {
     pair.a.close();
     pair.a.close();
     expect(() => pair.a.send(frame(1))).toThrow("EBADF");
@@ -150,7 +150,8 @@ describe.each(families)("packet socket for $family, fake", ({ family, make, fore
     foreign,
     open: () => {
       const network = new FakePacketNetwork();
-      const [a, b] = [network.open(family), network.open(family)];
+      const a = network.open(family);
+      const b = network.open(family);
       return { a, b, close: () => [a, b].forEach((socket) => socket.close()) };
     },
   });
@@ -171,7 +172,8 @@ describe.skipIf(why !== undefined)(
             pair.ip(namespace, "link", "set", "eth0", "addrgenmode", "none");
             pair.ip(namespace, "-6", "address", "flush", "dev", "eth0");
           }
-          const [near, far] = [openClient(pair.client), openClient(pair.speaker)];
+          const near = openClient(pair.client);
+          const far = openClient(pair.speaker);
           for (const { socket } of [near, far]) socket.close();
           const a = inNetworkNamespace(pair.client, () => open(near.index));
           const b = inNetworkNamespace(pair.speaker, () => open(far.index));
@@ -188,16 +190,14 @@ describe.skipIf(why !== undefined)(
       }),
     );
 
-    test("of IPv6 the filter lets solicitations and advertisements of this segment for this host or a group pass", () => {
+    test("the NDP filter accepts only on-link messages for this host or a group", () => {
       const pair = makeVethPair("ndp");
       try {
         const { index, mac } = openClient(pair.speaker);
-        const [sender, filtered] = [
-          inNetworkNamespace(pair.client, () =>
-            openNdpSocket(openClient(pair.client).index, acceptAllFilter),
-          ),
-          inNetworkNamespace(pair.speaker, () => openNdpSocket(index)),
-        ] as const;
+        const sender = inNetworkNamespace(pair.client, () =>
+          openNdpSocket(openClient(pair.client).index, acceptAllFilter),
+        );
+        const filtered = inNetworkNamespace(pair.speaker, () => openNdpSocket(index));
         const own = mac.split(":").map((octet) => Number.parseInt(octet, 16));
         const frames = [
           solicitation(1, { type: 134 }),
@@ -237,7 +237,7 @@ describe.skipIf(why !== undefined)(
       }
     });
 
-    test("the kernel's filter keeps back foreign VLANs, and lets priority tags pass", () => {
+    test("the filter drops frames of other VLANs, and accepts priority tags", () => {
       const pair = makeVethPair("vlan");
       try {
         const { socket: a } = openClient(pair.client);

@@ -47,7 +47,10 @@ describe("a connection to a router", () => {
           onConnected: ({ family, addresses }, address) =>
             seen.push([family, addresses.IPv4?.value, address]),
           onReceived: (bytes) => seen.push(new TextDecoder().decode(bytes)),
-          onEnd: (reason) => (seen.push(reason), resolve()),
+          onEnd: (reason) => {
+            seen.push(reason);
+            resolve();
+          },
         },
       ),
     );
@@ -66,13 +69,11 @@ describe("a connection to a router", () => {
   it("is closed when the router has closed its end too", async () => {
     let isClosedByRouter = false;
     const target = await listen((socket) =>
-      socket.resume().on(
-        "end",
-        () =>
-          void sleep(50).then(() => {
-            isClosedByRouter = true;
-            socket.end();
-          }),
+      socket.resume().on("end", () =>
+        sleep(50).then(() => {
+          isClosedByRouter = true;
+          socket.end();
+        }),
       ),
     );
     const connection = await new Promise<RouterConnection>((resolve) => {

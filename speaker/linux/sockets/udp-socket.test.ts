@@ -59,7 +59,7 @@ function suite(open: () => Subject, other: string): void {
   });
   afterEach(() => subject.close());
 
-  test("a port that was left open is chosen", () => {
+  test("the kernel chooses a port for port 0", () => {
     expect(subject.a.endpoint.port).toBeGreaterThan(1023);
     expect(subject.a.endpoint.port).not.toBe(subject.openAtA(0).endpoint.port);
   });
@@ -81,7 +81,7 @@ function suite(open: () => Subject, other: string): void {
     expect(next(a)?.text).toBe("back");
   });
 
-  test("one that is too long for the buffer is cut", () => {
+  test("a datagram that is too long for the buffer is truncated", () => {
     subject.a.send(bytes("abcdef"), subject.b.endpoint);
     expect(next(subject.b, 3)?.text).toBe("abc");
     expect(next(subject.b)).toBeUndefined();
@@ -98,7 +98,7 @@ function suite(open: () => Subject, other: string): void {
     expect(() => subject.openAtA(subject.a.endpoint.port)).toThrow("bind: EADDRINUSE");
   });
 
-  test("a closed one refuses to work, and closing again does nothing", () => {
+  test("a closed socket rejects calls, and close is idempotent", () => {
     subject.a.close();
     subject.a.close();
     expect(() => subject.a.send(bytes("x"), subject.b.endpoint)).toThrow("EBADF");
@@ -155,7 +155,8 @@ describe.skipIf(why !== undefined)(
           opened.push(socket);
           return socket;
         };
-        const [a, b] = [openAt(pair.client, addressA, 0), openAt(pair.speaker, addressB, 0)];
+        const a = openAt(pair.client, addressA, 0);
+        const b = openAt(pair.speaker, addressB, 0);
         warmUp(a, b);
         return {
           a,
