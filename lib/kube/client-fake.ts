@@ -387,10 +387,7 @@ export class FakeKubeClient implements KubeClient {
   }
 }
 
-/**
- * The object as the API server reads it: without undefined fields, and with `JSON.rawJSON` as
- * numbers.
- */
+/** The object after a round trip through JSON, as the API server reads it. */
 function asJson<T extends object>(object: T): T {
   return JSON.parse(JSON.stringify(object)) as T;
 }

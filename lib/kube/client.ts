@@ -73,10 +73,7 @@ export interface KubeClient {
     type: ResourceType<T>,
     options?: ListOptions,
   ): Promise<{ items: T[]; resourceVersion: string }>;
-  /**
-   * Returns when the server closes the watch. Throws a KubeError with code 410 when the version is
-   * too old.
-   */
+  /** Ends when the server closes the watch. Throws KubeError 410 if the version is too old. */
   watch<T extends KubeObject>(
     type: ResourceType<T>,
     options: WatchOptions,

@@ -124,7 +124,7 @@ export class EventRecorder {
     this.#writing = undefined;
   }
 
-  /** Writes one event, or drops it if the API server rejects it. Returns false to request a retry. */
+  /** Writes one event, or drops it if the API server rejects it. False: retry later. */
   async #write(entry: Entry): Promise<boolean> {
     const { client, log } = this.#options;
     const { event } = entry;

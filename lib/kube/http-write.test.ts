@@ -1,7 +1,4 @@
-/**
- * How a write leaves: with its timeout, when it may, and never later than its sender. Over TLS and
- * without.
- */
+/** When writes are sent, and how they time out, with and without TLS. */
 import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";

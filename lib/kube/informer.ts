@@ -15,10 +15,7 @@ import {
 import { keyOf, type KubeObject, type ResourceType } from "./objects.ts";
 import { stripFor } from "./strip.ts";
 
-/**
- * One change of the cache, reported after the cache has changed. `previous` is what the cache held
- * before.
- */
+/** A change, reported after the cache has applied it. `previous` is the former content. */
 export type Change<T extends KubeObject> =
   | { readonly kind: "added"; readonly object: T; readonly previous?: undefined }
   | { readonly kind: "updated"; readonly object: T; readonly previous: T }

@@ -28,10 +28,7 @@ const IPV6_BITS = 128n;
 const IPV6_GROUPS = 8;
 /** Length of ::ffff:0:0/96, the prefix of IPv4-mapped addresses. RFC 4291 §2.5.5.2. */
 const MAPPED_PREFIX_BITS = 96n;
-/**
- * Longest text of an address: 45 characters ("ffff:...:255.255.255.255"). Longer texts are rejected
- * unread.
- */
+/** The length of "ffff:...:255.255.255.255". Longer texts are rejected unread. */
 const MAX_ADDRESS_TEXT = 45;
 
 /** Number of bits in an address of the family. */

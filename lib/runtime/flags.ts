@@ -9,10 +9,7 @@ interface FlagBase {
   readonly help: string;
   /** Name of an environment variable with the default. An empty variable counts as absent. */
   readonly env?: string;
-  /**
-   * The flag has no effect. It's accepted so that MetalLB's manifests work, and reported in
-   * `ignored`.
-   */
+  /** Accepted only so that MetalLB's manifests work, and reported in `ignored`. */
   readonly notInEffect?: boolean;
   /** The value must not be empty. */
   readonly required?: boolean;
@@ -61,10 +58,7 @@ export type ParsedFlags<T extends FlagTable> =
   | {
       readonly kind: "run";
       readonly values: FlagValues<T>;
-      /**
-       * Flags without effect that were set on the command line or in the environment, in the order
-       * of the table.
-       */
+      /** The flags without effect that were set, in the order of the table. */
       readonly ignored: readonly string[];
     }
   | { readonly kind: "help"; readonly text: string }

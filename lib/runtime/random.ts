@@ -13,10 +13,7 @@ export const systemRandom: Random = { next: () => Math.random() };
 /** Number of values to read from the kernel at a time. */
 const POOL_NUMBERS = 1024;
 
-/**
- * The kernel's generator, with 32 bits per number. For nonces, which must be unpredictable and
- * unique.
- */
+/** A cryptographic generator with 32 bits per number, for nonces. */
 export function cryptoRandom(): Random {
   const pool = new Uint32Array(POOL_NUMBERS);
   let used = POOL_NUMBERS;

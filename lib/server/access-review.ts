@@ -48,10 +48,7 @@ export class AccessReview {
     this.#options = options;
   }
 
-  /**
-   * Checks the value of an Authorization header; undefined when the request has none. Never
-   * rejects.
-   */
+  /** Checks a request's Authorization header, which may be missing. Never rejects. */
   async check(authorization: string | undefined): Promise<Access> {
     const { clock } = this.#options;
     const token = /^bearer +(\S+) *$/i.exec(authorization ?? "")?.[1];

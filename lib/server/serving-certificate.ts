@@ -24,7 +24,7 @@ export interface ServingCertificateOptions {
   readonly signal: AbortSignal;
 }
 
-/** Provides the certificate, and reloads it from the directory after each rotation. Never rejects. */
+/** Provides the certificate, and reloads it after each rotation. Never rejects. */
 export async function followCertificate({
   clock,
   log,

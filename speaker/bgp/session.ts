@@ -1,7 +1,6 @@
 /**
- * One BGP session, from the first connection to the last: the finite state machine (FSM) of RFC
- * 4271 section 8, without the parts for accepting connections: Herald always connects to the
- * router.
+ * The finite state machine (FSM) of one BGP session, as in RFC 4271 section 8. Herald always
+ * connects to the router, so the parts for accepting connections are left out.
  *
  * - Idle: has no connection, and waits for the next attempt.
  * - Connect: waits for the TCP connection.
@@ -67,16 +66,13 @@ export type SessionInput =
   | { readonly kind: "moved"; readonly local: LocalEnd }
   /** All routes that the peer should have from now on. */
   | { readonly kind: "routes"; readonly routes: Routes }
-  /** New timers. The hold time is negotiated in the OPEN, so it applies only to the next session. */
+  /** New timers. The hold time is negotiated, so it applies only to the next session. */
   | { readonly kind: "timers"; readonly settings: SessionSettings }
   /** Handling an earlier input threw this error. */
   | { readonly kind: "failed"; readonly error: unknown }
   /** BFD reports that the path to the peer is down. */
   | { readonly kind: "bfdDown" }
-  /**
-   * The session ends for good. With `keepsRoutes`, a peer with graceful restart keeps our routes
-   * for a while.
-   */
+  /** Ends the session. With `keepsRoutes`, a peer with graceful restart keeps our routes. */
   | { readonly kind: "stop"; readonly keepsRoutes: boolean }
   | { readonly kind: "timeout" };
 
@@ -91,10 +87,7 @@ export type SessionState = "Idle" | "Connect" | "OpenSent" | "OpenConfirm" | "Es
 
 export interface SessionStatus {
   readonly state: SessionState;
-  /**
-   * The last error, or what keeps an established session from announcing everything. A sentence for
-   * the user.
-   */
+  /** For the user: the last error, or why an established session omits some routes. */
   readonly problem: string | undefined;
   /** Number of prefixes that the peer has from us. */
   readonly prefixesSent: number;

@@ -64,10 +64,7 @@ const BYTES_PER_POD = 125_000_000;
 /** What routers assume for a route that has no preference of its own. */
 const DEFAULT_LOCAL_PREF = 100;
 
-/**
- * The bodies of the messages that announce these routes. All of them have the same family and
- * attributes.
- */
+/** The UPDATE bodies that announce these routes, which share their family and attributes. */
 export function encodeAnnouncements(
   routes: readonly Route[],
   context: UpdateContext,
@@ -200,10 +197,7 @@ function update({ withdrawn = NOTHING, attributes = NOTHING, prefixes = NOTHING 
     .finish();
 }
 
-/**
- * The prefixes in as few parts as possible. Each part leaves room for `used` other bytes of the
- * message.
- */
+/** Packs prefixes into as few parts as possible. Each leaves room for `used` other bytes. */
 function pack(prefixes: readonly Prefix[], used: number): Uint8Array[] {
   const capacity = MAX_BODY_LENGTH - used;
   const parts: Uint8Array[] = [];

@@ -41,10 +41,7 @@ const POLLOUT = 0x004;
 /** Maximum number of descriptors for one `poll`. */
 const MAX_POLL_DESCRIPTORS = 4096;
 
-/**
- * One instruction of classic BPF, `struct sock_filter`: operation, jumps when true and false,
- * operand.
- */
+/** One instruction of classic BPF: `struct sock_filter`. */
 export interface BpfInstruction {
   readonly code: number;
   readonly jt: number;
@@ -230,10 +227,7 @@ export function setReceiveBuffer(fd: number, bytes: number): void {
   checked("setsockopt", libc().setInteger(fd, SOL_SOCKET, SO_RCVBUF, [bytes], 4));
 }
 
-/**
- * Receives one message into `buffer`, cut to its length. Returns the length, or undefined if there
- * is none.
- */
+/** Receives one message, truncated to `buffer`. Returns its length, or undefined if none. */
 export function receive(fd: number, buffer: Uint8Array): number | undefined {
   const length = libc().recv(fd, buffer, buffer.length, MSG_DONTWAIT);
   if (length >= 0) return length;
@@ -242,10 +236,7 @@ export function receive(fd: number, buffer: Uint8Array): number | undefined {
   throw new SysError({ code, syscall: "recv" });
 }
 
-/**
- * Sends one message on a bound socket without waiting. If the queue is full, this fails with EAGAIN
- * or ENOBUFS.
- */
+/** Sends one message on a bound socket. A full queue fails with EAGAIN or ENOBUFS. */
 export function send(fd: number, bytes: Uint8Array): void {
   checked("send", libc().send(fd, bytes, bytes.length, MSG_DONTWAIT));
 }
@@ -269,10 +260,7 @@ export function allocateFixed(length: number): {
   return { address: koffi.address(pointer), memory: koffi.view(pointer, length) };
 }
 
-/**
- * A set of descriptors to wait for. It's reused between waits, and created again when the set
- * changes.
- */
+/** An immutable set of descriptors to wait for. Reuse it between waits. */
 export class PollSet {
   readonly #descriptors: readonly number[];
   readonly #words: Int32Array;
@@ -334,10 +322,7 @@ export function close(fd: number): void {
   checked("close", libc().close(fd));
 }
 
-/**
- * Moves the calling thread (threads started later inherit it) into the network namespace of an open
- * descriptor.
- */
+/** Moves the calling thread, and those that it starts later, into a network namespace. */
 export function enterNetworkNamespace(fd: number): void {
   checked("setns", libc().setns(fd, CLONE_NEWNET));
 }

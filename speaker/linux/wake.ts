@@ -1,7 +1,4 @@
-/**
- * Writes to an eventfd. It's separate from `event-fd.ts`, so that the main thread doesn't load
- * libc.
- */
+/** Writes to an eventfd. Separate from `event-fd.ts`, so the main thread needn't load libc. */
 
 import { closeSync, writeSync } from "node:fs";
 

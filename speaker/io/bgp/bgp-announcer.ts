@@ -82,19 +82,13 @@ const MAX_LOAD = 0.1;
  * (milliseconds). GoBGP needs 7 s.
  */
 const TURN_MS = 8_000;
-/**
- * Replacing all sessions takes at most this many turns. In a large cluster, some nodes have the
- * same one.
- */
+/** Replacing all sessions takes at most this many turns, so nodes may share a turn. */
 const TURNS = 10;
 /** BFD starts after BGP. If it isn't up after this time, the user should know (milliseconds). */
 const BFD_START_MS = 10_000;
 /** Longest wait for the first sessions. It includes three attempts to connect (milliseconds). */
 export const READY_WITHIN_MS = 15_000;
-/**
- * Number of nodes that report that another one is dead. It is large enough for the case that many
- * die together.
- */
+/** Number of nodes that report a dead one. It allows for many nodes failing together. */
 const MAX_REPORTERS = 10;
 const BFD_SILENT =
   "The router doesn't answer BFD packets, " +
@@ -248,10 +242,7 @@ export class BgpAnnouncer {
     return this.#announcements.map(({ service, ip }) => ({ service, ip, protocol: "bgp" }));
   }
 
-  /**
-   * Ends all sessions. With `keepsRoutes`, those with graceful restart continue to
-   * use this node.
-   */
+  /** Ends all sessions. With `keepsRoutes`, routers with graceful restart keep the routes. */
   async stop(options: { readonly keepsRoutes: boolean }): Promise<void> {
     this.#view = undefined;
     this.#timer?.cancel();
@@ -343,10 +334,7 @@ export class BgpAnnouncer {
     return this.#identifier;
   }
 
-  /**
-   * The nodes with this peer replace their sessions one after the other, in the order of their
-   * names.
-   */
+  /** Delay (ms) that makes the nodes replace their sessions one by one, in order of name. */
   #turnOf(name: string): number {
     const { node, nodes } = this.#options;
     const selectors = this.#ownPeers.get(name)?.peer.nodeSelectors ?? [];

@@ -203,7 +203,8 @@ class PeerSession {
   }
 
   #perform(input: SessionInput): void {
-    // The addresses of a node rarely change, and there can be thousands, so read them only on timeouts. A session without a hold time has none, and uses route changes.
+    // The addresses of a node rarely change, and there can be thousands, so read them only on
+    // timeouts. A session without a hold time has none, and uses route changes.
     const isTime =
       input.kind === "timeout" ||
       (input.kind === "routes" && this.#machine.nextTimeout() === undefined);

@@ -1,7 +1,4 @@
-/**
- * A router in memory, for tests: it accepts every BGP session, and remembers the IPv4 routes of
- * each node.
- */
+/** A fake router. It accepts every BGP session, and remembers each node's IPv4 routes. */
 
 import {
   formatIpAddress,

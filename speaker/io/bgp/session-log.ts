@@ -1,7 +1,4 @@
-/**
- * Logs when BGP sessions come up and go down: one line for each change, and none for the attempts
- * in between.
- */
+/** Logs when BGP sessions come up and go down, but not the attempts in between. */
 import type { Logger } from "../../../lib/runtime/log.ts";
 
 export interface LoggedSession {
@@ -10,10 +7,7 @@ export interface LoggedSession {
   /** Its address or interface. */
   readonly peer: string;
   readonly isUp: boolean;
-  /**
-   * Why it isn't up: a sentence for the user. Undefined before the first failure, and after an end
-   * on purpose.
-   */
+  /** For the user: why it's down. Undefined before any failure, and after a planned stop. */
   readonly problem: string | undefined;
 }
 

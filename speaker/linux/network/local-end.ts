@@ -1,7 +1,4 @@
-/**
- * Finds the addresses of this node that a router can send packets to: the next hops of BGP routes.
- * Pure.
- */
+/** Finds the next hops for BGP routes: this node's addresses that a router can reach. Pure. */
 
 import type { networkInterfaces } from "node:os";
 import {

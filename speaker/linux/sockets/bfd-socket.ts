@@ -46,10 +46,7 @@ export interface ReceivedBfdPacket {
    * "fe80::1%eth0".
    */
   readonly from: string;
-  /**
-   * TTL or hop limit: 255 minus the number of routers on the way, if the sender follows the
-   * standard.
-   */
+  /** TTL or hop limit. Senders start with 255, and each router subtracts 1. */
   readonly ttl: number;
   readonly bytes: Uint8Array;
 }

@@ -30,10 +30,7 @@ export class FakeIcmpNetwork {
     return (this.#waiting.get(fd)?.length ?? 0) > 0;
   }
 
-  /**
-   * The fake of `openIcmpSocket`. Each socket receives only its own replies, whatever the
-   * identifier.
-   */
+  /** The fake of `openIcmpSocket`. A socket receives only its own replies. */
   readonly open = ({ address }: IcmpSocketOptions): IcmpSocket => {
     const fd = nextDescriptor--;
     const family = familyOf(address);

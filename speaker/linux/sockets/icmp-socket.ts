@@ -65,10 +65,7 @@ function replyFilter(family: IpFamily, identifier: number): readonly BpfInstruct
   ];
 }
 
-/**
- * A request without data. All requests have the sequence number 0, because one reply is as good as
- * another.
- */
+/** An echo request without data. The sequence number is always 0: any reply will do. */
 function echoRequest(family: IpFamily, identifier: number): Uint8Array {
   const type = ECHO_TYPES[family].request;
   // The kernel fills in the checksum of ICMPv6, which covers addresses that it chooses (RFC 3542

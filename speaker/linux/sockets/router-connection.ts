@@ -20,10 +20,7 @@ import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
 import { encodeSocketAddress } from "./socket-address.ts";
 
 export interface RouterTarget {
-  /**
-   * Canonical text. If undefined, the target is the router on the other end of the link of
-   * `device`.
-   */
+  /** Canonical text. Undefined for BGP unnumbered, which discovers the router on `device`. */
   readonly address: string | undefined;
   readonly port: number;
   /** Must be an address of this node. If undefined, the kernel chooses one. */
@@ -32,10 +29,7 @@ export interface RouterTarget {
   readonly device: string | undefined;
   /** At most 80 bytes. */
   readonly password: string | undefined;
-  /**
-   * The connection ends if the router accepts nothing for so long (milliseconds). RFC 9687. 0: it
-   * never ends.
-   */
+  /** The send hold time (RFC 9687): how long the router may accept no data. 0: no limit. */
   readonly maxSilenceMs: number;
 }
 
@@ -43,19 +37,13 @@ export interface ConnectionEvents {
   /** `router` is the address that answered, with its interface if it's link-local. */
   readonly onConnected: (local: LocalEnd, router: string) => void;
   readonly onReceived: (bytes: Uint8Array) => void;
-  /**
-   * Comes once, unless `close` was called before. `reason` is a phrase such as "connection
-   * refused".
-   */
+  /** Called once, unless `close` came first. `reason` is like "connection refused". */
   readonly onEnd: (reason: string) => void;
 }
 
 export interface RouterConnection {
   send(bytes: Uint8Array): void;
-  /**
-   * The present addresses of this node. Undefined without a connection, and while its interface is
-   * down.
-   */
+  /** This node's current addresses. Undefined if the connection or its interface is down. */
   localEnd(): LocalEnd | undefined;
   /**
    * Sends what is left, and closes. No event follows. Resolves when the router has closed its end

@@ -12,10 +12,7 @@ import { type ByteOrder, ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { SysError } from "../sys-error.ts";
 
-/**
- * Address and port of a socket. `address` is canonical text (RFC 5952). With `port` 0, the kernel
- * chooses one.
- */
+/** A socket address. `address` is canonical (RFC 5952). With port 0, the kernel picks one. */
 export interface IpEndpoint {
   readonly address: string;
   readonly port: number;
