@@ -12,12 +12,12 @@ const common = {
 
 /** The first statement of the script. Its syntax must work in old versions of Node.js. */
 const NEEDS_NODE_22 =
-  "if (parseInt(process.versions.node) < 22) { " +
-  'console.error("kubectl herald needs Node.js 22 or later, but this is " + process.version + ' +
+  'if (process.versions.node.localeCompare("22.19", "en", { numeric: true }) < 0) { ' +
+  'console.error("kubectl herald needs Node.js 22.19 or later, but this is " + process.version + ' +
   '". Install a newer version from nodejs.org."); ' +
   "process.exit(2); }";
 
-/** Writes the script, which needs Node.js 22 or later. */
+/** Writes the script. It needs Node.js 22.19 or later, as client-node's dependency undici does. */
 export async function buildPlugin(outfile: string): Promise<void> {
   const page = await build({
     ...common,

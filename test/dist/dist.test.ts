@@ -188,7 +188,7 @@ test("the plugin says which version of Node.js it needs", async () => {
   expect(code).toBe(2);
   expect(stderr).toMatch(
     new RegExp(
-      String.raw`^kubectl herald needs Node\.js 22 or later, but this is \S+ ` +
+      String.raw`^kubectl herald needs Node\.js 22\.19 or later, but this is \S+ ` +
         String.raw`Install a newer version from nodejs\.org\.\n$`,
     ),
   );
