@@ -1,14 +1,16 @@
-# Herald's starters. `make help` lists them. Everything that is missing on the machine is set up by scripts/setup.
+# `make help` lists the commands. scripts/setup installs what is missing on the machine.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BIN := node_modules/.bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
-.PHONY: help setup build image package manifests plugin release publish site demo lab test test-e2e coverage bench clean
+.PHONY: help setup build image package manifests plugin release publish site
+.PHONY: demo lab test test-e2e coverage bench clean
 
 help: ## list these commands
-	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
+	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | \
+		sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
 
 setup: ## install npm packages, Debian packages (as root), Kubernetes, and Helm, if they are missing
 	@scripts/setup all
@@ -29,13 +31,15 @@ manifests: ## write the chart with its default values as plain YAML, dist/manife
 	@scripts/setup npm helm
 	@$(BIN)/node scripts/manifests.ts
 
-plugin: ## pack the kubectl plugin for this machine as one program that needs no Node.js, in dist/plugin
+plugin: ## pack the kubectl plugin for this machine with Node.js as one program, in dist/plugin
 	@scripts/setup npm
-	@npm exec --yes --package=node-linux-$$($(BIN)/node --print process.arch)@26 -- node scripts/plugin.ts
+	@npm exec --yes --package=node-linux-$$($(BIN)/node --print process.arch)@26 -- \
+		node scripts/plugin.ts
 
-release: ## build all files of a release in dist/release; REGISTRY=HOST/PATH if the image is published there; DRAFT=1 with uncommitted changes
+release: ## build dist/release; REGISTRY=HOST/PATH for the image; DRAFT=1 with uncommitted changes
 	@scripts/setup image helm
-	@$(BIN)/node scripts/release.ts $(if $(REGISTRY),--image $(REGISTRY)/herald-image) $(if $(DRAFT),--draft)
+	@$(BIN)/node scripts/release.ts \
+		$(if $(REGISTRY),--image $(REGISTRY)/herald-image) $(if $(DRAFT),--draft)
 
 publish: ## push the image and the chart to REGISTRY=HOST/PATH
 	@scripts/setup publish
@@ -44,7 +48,8 @@ publish: ## push the image and the chart to REGISTRY=HOST/PATH
 site: ## build the documentation as a web site in dist/site, and check its links
 	@scripts/setup site
 	@$(MKDOCS) --site-dir dist/site
-	@scratch=$$(mktemp -d) && trap 'rm -r "$$scratch"' EXIT && $(MKDOCS) --config-file scripts/mkdocs-links.yml --site-dir "$$scratch"
+	@scratch=$$(mktemp -d) && trap 'rm -r "$$scratch"' EXIT && \
+		$(MKDOCS) --config-file scripts/mkdocs-links.yml --site-dir "$$scratch"
 
 demo: image ## show a failover on a kind cluster, which is removed at the end
 	@scripts/setup kind

@@ -1,20 +1,27 @@
-# What scripts/with-docker needs: kind, kubectl, and helm. Without a Docker engine, also Docker and all parts of kind's nodes. Part of scripts/setup.
+# What scripts/with-docker needs: kind, kubectl, and helm.
+# Without a Docker engine, also Docker and all parts of kind's nodes. Part of scripts/setup.
 
 kind_version=v0.33.0
 # Only for nodes that we make ourselves. conda-forge has no newer version of CoreDNS.
 etcd_version=v3.6.5
 coredns_version=v1.8.4
 
-kind_debian_needs=(dockerd:docker.io containerd:containerd runc:runc cni-ptp:containernetworking-plugins mmdebstrap:mmdebstrap iptables:iptables ip:iproute2 jq:jq)
+kind_debian_needs=(
+  dockerd:docker.io containerd:containerd runc:runc cni-ptp:containernetworking-plugins
+  mmdebstrap:mmdebstrap iptables:iptables ip:iproute2 jq:jq
+)
 node_programs=(kubeadm kubelet kube-apiserver kube-controller-manager kube-scheduler kube-proxy)
-node_packages=systemd-sysv,conntrack,iptables,nftables,iproute2,ethtool,kmod,libseccomp2,ca-certificates,curl,jq,procps,busybox,nginx-light
+node_packages=systemd-sysv,conntrack,iptables,nftables,iproute2,ethtool,kmod,libseccomp2
+node_packages+=,ca-certificates,curl,jq,procps,busybox,nginx-light
 
 has_docker() { have docker && docker info >/dev/null 2>&1; }
 
 need_kind() {
   if has_docker; then return; fi
   [[ $(id -u) == 0 ]] && have apt-get && have go && have micromamba ||
-    missing "no Docker engine answers. Start it, or install one from docs.docker.com/engine/install. (Without one, this needs root on Debian, Go, and micromamba.)"
+    missing "no Docker engine answers." \
+      "Start it, or install one from docs.docker.com/engine/install." \
+      "(Without one, this needs root on Debian, Go, and micromamba.)"
 }
 
 setup_kind() {
@@ -41,7 +48,8 @@ setup_kind() {
   join_background
 }
 
-# `link FOLDER PROGRAM...`: scripts/with-docker finds the current version of each program in one directory.
+# `link FOLDER PROGRAM...`: scripts/with-docker finds the current version of each program in one
+# directory.
 link() {
   local folder=$cache/bin/$1 program
   shift
@@ -55,7 +63,8 @@ build_kind() {
   need_go
   GOBIN=$1 go install "sigs.k8s.io/kind@$kind_version" >&2
   # They have the files of a node that aren't programs.
-  cp --recursive --no-preserve=mode "$(go env GOMODCACHE)/sigs.k8s.io/kind@$kind_version" "$1/sources"
+  cp --recursive --no-preserve=mode "$(go env GOMODCACHE)/sigs.k8s.io/kind@$kind_version" \
+    "$1/sources"
 }
 
 # In a module of its own, because `go install` refuses the replace directives of etcd's.
@@ -75,6 +84,8 @@ build_debian() {
   codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
   mirror=$(apt-get indextargets --format '$(REPO_URI)' "Codename: $codename" | head -n 1)
   # Unpacked in memory, because dpkg waits for the disk after each file.
-  unshare --mount bash -c 'mount -t tmpfs tmpfs /mnt && TMPDIR=/mnt mmdebstrap "$@"' - --variant=minbase --include="$node_packages" \
-    --customize-hook='rm -r "$1"/usr/share/doc "$1"/usr/share/locale "$1"/usr/share/man' "$codename" "$1/debian.tar" "$mirror" >&2
+  unshare --mount bash -c 'mount -t tmpfs tmpfs /mnt && TMPDIR=/mnt mmdebstrap "$@"' - \
+    --variant=minbase --include="$node_packages" \
+    --customize-hook='rm -r "$1"/usr/share/doc "$1"/usr/share/locale "$1"/usr/share/man' \
+    "$codename" "$1/debian.tar" "$mirror" >&2
 }

@@ -1,4 +1,5 @@
-# What the tests run: Kubernetes, helm, other speakers, and the program of the pods. Part of scripts/setup.
+# What the tests run: Kubernetes, helm, other speakers, and the program of the pods.
+# Part of scripts/setup.
 
 # Both the publishers and conda-forge have these versions.
 kubernetes_version=v1.34.3
@@ -9,7 +10,9 @@ metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
 
 kubernetes_programs=(kube-apiserver kube-controller-manager kube-proxy kubectl)
 
-setup_kubernetes() { provide "kubernetes-$kubernetes_version" get_kubernetes "${kubernetes_programs[@]}"; }
+setup_kubernetes() {
+  provide "kubernetes-$kubernetes_version" get_kubernetes "${kubernetes_programs[@]}"
+}
 
 get_kubernetes() {
   local scratch=$1
@@ -40,9 +43,11 @@ build_metallb() {
   local sources
   go_build "$1" test/peers/metallb "" go.universe.tf/metallb/{controller,speaker}
   # Its chart and its manifests, as users install it.
-  sources=$(cd "$root/test/peers/metallb" && GOFLAGS=-mod=readonly go list -m -f '{{.Dir}}' go.universe.tf/metallb)
+  sources=$(cd "$root/test/peers/metallb" &&
+    GOFLAGS=-mod=readonly go list -m -f '{{.Dir}}' go.universe.tf/metallb)
   mkdir "$1/install"
-  cp -r --no-preserve=mode "$sources/charts/metallb" "$sources/config/manifests/metallb-native.yaml" "$1/install/"
+  cp -r --no-preserve=mode "$sources/charts/metallb" \
+    "$sources/config/manifests/metallb-native.yaml" "$1/install/"
 }
 
 need_pods() { [[ -x $cache/bin/$(folder_of test/lab/images/backend)/backend ]] || need_go; }

@@ -1,10 +1,14 @@
-# Programs that are downloaded from their publisher or built from their Go module, in the cache. Part of scripts/setup.
+# Programs that are downloaded from their publisher or built from their Go module, in the cache.
+# Part of scripts/setup.
 
-# `provide FOLDER GET PROGRAM...` fills a directory of the cache. `GET SCRATCH PROGRAM...` makes those that are missing.
+# `provide FOLDER GET PROGRAM...` fills a directory of the cache.
+# `GET SCRATCH PROGRAM...` makes those that are missing.
 provide() {
   local folder=$cache/bin/$1 get=$2
   shift 2
-  if [[ -n $(absent "$folder" "$@") ]]; then with_lock "${folder##*/}" fill "$folder" "$get" "$@"; fi
+  if [[ -n $(absent "$folder" "$@") ]]; then
+    with_lock "${folder##*/}" fill "$folder" "$get" "$@"
+  fi
   say "${folder##*/}: $* ready"
 }
 
@@ -43,20 +47,26 @@ esac
 
 can_download=true
 
-# `download FOLDER HOST/PATH...` fetches files, each of which has its publisher's checksum at the same address with .sha256.
+# `download FOLDER HOST/PATH...` fetches files, each of which has its publisher's checksum at the
+# same address with .sha256.
 # It fails, with the reason and without a file, if a file is missing or has another checksum.
 download() {
   local folder=$1 address addresses=() curl
   shift
   $can_download || return 1
   for address in "$@"; do addresses+=("${HERALD_DOWNLOADS:-https:/}/$address"); done
-  curl=(curl --fail --fail-early --silent --show-error --location --proto-redir =https --connect-timeout 5 --remote-name-all)
+  curl=(
+    curl --fail --fail-early --silent --show-error --location --proto-redir =https
+    --connect-timeout 5 --remote-name-all
+  )
   say "downloading from ${addresses[0]%/*}"
   # The checksums are small and come first: without a connection this costs 5 s, once.
   if ! (cd "$folder" && "${curl[@]}" --max-time 30 "${addresses[@]/%/.sha256}") >&2; then
     can_download=false
     say "the publisher can't be reached; curl's message is above"
-  elif ! (cd "$folder" && "${curl[@]}" --parallel --retry 2 --retry-all-errors --speed-limit 10000 --speed-time 30 "${addresses[@]}") >&2; then
+  elif ! (cd "$folder" &&
+    "${curl[@]}" --parallel --retry 2 --retry-all-errors --speed-limit 10000 \
+    --speed-time 30 "${addresses[@]}") >&2; then
     say "the download was interrupted; curl's message is above"
   elif ! (cd "$folder" && check_sums "${@##*/}") >&2; then
     say "a downloaded file differs from its publisher's checksum and was deleted; its name is above"
@@ -69,37 +79,48 @@ download() {
 
 check_sums() {
   local file
-  for file in "$@"; do printf '%s  %s\n' "$(cut -d' ' -f1 "$file.sha256")" "$file"; done | sha256sum --check --strict --quiet
+  for file in "$@"; do printf '%s  %s\n' "$(cut -d' ' -f1 "$file.sha256")" "$file"; done |
+    sha256sum --check --strict --quiet
 }
 
-# `from_conda FOLDER PACKAGE... -- PROGRAM...` takes programs from conda-forge, for machines that don't reach the publishers.
+# `from_conda FOLDER PACKAGE... -- PROGRAM...` takes programs from conda-forge, for machines that
+# don't reach the publishers.
 from_conda() {
   local folder=$1 packages=() program
   shift
   while [[ $1 != -- ]]; do packages+=("$1"); shift; done
   shift
-  have micromamba || missing "can't download $*. Connect this machine to the internet, or install micromamba, which gets them from conda-forge. Then run this again."
+  have micromamba ||
+    missing "can't download $*. Connect this machine to the internet, or install micromamba," \
+      "which gets them from conda-forge. Then run this again."
   say "getting ${packages[*]} from conda-forge"
-  micromamba create --yes --quiet --prefix "$folder/conda" --channel conda-forge "${packages[@]}" >&2 || failed "conda-forge has no ${packages[*]}; the message of micromamba is above"
+  micromamba create --yes --quiet --prefix "$folder/conda" --channel conda-forge "${packages[@]}" \
+    >&2 || failed "conda-forge has no ${packages[*]}; the message of micromamba is above"
   for program in "$@"; do mv "$folder/conda/bin/$program" "$folder/"; done
 }
 
 # --- Go -----------------------------------------------------------------------------------
 
 need_go() {
-  have go || missing "Go is missing, but the lab's programs are built with it. Install Go 1.21 or later from go.dev/dl."
+  have go || missing "Go is missing, but the lab's programs are built with it." \
+    "Install Go 1.21 or later from go.dev/dl."
   local minor
   minor=$(cd / && GOTOOLCHAIN=local go env GOVERSION | sed -n 's/^go1\.\([0-9]*\).*/\1/p')
-  ((${minor:-0} >= 21)) || missing "this version of Go is too old for the lab's programs. Install Go 1.21 or later from go.dev/dl."
+  ((${minor:-0} >= 21)) ||
+    missing "this version of Go is too old for the lab's programs." \
+      "Install Go 1.21 or later from go.dev/dl."
 }
 
-# `go_build SCRATCH MODULE LDFLAGS PACKAGE...` builds static programs, all in one go: they share most of what they are made of.
+# `go_build SCRATCH MODULE LDFLAGS PACKAGE...` builds static programs, all in one go: they share
+# most of what they are made of.
 go_build() {
   local scratch=$1 module=$2 ldflags=$3
   shift 3
   need_go
   say "building ${*##*/} from $module"
-  (cd "$root/$module" && CGO_ENABLED=0 GOFLAGS=-mod=readonly GOWORK=off go build -v -o "$scratch/" -ldflags="-s -w $ldflags" "$@" 2>&1) | show_progress >&2 ||
+  (cd "$root/$module" &&
+    CGO_ENABLED=0 GOFLAGS=-mod=readonly GOWORK=off go build -v -o "$scratch/" \
+    -ldflags="-s -w $ldflags" "$@" 2>&1) | show_progress >&2 ||
     failed "the build failed; the message of go is above"
 }
 
@@ -115,5 +136,9 @@ show_progress() {
 # `required MODULE-FOLDER MODULE`: a version has one home, the require line of a go.mod.
 required() { sed -n "s|^require $2 ||p" "$root/$1/go.mod"; }
 
-# Names what is built from a Go module of ours, so that other sources have another name. test/lab/programs.ts makes the same sum.
-go_sources_sum() { (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256sum | cut -c1-16); }
+# Names what is built from a Go module of ours, so that other sources have another name.
+# test/lab/programs.ts makes the same sum.
+go_sources_sum() {
+  (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256sum |
+    cut -c1-16)
+}
