@@ -1,13 +1,14 @@
 /** Bundles the kubectl plugin with its page from cli/page/browser/ into one script. */
 import { chmodSync } from "node:fs";
 import { resolve } from "node:path";
-import { build } from "esbuild";
+import { build, type Metafile } from "esbuild";
 
 const common = {
   absWorkingDir: resolve(import.meta.dirname, ".."),
   bundle: true,
   format: "iife",
   logLevel: "warning",
+  metafile: true,
 } as const;
 
 /** The first statement of the script. Its syntax must work in old versions of Node.js. */
@@ -17,8 +18,12 @@ const NEEDS_NODE_22 =
   '". Install a newer version from nodejs.org."); ' +
   "process.exit(2); }";
 
-/** Writes the script. It needs Node.js 22.19 or later, as client-node's dependency undici does. */
-export async function buildPlugin(outfile: string): Promise<void> {
+/**
+ * Writes the script. It needs Node.js 22.19 or later, as client-node's dependency undici does.
+ *
+ * @returns esbuild's lists of the files in the page and in the script
+ */
+export async function buildPlugin(outfile: string): Promise<Metafile[]> {
   const page = await build({
     ...common,
     entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"],
@@ -29,7 +34,7 @@ export async function buildPlugin(outfile: string): Promise<void> {
   });
   const pageFile = (name: string): string =>
     page.outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
-  await build({
+  const script = await build({
     ...common,
     entryPoints: ["cli/main.ts"],
     define: {
@@ -47,4 +52,5 @@ export async function buildPlugin(outfile: string): Promise<void> {
     },
   });
   chmodSync(outfile, 0o755);
+  return [page.metafile, script.metafile];
 }

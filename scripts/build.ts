@@ -5,7 +5,8 @@
  *     dist/controller.mjs  dist/webhooks.mjs  dist/certificate-program.mjs  dist/helm-test.mjs
  *     dist/speaker.mjs  dist/packet-thread.mjs  dist/who-has.mjs
  *     dist/koffi-linux-ARCH/
- *     dist/licenses/  licenses of Herald and of all packages in the bundles
+ *     dist/licenses/  licenses of Herald and of all packages in these bundles
+ *     dist/licenses/plugin/  licenses of the packages in the kubectl plugin
  *
  * It also builds dist/kubectl-herald, the kubectl plugin for the user's machine, with its page from
  * cli/page/browser/. Everything else in dist/ stays.
@@ -120,13 +121,15 @@ async function bundle(outdir: string): Promise<void> {
     logLevel: "warning",
     metafile: true,
   });
-  await buildPlugin(join(outdir, "kubectl-herald"));
-  copyLicenses(outdir, metafile);
+  const plugin = await buildPlugin(join(outdir, "kubectl-herald"));
+  copyLicenses(join(outdir, "licenses"), [metafile]);
+  copyLicenses(join(outdir, "licenses/plugin"), plugin);
 }
 
 /** Also copies each package's package.json, by which scanners find the package. */
-function copyLicenses(outdir: string, { outputs }: Metafile): void {
-  const bundled = Object.values(outputs).flatMap(({ inputs }) =>
+function copyLicenses(target: string, metafiles: readonly Metafile[]): void {
+  const outputs = metafiles.flatMap((metafile) => Object.values(metafile.outputs));
+  const bundled = outputs.flatMap(({ inputs }) =>
     Object.keys(inputs).filter((path) => (inputs[path]?.bytesInOutput ?? 0) > 0),
   );
   const folders = new Set(
@@ -138,11 +141,11 @@ function copyLicenses(outdir: string, { outputs }: Metafile): void {
     ) as { name: string; version: string };
     for (const file of readdirSync(join(root, folder))) {
       if (/^(package\.json|licen[cs]e.*)$/i.test(file)) {
-        cpSync(join(root, folder, file), join(outdir, `licenses/${name}-${version}`, file));
+        cpSync(join(root, folder, file), join(target, `${name}-${version}`, file));
       }
     }
   }
-  cpSync(join(root, "LICENSE"), join(outdir, "licenses/LICENSE"));
+  cpSync(join(root, "LICENSE"), join(target, "LICENSE"));
 }
 
 function copyKoffi(outdir: string, arch: string): void {

@@ -60,6 +60,12 @@ test("dist holds Herald's programs and koffi's binary", async () => {
   );
 });
 
+test("dist has the licenses of the packages in the plugin and in its page", () => {
+  const files = readdirSync(join(dist, "licenses/plugin"), { recursive: true, encoding: "utf8" });
+  expect(files).toContainEqual(expect.stringMatching(/^@kubernetes\/client-node-.*\/LICENSE/));
+  expect(files).toContainEqual(expect.stringMatching(/^preact-.*\/LICENSE/));
+});
+
 for (const program of ["controller.mjs", "speaker.mjs"]) {
   test(`${program} --version prints the version`, async () => {
     const { code, stdout } = await start(program, ["--version"]);
