@@ -1,5 +1,6 @@
-import { services } from "../lib/kube/objects.ts";
 /** The part of `assign-1000.ts` that runs on the lab's control host. Prints figures. */
+
+import { services } from "../lib/kube/objects.ts";
 import { systemClock } from "../lib/runtime/clock.ts";
 import {
   NAMESPACE,

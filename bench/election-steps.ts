@@ -6,31 +6,31 @@
 import "../speaker/linux/no-turbofan.ts";
 import type { AddressRow } from "../lib/placement/address-table.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
-import type { PeerInterface } from "../speaker/election/claims/claims-protocol.ts";
 import type { ElectionInput, ElectionOutput } from "../speaker/election/election-protocol.ts";
 import { Election } from "../speaker/election/election.ts";
-import { observedBy, observerRing } from "../speaker/election/failure-detector/observers.ts";
-import { PROFILES } from "../speaker/election/failure-detector/profiles.ts";
-import { Envelopes } from "../speaker/election/membership/envelope.ts";
-import type { Body } from "../speaker/election/membership/message.ts";
+import { Envelopes } from "../speaker/election/messages/envelope.ts";
+import type { Body, MemberRecord, PeerInterface } from "../speaker/election/messages/message.ts";
+import { PROFILES } from "../speaker/election/timing.ts";
 import { printFigure } from "./figure.ts";
 import { numberOption } from "./options.ts";
 
 const NODES = numberOption("nodes", 1000);
 const ADDRESSES = numberOption("addresses", 10_000);
 const BOOT = 1_700_000_000_000;
-const BEAT_MS = PROFILES.default.beatIntervalMs;
+const INTERVAL_MS = PROFILES.default.probeIntervalMs;
 /** Steps of a cold start before the lists of the others arrive. */
 const COLD_STEPS = 500;
 const GOAL = "< 20 ms";
+const GOSSIP: Body = { kind: "gossip", wantsReply: false };
 
 const nodes = Array.from({ length: NODES }, (_, index) => `node-${String(index).padStart(4, "0")}`);
 const [own = ""] = nodes;
 const ipOf = (index: number): string => `10.1.${index >> 8}.${index & 255}`;
 const addressOf = (index: number): string =>
   `10.${2 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
+const indexOfIp = new Map(nodes.map((_, index) => [ipOf(index), index]));
 const hexByte = (value: number): string => value.toString(16).padStart(2, "0");
-const stationOf = (index: number): PeerInterface => ({
+const interfaceOf = (index: number): PeerInterface => ({
   name: "eth0",
   mac: `02:00:00:00:${hexByte(index >> 8)}:${hexByte(index & 255)}`,
   addresses: [`${ipOf(index)}/8`],
@@ -38,6 +38,7 @@ const stationOf = (index: number): PeerInterface => ({
   isSecondary: false,
 });
 
+/** The measured node, with scripted peers and a virtual clock. */
 class Scene {
   readonly #election = new Election(
     { node: own, bootUnixMs: BOOT, keys: [], profile: PROFILES.default, failback: "sticky" },
@@ -48,88 +49,86 @@ class Scene {
   readonly #dead = new Set<number>();
   /** The version of each speaker's list. */
   readonly #published = new Map<number, number>();
+  /** Answers to the last probes, and who sends them. */
+  readonly #acks: [index: number, ack: Body][] = [];
   readonly led = new Set<string>();
   #now = 0;
-  #worst = 0;
-  #total = 0;
+  #longestMs = 0;
+  #totalMs = 0;
 
   /** One step. */
   give(input: ElectionInput): void {
     const before = process.cpuUsage();
     const outputs = this.#election.handle(input, this.#now);
     const { user, system } = process.cpuUsage(before);
-    this.#worst = Math.max(this.#worst, (user + system) / 1000);
-    this.#total += (user + system) / 1000;
+    const tookMs = (user + system) / 1000;
+    this.#longestMs = Math.max(this.#longestMs, tookMs);
+    this.#totalMs += tookMs;
     for (const output of outputs) this.#perform(output);
   }
 
   #perform(output: ElectionOutput): void {
     if (output.kind === "leads") this.led.add(output.address);
     if (output.kind === "lost") this.led.delete(output.address);
+    if (output.kind !== "datagram" || !Buffer.from(output.bytes).includes('"ping"')) return;
+    const message = this.#envelopes.open("", output.bytes);
+    const index = indexOfIp.get(output.to) ?? 0;
+    if (typeof message === "string" || message.body.kind !== "ping") return;
+    if (this.#dead.has(index)) return;
+    // The digest never matches, so push-pull runs as often as it may.
+    const { sequence } = message.body;
+    this.#acks.push([index, { kind: "ack", sequence, target: nodes[index] ?? "", digest: 0 }]);
   }
 
-  /** A message of another speaker arrives. */
-  receive(index: number, body: Body): void {
-    for (const bytes of this.#envelopes.pack({ sender: nodes[index] ?? "", boot: BOOT, body })) {
+  #recordOf(index: number): MemberRecord {
+    const isDown = this.#dead.has(index);
+    const version = this.#published.get(index) ?? 0;
+    const state = isDown ? "dead" : "alive";
+    return { node: nodes[index] ?? "", incarnation: BOOT, state, isDown, version };
+  }
+
+  /** A message of another speaker arrives, with records about these nodes. */
+  receive(index: number, body: Body, about: readonly number[] = [index]): void {
+    const records = about.map((each) => this.#recordOf(each));
+    for (const bytes of this.#envelopes.pack({ sender: nodes[index] ?? "", records, body })) {
       this.give({ kind: "datagram", from: ipOf(index), bytes });
     }
   }
 
-  beat(index: number): void {
-    const version = this.#published.get(index);
-    const digests =
-      version === undefined ? [] : [{ publisher: nodes[index] ?? "", boot: BOOT, version }];
-    this.receive(index, { kind: "heartbeat", isReady: true, digests });
-  }
-
-  /** Another speaker publishes a list. */
+  /** Another speaker publishes its claims. */
   publish(index: number, addresses: readonly string[]): void {
     const version = (this.#published.get(index) ?? 0) + 1;
     this.#published.set(index, version);
-    const entries = addresses.map((address) => ({ address, state: "claim" as const, term: BOOT }));
-    const facts = { ready: true, fresh: true, inMajority: true, stations: [stationOf(index)] };
-    this.receive(index, {
-      kind: "update",
-      update: {
-        publisher: nodes[index] ?? "",
-        boot: BOOT,
-        version,
-        facts,
-        isWhole: true,
-        entries,
-        removed: [],
-      },
-    });
+    const claims = addresses.map((address) => ({ address, state: "leader" as const, term: BOOT }));
+    const eth0 = interfaceOf(index);
+    const info = {
+      isSynced: true,
+      hasQuorum: true,
+      isStopping: false,
+      interfaces: [eth0],
+      macs: [eth0.mac],
+    };
+    const update = { publisher: nodes[index] ?? "", base: 0, version, info, claims, removed: [] };
+    this.receive(index, { kind: "update", update });
   }
 
-  /** All others report that a node is dead. */
+  /** Its observers report that a node is dead. */
   die(index: number): void {
     this.#dead.add(index);
-    for (const other of [1, 2, 3]) {
-      this.receive(other, { kind: "report", about: nodes[index] ?? "", boot: BOOT, class: "dead" });
-    }
+    for (const other of [1, 2, 3]) this.receive(other, GOSSIP, [index]);
   }
 
   /**
-   * Time passes, and the observed speakers send heartbeats. After `steps`, time passes without
-   * work, as if this process was slow.
+   * Time passes, and the probed speakers answer. After `steps`, only one step runs in each probe
+   * interval, as if this process was slow.
    */
   run(ms: number, steps = Infinity): void {
-    let left = steps;
-    const observed = observedBy(own, observerRing(nodes)).map((name) => nodes.indexOf(name));
     const end = this.#now + ms;
-    for (let beatAt = this.#now; beatAt < end; beatAt += BEAT_MS) {
-      for (const index of observed) if (!this.#dead.has(index)) this.beat(index);
-      for (
-        let due = this.#election.nextTimeout();
-        left > 0 && due !== undefined && due < beatAt + BEAT_MS;
-        due = this.#election.nextTimeout()
-      ) {
-        this.#now = Math.max(this.#now, due);
-        this.give({ kind: "timeout" });
-        left -= 1;
-      }
-      this.#now = beatAt + BEAT_MS;
+    for (let left = steps; this.#now < end; left--) {
+      const due = this.#election.nextTimeout() ?? end;
+      this.#now = Math.min(end, left > 0 ? Math.max(this.#now, due) : this.#now + INTERVAL_MS);
+      this.give({ kind: "timeout" });
+      for (const [index, ack] of this.#acks.splice(0)) this.receive(index, ack);
     }
   }
 
@@ -139,7 +138,7 @@ class Scene {
       bench: "agreement-steps",
       case: what,
       metric: "longest step",
-      value: Math.round(this.#worst * 10) / 10,
+      value: Math.round(this.#longestMs * 10) / 10,
       unit: "ms",
       goal: GOAL,
     });
@@ -147,10 +146,11 @@ class Scene {
       bench: "agreement-steps",
       case: what,
       metric: "all steps",
-      value: Math.round(this.#total),
+      value: Math.round(this.#totalMs),
       unit: "ms",
     });
-    [this.#worst, this.#total] = [0, 0];
+    this.#longestMs = 0;
+    this.#totalMs = 0;
   }
 }
 
@@ -174,7 +174,7 @@ function start(others: "lead" | "start"): Scene {
       {
         index: 2,
         name: "eth0",
-        mac: stationOf(0).mac,
+        mac: interfaceOf(0).mac,
         usable: true,
         isNodeInterface: true,
         addresses,
@@ -186,19 +186,18 @@ function start(others: "lead" | "start"): Scene {
     peers: nodes.slice(1).map((node, index) => ({ node, address: ipOf(index + 1) })),
   });
   scene.lap(`${others}: the other nodes are known`);
-  for (let index = 1; index < NODES; index++) scene.beat(index);
-  scene.lap(`${others}: each of them sends a heartbeat`);
+  scene.receive(1, GOSSIP, [...nodes.keys()].slice(1));
+  scene.lap(`${others}: a push-pull lists them all`);
   for (const row of rowsWith(nodes)) scene.give({ kind: "row", row });
-  scene.give({ kind: "fresh", fresh: true });
+  scene.give({ kind: "synced", isSynced: true });
   scene.give({ kind: "ready" });
   scene.lap(`${others}: the table arrives`);
   const share = Math.ceil(ADDRESSES / (NODES - 1));
   const publish = (count: number): void => {
     for (let index = 1; index < NODES; index++) {
-      scene.publish(
-        index,
-        Array.from({ length: count }, (_, at) => addressOf((index - 1) * share + at)),
-      );
+      const first = (index - 1) * share;
+      const claimed = Array.from({ length: count }, (_, at) => addressOf(first + at));
+      scene.publish(index, claimed);
     }
   };
   publish(others === "start" ? 0 : share);

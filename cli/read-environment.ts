@@ -1,8 +1,9 @@
-import type { Environment } from "../lib/diagnosis/checks/environment-problems.ts";
 /**
  * Reads what only `kubectl herald doctor` checks. Skips the checks that the user has no RBAC
  * permission for.
  */
+
+import type { Environment } from "../lib/diagnosis/checks/environment-problems.ts";
 import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { findMetalLb } from "../lib/kube/coexistence.ts";

@@ -1,4 +1,5 @@
 /** Sorts names by code unit, so that the order is the same on every node. For `Array.sort`. */
 export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }

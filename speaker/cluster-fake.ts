@@ -11,13 +11,14 @@ import {
   serviceL2Statuses,
   services,
 } from "../lib/kube/objects.ts";
+import type { AddressRow } from "../lib/placement/address-table.ts";
 import { rank } from "../lib/placement/rank.ts";
 import { FakeClock } from "../lib/runtime/clock-fake.ts";
 import { type LogFields, silentLogger } from "../lib/runtime/log.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
 import { createSharedMetrics } from "../lib/server/metrics.ts";
 import type { BfdPeer } from "./bfd/bfd-peer.ts";
-import type { AddressRow } from "./election/claims/claims-protocol.ts";
+import type { ClusterInput } from "./election/election-protocol.ts";
 import { FakeRouter } from "./io/bgp/router-fake.ts";
 import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
 import type { DefaultGateway } from "./linux/network/routes.ts";
@@ -25,14 +26,22 @@ import { FakePacketNetwork } from "./linux/sockets/packet-socket-fake.ts";
 import { ForwardingWait } from "./probes/forwarding-wait.ts";
 import { Speaker } from "./speaker.ts";
 
+const DAEMON_SET = {
+  apiVersion: "apps/v1",
+  kind: "DaemonSet",
+  name: "speaker",
+  uid: "u0",
+  controller: true,
+  blockOwnerDeletion: true,
+};
 /** Namespace of Herald. */
 export const namespace = "metallb-system";
 
 /** Elects by rank and reports as the packet thread does, but sends no packets. */
 export class FakePacketThread {
   readonly tables: Extract<ToPacketThread, { kind: "table" }>[] = [];
-  /** The lists of peers and the freshness messages, in order. */
-  readonly told: Extract<ToPacketThread, { kind: "peers" | "fresh" | "notReady" }>[] = [];
+  /** What the main thread has told the election besides the table, in order. */
+  readonly told: Extract<ToPacketThread, ClusterInput>[] = [];
   /** The routers to watch with BFD. */
   watched: readonly BfdPeer[] = [];
   readonly rows = new Map<string, AddressRow>();
@@ -66,9 +75,8 @@ export class FakePacketThread {
       );
     }
     if (message.kind === "bfdPeers") this.watched = message.peers;
-    if (message.kind === "peers" || message.kind === "fresh" || message.kind === "notReady") {
-      this.told.push(message);
-    }
+    if (message.kind === "peers" || message.kind === "synced") this.told.push(message);
+    if (message.kind === "notReady" || message.kind === "metalLbNodes") this.told.push(message);
     if (message.kind !== "table") return;
     this.tables.push(message);
     for (const address of message.remove) this.rows.delete(address);
@@ -162,8 +170,6 @@ export class Cluster {
   readonly logged: { readonly event: string; readonly fields: LogFields | undefined }[] = [];
   /** Whether speakers that start from now on take part in the membership protocol. */
   membership = false;
-  /** Addresses of nodes whose programs hang. */
-  readonly frozen = new Set<string>();
   /** Default gateways in the nodes' routing tables. Throws what reading them throws. */
   defaultGateways: (node: string) => readonly DefaultGateway[] = () => [];
 
@@ -175,8 +181,8 @@ export class Cluster {
         "app.kubernetes.io/component": "speaker",
       };
       this.api.put(pods, {
-        metadata: { name: `speaker-${name}`, namespace, labels },
-        spec: { nodeName: name },
+        metadata: { name: `speaker-${name}`, namespace, labels, ownerReferences: [DAEMON_SET] },
+        spec: { nodeName: name, containers: [{ name: "speaker", args: ["speaker.mjs"] }] },
         status: { podIP: `172.20.0.1${name.slice(-1)}` },
       });
     }
@@ -214,7 +220,6 @@ export class Cluster {
           ),
         ownNetworks: () => [],
         connectToRouter: this.router.connect,
-        probeKubelet: async (host) => this.frozen.has(host),
         forwarding: new ForwardingWait({
           isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`),
           apiServer: { address: "10.96.0.1", port: 443 },
@@ -225,6 +230,8 @@ export class Cluster {
         startPacketThread: (onMessage) => {
           const thread = new FakePacketThread(node, onMessage);
           this.threads.set(node, thread);
+          // With membership, the test decides when the election has found the other speakers.
+          if (!this.membership) queueMicrotask(() => thread.tell({ kind: "settled" }));
           return thread;
         },
       });

@@ -22,6 +22,7 @@ import {
   services,
 } from "../lib/kube/objects.ts";
 import { stripServiceForSpeaker } from "../lib/kube/strip.ts";
+import type { IpFamily } from "../lib/net/ip-address.ts";
 import { AddressTable } from "../lib/placement/address-table.ts";
 import { countResults, registerFreshness } from "../lib/server/metrics.ts";
 import { BgpAnnouncer } from "./io/bgp/bgp-announcer.ts";
@@ -40,7 +41,7 @@ import { PoolWarnings } from "./status/pool-warnings.ts";
 import { ServiceEvents } from "./status/service-events.ts";
 import { StatusObjects, type StatusObjectsOptions } from "./status/status-objects.ts";
 import { ConfigReconciler } from "./table/config-reconciler.ts";
-import { FrozenNodes } from "./table/frozen-nodes.ts";
+import { MetalLbSpeakers } from "./table/metallb-speakers.ts";
 import { SpeakerPods } from "./table/speaker-pods.ts";
 import { TableReconciler } from "./table/table-reconciler.ts";
 
@@ -70,6 +71,7 @@ interface Context {
   /** Undefined without membership. */
   readonly speakerPods: SpeakerPods | undefined;
   readonly statusOptions: StatusObjectsOptions;
+  readonly workload: SpeakerHooks["workload"];
 }
 
 /** The components that write status objects and Kubernetes events. */
@@ -98,7 +100,8 @@ export interface Components
     Pick<Reporters, "configurationState" | "statuses"> {
   readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
   readonly bgp: BgpAnnouncer;
-  /** What the leader election needs to watch. Empty without membership. */
+  readonly metalLbSpeakers: MetalLbSpeakers;
+  /** What the leader election needs to watch. */
   readonly watchers: readonly Watcher[];
   /** Components that need no start, but have timers to cancel. */
   readonly stoppables: readonly { stop(): void }[];
@@ -108,11 +111,13 @@ export interface Components
 export interface SpeakerHooks extends ThreadListener {
   /** This speaker's Pod, once it is known. */
   readonly owner: () => OwnerReference | undefined;
+  /** The DaemonSet of the own Pod, if it has one. */
+  readonly workload: () => OwnerReference | undefined;
 }
 
 /** Starts the packet thread, and creates the other components without starting them. */
 export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): Components {
-  const { clock, log, metrics } = options;
+  const { log, metrics } = options;
   const listeners: ThreadListener[] = [];
   const thread = options.startPacketThread((message) => {
     for (const listener of listeners) listener.take(message);
@@ -123,18 +128,12 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const bgp = createBgpAnnouncer(context, reporters);
   const tester = createConnectionTester(context);
   const reconcilers = createReconcilers(context, reporters, bgp, tester);
-  const frozenNodes = new FrozenNodes({
-    clock,
-    log,
-    probeKubelet: options.probeKubelet,
-    nodeOf: (name) => context.informers.nodes.get(name),
-    onChange: (frozen) => reconcilers.tableReconciler.setFrozen(frozen),
-  });
+  const metalLbSpeakers = createMetalLbSpeakers(context, reconcilers);
   const counters = registerMetrics(context, announced, bgp);
 
   routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
   const eventLog = new EventLog(log, metrics.registry);
-  listeners.push(eventLog, networkEvents, announced, tester, counters, bgp, frozenNodes);
+  listeners.push(eventLog, networkEvents, announced, tester, counters, bgp);
   listeners.push(hooks, ...options.listeners);
 
   return {
@@ -146,22 +145,16 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     configurationState: reporters.configurationState,
     statuses: reporters.statuses,
     bgp,
-    watchers: createElectionWatchers(context),
-    stoppables: [
-      reconcilers.configReconciler,
-      poolWarnings,
-      networkEvents,
-      announced,
-      tester,
-      frozenNodes,
-    ],
+    metalLbSpeakers,
+    watchers: [metalLbSpeakers, ...createElectionWatchers(context)],
+    stoppables: [reconcilers.configReconciler, poolWarnings, networkEvents, announced, tester],
   };
 }
 
 function createContext(
   options: SpeakerOptions,
   thread: PacketThreadHandle,
-  { owner }: SpeakerHooks,
+  { owner, workload }: SpeakerHooks,
 ): Context {
   const { node, namespace, client, clock, random, log, metrics, membership } = options;
   const clusterWide = { client, clock, random, log };
@@ -189,6 +182,7 @@ function createContext(
     table: new AddressTable(),
     speakerPods,
     statusOptions: { ...namespaced, node, owner, onResult: countResults(metrics) },
+    workload,
   };
 }
 
@@ -209,7 +203,11 @@ function createReporters(context: Context): Reporters {
   });
   const recorder = new EventRecorder({ ...common, component: "metallb-speaker", host: node });
   const serviceEvents = new ServiceEvents(recorder, node, informers.services);
-  const statuses = new StatusObjects(serviceL2Statuses, statusOptions);
+  // A node keeps its VIPs while its speaker's pod is replaced, so these objects outlive the pod.
+  const statuses = new StatusObjects(serviceL2Statuses, {
+    ...statusOptions,
+    owner: () => context.workload() ?? statusOptions.owner(),
+  });
   const leaderStatuses = new LeaderStatuses(node, statuses);
   return {
     configurationState,
@@ -231,6 +229,7 @@ function createReporters(context: Context): Reporters {
       clock,
       recorder,
       node,
+      hasMembership: speakerPods !== undefined,
       mayRun: (name) => speakerPods?.mayRun(name) === true,
       servicesOf: (address) =>
         table.servicesOf(address).flatMap((key) => informers.services.get(key) ?? []),
@@ -265,7 +264,6 @@ function createBgpAnnouncer(context: Context, reporters: Reporters): BgpAnnounce
 function createConnectionTester({ options, table, leaders }: Context): ConnectionTester {
   return new ConnectionTester({
     ...options,
-    hasMembership: options.membership !== undefined,
     registry: options.metrics.registry,
     table,
     statuses: leaders,
@@ -312,6 +310,18 @@ function createReconcilers(
     onProblems: (problems) => reporters.reportProblems(problems, "layer2"),
   });
   return { tableReconciler, configReconciler };
+}
+
+function createMetalLbSpeakers(
+  { options, thread }: Context,
+  { tableReconciler }: Reconcilers,
+): MetalLbSpeakers {
+  const { namespace, client, clock, random, log } = options;
+  const onNodes = (names: readonly string[]): void => {
+    thread.send({ kind: "metalLbNodes", nodes: names });
+    tableReconciler.setMetalLbNodes(names);
+  };
+  return new MetalLbSpeakers({ namespace, client, clock, random, log, onNodes });
 }
 
 /** Registers the speaker's metrics. Returns the listener for the packet thread's counters. */
@@ -368,17 +378,18 @@ function routeChanges(
  */
 function createElectionWatchers({ options, thread, informers, speakerPods }: Context): Watcher[] {
   const { clock, membership, metrics, defaultGateways } = options;
-  if (membership === undefined || speakerPods === undefined) return [];
+  // The election probes the first gateway. It needs the others to recognize their addresses.
+  const families: IpFamily[] = membership?.family === "IPv6" ? ["IPv6", "IPv4"] : ["IPv4", "IPv6"];
   const gateways = new GatewayReader(
     clock,
-    () => defaultGateways(membership.family),
+    () => families.flatMap((family) => defaultGateways(family)),
     (gateways) => thread.send({ kind: "gateways", gateways }),
   );
   const freshness = new ApiFreshness({
     ...options,
     followed: Object.values(informers),
-    onChange: (fresh) => thread.send({ kind: "fresh", fresh }),
+    onChange: (isSynced) => thread.send({ kind: "synced", isSynced }),
   });
   registerFreshness(metrics.registry, () => freshness.fresh);
-  return [speakerPods, gateways, freshness];
+  return [speakerPods, gateways, freshness].filter((watcher) => watcher !== undefined);
 }

@@ -1,11 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
-import {
-  type Endpoint,
-  endpointSlices,
-  nodes,
-  pods,
-  serviceL2Statuses,
-} from "../lib/kube/objects.ts";
+import { nodes, type Pod, pods, serviceL2Statuses } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -28,6 +22,20 @@ async function metricLines(node: string, name: string): Promise<string[]> {
   return (text ?? "").split("\n").filter((line) => line.startsWith(name));
 }
 
+const CHART_LABELS = {
+  "app.kubernetes.io/name": "metallb",
+  "app.kubernetes.io/component": "speaker",
+};
+const MANIFEST_LABELS = { app: "metallb", component: "speaker" };
+
+function metalLbSpeaker(nodeName: string, labels: Record<string, string>): Pod {
+  return {
+    metadata: { name: `metallb-${nodeName}`, namespace, labels },
+    spec: { nodeName, containers: [{ name: "speaker", args: ["--port=7472"] }] },
+    status: { phase: "Running" },
+  };
+}
+
 describe("Speaker with membership", () => {
   it("sends the packet thread its peers, and that the informers are fresh", async () => {
     const { threads } = await started({ membership: true });
@@ -38,7 +46,7 @@ describe("Speaker with membership", () => {
         { node: "node3", address: "172.20.0.13" },
       ],
     });
-    expect(threads.get("node1")?.told).toContainEqual({ kind: "fresh", fresh: true });
+    expect(threads.get("node1")?.told).toContainEqual({ kind: "synced", isSynced: true });
     expect(threads.get("node1")?.told).toHaveLength(2);
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
   });
@@ -69,7 +77,7 @@ describe("Speaker with membership", () => {
     });
     api.hang(true);
     await clock.advance(3_000);
-    expect(told?.at(-1)).toEqual({ kind: "fresh", fresh: false });
+    expect(told?.at(-1)).toEqual({ kind: "synced", isSynced: false });
     // The speaker receives changes from the meantime as soon as the server answers again.
     const leader = cluster.theLeader("172.20.255.200");
     api.put(nodes, {
@@ -80,80 +88,59 @@ describe("Speaker with membership", () => {
     expect(cluster.leaders("172.20.255.200")).toEqual([leader]);
     api.hang(false);
     await clock.advance(1_000);
-    expect(told?.at(-1)).toEqual({ kind: "fresh", fresh: true });
+    expect(told?.at(-1)).toEqual({ kind: "synced", isSynced: true });
     expect(cluster.theLeader("172.20.255.200")).not.toBe(leader);
   });
 
-  it("tells which nodes are not ready", async () => {
+  it("tells which Nodes are NotReady when none has changed for 15 s", async () => {
+    const { api, clock, threads } = await started({ membership: true });
+    const lists = (): unknown =>
+      threads.get("node1")?.told.filter(({ kind }) => kind === "notReady");
+    for (const [name, status] of [
+      ["node2", "Unknown"],
+      ["node3", "Unknown"],
+      ["node2", "True"],
+    ] as const) {
+      api.put(nodes, { metadata: { name }, status: { conditions: [{ type: "Ready", status }] } });
+      await clock.advance(14_000);
+    }
+    expect(lists()).toEqual([]);
+    await clock.advance(1_100);
+    expect(lists()).toEqual([{ kind: "notReady", nodes: ["node3"] }]);
+  });
+
+  it("tells on which nodes MetalLB's speakers run, and doesn't count its own", async () => {
     const { api, clock, threads } = await started({ membership: true });
     const told = threads.get("node1")?.told;
-    for (const [status, names] of [
-      ["Unknown", ["node2"]],
-      ["True", []],
-    ] as const) {
-      api.put(nodes, {
-        metadata: { name: "node2" },
-        status: { conditions: [{ type: "Ready", status }] },
-      });
-      await clock.advance(100);
-      expect(told?.at(-1)).toEqual({ kind: "notReady", nodes: names });
-    }
+    api.put(pods, metalLbSpeaker("node3", CHART_LABELS));
+    api.put(pods, metalLbSpeaker("node2", MANIFEST_LABELS));
+    api.put(pods, { ...metalLbSpeaker("node1", CHART_LABELS), status: { phase: "Failed" } });
+    await clock.advance(100);
+    const reported = (): unknown => told?.findLast(({ kind }) => kind === "metalLbNodes");
+    expect(reported()).toEqual({ kind: "metalLbNodes", nodes: ["node2", "node3"] });
+    for (const name of ["metallb-node2", "metallb-node3"]) api.remove(pods, { namespace, name });
+    await clock.advance(100);
+    expect(reported()).toEqual({ kind: "metalLbNodes", nodes: [] });
   });
 
-  it("counts pods on a node whose programs hang only if there are no others", async () => {
-    const { api, clock, frozen, threads } = await started({ membership: true });
-    const thread = threads.get("node1");
-    const candidates = async (): Promise<string[] | undefined> => {
-      await clock.advance(60_000);
-      return thread?.rows.get("172.20.255.201")?.candidates.map(({ node }) => node);
-    };
-    api.put(nodes, {
-      metadata: { name: "node2" },
-      status: {
-        addresses: [{ type: "InternalIP", address: "172.20.0.12" }],
-        daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
-      },
-    });
-    addService(api, "local", "172.20.255.201", { externalTrafficPolicy: "Local" });
-    frozen.add("172.20.0.12");
-    thread?.tell({ kind: "member", node: "node2", state: "away", before: "alive" });
-    expect(await candidates()).toEqual(["node2"]);
-    const endpoint = (nodeName: string): Endpoint => ({
-      addresses: ["10.1.1.1"],
-      nodeName,
-      conditions: { ready: true },
-    });
-    api.put(endpointSlices, {
-      metadata: {
-        name: "local-1",
-        namespace: "default",
-        labels: { "kubernetes.io/service-name": "local" },
-      },
-      addressType: "IPv4",
-      endpoints: [endpoint("node2"), endpoint("node3")],
-    });
-    expect(await candidates()).toEqual(["node3"]);
-    frozen.clear();
-    expect(await candidates()).toEqual(["node2", "node3"]);
-  });
-
-  it("leaves an address to the node that MetalLB has chosen, until MetalLB stops", async () => {
+  it("leaves a VIP to the node in MetalLB's status only while MetalLB runs there", async () => {
     const { api, clock, threads } = await started({ membership: true });
-    const candidates = (): string[] | undefined =>
-      threads
-        .get("node1")
-        ?.rows.get("172.20.255.200")
-        ?.candidates.map(({ node }) => node);
+    const candidates = async (): Promise<string[] | undefined> => {
+      await clock.advance(100);
+      const row = threads.get("node1")?.rows.get("172.20.255.200");
+      return row?.candidates.map(({ node }) => node);
+    };
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
+    api.put(pods, metalLbSpeaker("node2", MANIFEST_LABELS));
     api.put(serviceL2Statuses, {
       metadata: { name: "l2-abcde", namespace, labels },
       status: { node: "node3", serviceName: "svc1", serviceNamespace: "default" },
     });
-    await clock.advance(30);
-    expect(candidates()).toEqual(["node3"]);
-    api.remove(serviceL2Statuses, { namespace, name: "l2-abcde" });
-    await clock.advance(100);
-    expect(candidates()).toEqual(["node1", "node2", "node3"]);
+    expect(await candidates()).toEqual(["node1", "node2", "node3"]);
+    api.put(pods, metalLbSpeaker("node3", MANIFEST_LABELS));
+    expect(await candidates()).toEqual(["node3"]);
+    api.remove(pods, { namespace, name: "metallb-node3" });
+    expect(await candidates()).toEqual(["node1", "node2", "node3"]);
   });
 
   it("doesn't delete MetalLB's status objects as fast as MetalLB writes them again", async () => {
@@ -179,13 +166,11 @@ describe("Speaker with membership", () => {
     expect(written).toBeLessThan(5);
   });
 
-  it("without membership it looks for no peers and probes nothing", async () => {
-    const { api, clock, threads } = await started({ membership: false });
+  it("without membership, the election gets no peers, but all else", async () => {
+    const { clock, speakers, threads } = await started({ membership: false });
     await clock.advance(60_000);
-    expect(threads.get("node1")?.told).toEqual([]);
-    expect(api.calls.filter(({ verb, plural }) => verb === "list" && plural === "pods")).toEqual(
-      [],
-    );
+    expect(threads.get("node1")?.told).toEqual([{ kind: "synced", isSynced: true }]);
+    expect(speakers.get("node1")?.readiness()).toBeUndefined();
   });
 
   it("logs and counts members, dead nodes, and why addresses move", async () => {

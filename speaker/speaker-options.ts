@@ -11,7 +11,6 @@ import type { DefaultGateway } from "./linux/network/routes.ts";
 import type { ConnectToRouter } from "./linux/sockets/router-connection.ts";
 import type { TestSystem } from "./probes/connection-test/run-test.ts";
 import type { ForwardingWait } from "./probes/forwarding-wait.ts";
-import type { FrozenNodesOptions } from "./table/frozen-nodes.ts";
 
 export interface SpeakerOptions {
   readonly node: string;
@@ -40,7 +39,6 @@ export interface SpeakerOptions {
   /** See `PoolWarnings`. */
   readonly ownNetworks: () => readonly string[];
   readonly connectToRouter: ConnectToRouter;
-  readonly probeKubelet: FrozenNodesOptions["probeKubelet"];
   /** For BGP. The packet thread has its own. */
   readonly forwarding: ForwardingWait;
   readonly openTestSockets: TestSystem["openTestSockets"];

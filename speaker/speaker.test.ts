@@ -39,8 +39,8 @@ describe("Speaker", () => {
     await clock.advance(3_000);
     expect(cluster.eventsOf("nodeAssigned")).toEqual(said);
     expect(api.peekAll(events).every((event) => event.count === 1)).toBe(true);
-    expect(api.peekAll(serviceL2Statuses)[0]?.metadata.ownerReferences).toMatchObject([
-      { kind: "Pod", name: `speaker-${leader}` },
+    expect(api.peekAll(serviceL2Statuses)[0]?.metadata.ownerReferences).toEqual([
+      { apiVersion: "apps/v1", kind: "DaemonSet", name: "speaker", uid: "u0" },
     ]);
   });
 

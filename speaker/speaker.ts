@@ -18,8 +18,8 @@ export const STUCK_THREAD_MS = 5_000;
 const POD_ATTEMPTS = 3;
 const POD_RETRY_MS = 500;
 /**
- * Longest wait for the ServiceL2Statuses after all else is known (milliseconds). During a
- * migration, they say which nodes MetalLB has chosen.
+ * Longest wait for the ServiceL2Statuses and MetalLB's pods after all else is known (milliseconds).
+ * During a migration, they say which nodes MetalLB has chosen.
  */
 const LEADERS_WITHIN_MS = 15_000;
 /**
@@ -35,9 +35,10 @@ export class Speaker {
   readonly #abort = new AbortController();
   readonly #firstTableApplied = Promise.withResolvers<void>();
   readonly #firstSettled = Promise.withResolvers<void>();
-  /** The packet thread knows the other speakers. Without membership there are none to know. */
+  /** The election can make this node a leader. */
   #isSettled = false;
   #owner: OwnerReference | undefined;
+  #workload: OwnerReference | undefined;
   /** When /healthz last reported a problem. */
   #unhealthyAt = -Infinity;
 
@@ -45,15 +46,22 @@ export class Speaker {
     this.#options = options;
     this.#components = createComponents(options, {
       owner: () => this.#owner,
+      workload: () => this.#workload,
       take: (message) => this.#take(message),
     });
-    if (options.membership === undefined) this.#take({ kind: "settled" });
   }
 
   /** Starts the watches. Resolves when the first table was sent or `stop` was called. */
   async start(): Promise<void> {
-    const { informers, leaders, watchers, configReconciler, tableReconciler, bgp } =
-      this.#components;
+    const {
+      informers,
+      leaders,
+      metalLbSpeakers,
+      watchers,
+      configReconciler,
+      tableReconciler,
+      bgp,
+    } = this.#components;
     const { signal } = this.#abort;
     for (const each of [...informers, leaders, ...watchers]) each.start();
     const stopped = new Promise<void>((resolve) => {
@@ -64,7 +72,7 @@ export class Speaker {
     await Promise.race([synced, stopped]);
     // Older CRDs of MetalLB lack ServiceL2Status, and announcing works without it.
     await Promise.race([
-      leaders.whenSynced(),
+      Promise.all([leaders.whenSynced(), metalLbSpeakers.whenSynced()]),
       sleep(this.#options.clock, LEADERS_WITHIN_MS, signal),
     ]);
     if (signal.aborted) return;
@@ -163,6 +171,14 @@ export class Speaker {
         if (metadata.uid !== undefined) {
           this.#owner = { apiVersion: "v1", kind: "Pod", name, uid: metadata.uid };
         }
+        const daemonSet = metadata.ownerReferences?.find(({ kind }) => kind === "DaemonSet");
+        // Without blockOwnerDeletion, which can require another RBAC permission.
+        this.#workload = daemonSet && {
+          apiVersion: daemonSet.apiVersion,
+          kind: daemonSet.kind,
+          name: daemonSet.name,
+          uid: daemonSet.uid,
+        };
         return;
       } catch (error) {
         if (attempt < POD_ATTEMPTS) {

@@ -11,7 +11,7 @@ import { type Scene, onScene } from "./scene.ts";
 const RUNS = 100;
 const RUNS_FAST = 20;
 const RUNS_METALLB = 25;
-/** A random delay, so that the power failures don't follow the rhythm of the heartbeats. */
+/** A random delay, so that the power failures don't follow the rhythm of the probes. */
 const PHASE_MS = 400;
 const GOALS = {
   default: { p50: "< 1400 ms", p95: "< 1700 ms", max: "< 2000 ms" },

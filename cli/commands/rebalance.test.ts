@@ -92,24 +92,15 @@ it("says that a drained node keeps the Services for which you chose it", async (
   );
 });
 
-it.each([{ args: ["--failback=rank"] }, { env: [{ name: "METALLB_NODE_NAME" }] }])(
-  "moves nothing that would go back at once (%o)",
-  async (settings) => {
-    const pods = ["node1", "node2"].map((name) => {
-      const speaker = pod("speaker", name);
-      return {
-        ...speaker,
-        spec: { ...speaker.spec, containers: [{ name: "speaker", ...settings }] },
-      };
-    });
-    expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({
-      out: "",
-      err: expect.stringContaining(
-        "Nothing was changed. With the current settings, every address fails back",
-      ),
-    });
-  },
-);
+it("moves nothing that would fail back at once", async () => {
+  const pods = ["node1", "node2"].map((name) => pod("speaker", name, ["--failback=rank"]));
+  expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({
+    out: "",
+    err: expect.stringContaining(
+      "Nothing was changed. With the current settings, every address fails back",
+    ),
+  });
+});
 
 it("leaves no preference if the API server fails during a move", async () => {
   const client = new FakeKubeClient();

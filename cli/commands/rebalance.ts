@@ -26,8 +26,8 @@ const ALWAYS_FIRST =
   "Nothing was changed. " +
   "With the current settings, every address fails back to its highest-ranked node, " +
   "so a move wouldn't last. " +
-  "Set the Helm values speaker.layer2.failback to sticky and speaker.memberlist.enabled to " +
-  "true, or choose nodes with 'kubectl herald move'.";
+  "Set the Helm value speaker.layer2.failback to sticky, " +
+  "or choose nodes with 'kubectl herald move'.";
 
 const BALANCED = "The addresses are already balanced. Nothing to move.";
 

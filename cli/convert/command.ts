@@ -1,10 +1,11 @@
-import { dump } from "js-yaml";
-import { defineFlags, parseFlags } from "../../lib/runtime/flags.ts";
-import { heraldVersion } from "../../lib/runtime/version.ts";
 /**
  * `kubectl herald convert`: its flags and its output. Pure, except for the function that reads the
  * file.
  */
+
+import { dump } from "js-yaml";
+import { defineFlags, parseFlags } from "../../lib/runtime/flags.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
 import { messageOf } from "../context.ts";
 import { convertConfigMap } from "./config-map.ts";
 

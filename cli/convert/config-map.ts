@@ -1,3 +1,8 @@
+/**
+ * Converts the ConfigMap of MetalLB 0.12 and earlier to resources. Pure: text in, objects and
+ * warnings out. The parsers for the real configuration check the result.
+ */
+
 import { load } from "js-yaml";
 import { parseGoDuration } from "../../lib/config/bgp-peer.ts";
 import { describeFieldError } from "../../lib/config/config.ts";
@@ -17,10 +22,6 @@ import {
 import { parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
-/**
- * Converts the ConfigMap of MetalLB 0.12 and earlier to resources. Pure: text in, objects and
- * warnings out. The parsers for the real configuration check the result.
- */
 import { messageOf } from "../context.ts";
 
 /** Namespace of the resources if the ConfigMap has none. */

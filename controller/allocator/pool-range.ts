@@ -1,6 +1,6 @@
 /**
  * One range of a pool. It finds its lowest free address without walking the range, which may be a
- * /8 or a /64.
+ * /8 or a /64. With `avoidBuggyIPs`, it skips IPv4 addresses that end in .0 or .255.
  */
 import type { Pool } from "../../lib/config/config.ts";
 import type { IpAddress, IpFamily, IpRange } from "../../lib/net/ip-address.ts";

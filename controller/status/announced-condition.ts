@@ -2,7 +2,11 @@
  * The condition of a Service that says whether clients can use its address.
  * docs/reference/conditions-and-events.md lists all reasons.
  */
-import { isOnPurpose, type Reachability } from "../../lib/diagnosis/reachability/result.ts";
+import {
+  isOnPurpose,
+  type Reachability,
+  type UnreachableReason,
+} from "../../lib/diagnosis/reachability/result.ts";
 import type { Condition, EventBody, Service } from "../../lib/kube/objects.ts";
 import {
   ANNOUNCED,
@@ -16,12 +20,24 @@ import {
 /** Debounce time of the condition (milliseconds), so that a failover causes one write. */
 export const SETTLE_MS = 1_500;
 /**
- * Debounce time for transient states: a speaker that restarts, and the number of nodes that
- * announce over BGP during a rolling update.
+ * Debounce time for transient states: a leader whose speaker restarts, which keeps its VIPs for
+ * 20 seconds, and the number of nodes that announce over BGP during a rolling update.
  */
 export const TRANSIENT_MS = 30_000;
+/**
+ * Debounce time for a VIP without a leader. Speakers and the controller each batch changes for a
+ * second, so the condition gives the cause after at most 10 seconds.
+ */
+export const LEADERLESS_MS = 8_000;
 /** Debounce time for an address that another node is about to probe. */
 const TEST_MS = 10_000;
+
+const LEADERLESS_REASONS: readonly UnreachableReason[] = [
+  "NotAnnouncedYet",
+  "NoSpeaker",
+  "NoUsableInterface",
+  "AddressConflict",
+];
 
 /** Undefined if the Service should have no such condition. */
 export function announcedCondition(
@@ -58,8 +74,23 @@ export function announcedEvent(
   };
 }
 
-/** How long the state must last before it's written (milliseconds). */
-export function settleMs(reachability: Reachability | undefined, { status }: Service): number {
+/** The Service has candidates, but none of them announces it. A leader election can end that. */
+export function isLeaderless(reachability: Reachability | undefined): boolean {
+  if (reachability?.kind !== "unreachable" || reachability.isAnnounced === true) return false;
+  return LEADERLESS_REASONS.includes(reachability.reason);
+}
+
+/**
+ * How long the state must last before it's written (milliseconds).
+ *
+ * @param isProxied the leader's speaker is away, and a proxy responder may answer for it
+ */
+export function settleMs(
+  reachability: Reachability | undefined,
+  { status }: Service,
+  isProxied: boolean,
+): number {
+  if (isLeaderless(reachability)) return isProxied ? TRANSIENT_MS : LEADERLESS_MS;
   const known = conditionOf(status?.conditions, ANNOUNCED);
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced } = reachability;
@@ -67,8 +98,7 @@ export function settleMs(reachability: Reachability | undefined, { status }: Ser
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
-    const isTransient = isStarting || reason === "NotAnnouncedYet" || reason === "NoSpeaker";
-    return isTransient ? TRANSIENT_MS : SETTLE_MS;
+    return isStarting ? TRANSIENT_MS : SETTLE_MS;
   }
   if (reachability?.proof === "untested") return TEST_MS;
   return known?.status === "True" && reachability?.protocol === "bgp" ? TRANSIENT_MS : SETTLE_MS;

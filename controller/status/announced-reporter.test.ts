@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, expect, it } from "vitest";
 import {
   endpoints,
+  event,
   l2Status,
   node,
   pod,
@@ -17,6 +18,7 @@ import {
   bgpAdvertisements,
   bgpSessionStates,
   endpointSlices,
+  events,
   ipAddressPools,
   l2Advertisements,
   nodes,
@@ -26,7 +28,9 @@ import {
   serviceL2Statuses,
   services,
 } from "../../lib/kube/objects.ts";
+import { describeConflict } from "../../lib/placement/address-conflict.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
@@ -106,16 +110,16 @@ class Scene {
   }
 }
 
-describe("the condition metallb.io/Announced", () => {
-  let scene = new Scene();
-  const begin = async (prepare: (fresh: Scene) => void = () => {}): Promise<Scene> => {
-    scene = new Scene();
-    prepare(scene);
-    await scene.start();
-    return scene;
-  };
-  afterEach(() => scene.stop());
+let scene = new Scene();
+const begin = async (prepare: (fresh: Scene) => void = () => {}): Promise<Scene> => {
+  scene = new Scene();
+  prepare(scene);
+  await scene.start();
+  return scene;
+};
+afterEach(() => scene.stop());
 
+describe("the condition metallb.io/Announced", () => {
   it("names the node that answers, with one write", async () => {
     const { client } = await begin();
     client.put(serviceL2Statuses, l2Status("web", "node1"));
@@ -146,7 +150,7 @@ describe("the condition metallb.io/Announced", () => {
     );
     await scene.pass(2 * SETTLE_MS);
     client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
-    await scene.pass(10_000);
+    await scene.pass(5_000);
     client.put(serviceL2Statuses, l2Status("web", "node2", "LeaderDead"));
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^True Reachable: node2 announces/);
@@ -228,16 +232,6 @@ describe("the condition metallb.io/Announced", () => {
     expect([scene.condition, isNew()]).toEqual([expect.stringMatching(/^False NoPods: /), false]);
   });
 
-  it("leaves a restarting speaker some time", async () => {
-    await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
-    await scene.pass(2 * SETTLE_MS);
-    scene.client.remove(serviceL2Statuses, { namespace, name: "l2-web" });
-    await scene.pass(TRANSIENT_MS / 2);
-    expect(scene.condition).toMatch(/^True/);
-    await scene.pass(TRANSIENT_MS);
-    expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
-  });
-
   it("counts the nodes that announce over BGP, but not every step of an update", async () => {
     const { client } = await begin(({ client: fresh }) => {
       fresh.remove(l2Advertisements, { namespace, name: "layer2" });
@@ -309,5 +303,71 @@ describe("the condition metallb.io/Announced", () => {
     client.put(services, { ...stored, spec: { type: "ClusterIP" } });
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toBeUndefined();
+  });
+});
+
+describe("a VIP without a leader", () => {
+  const STATUS = { namespace, name: "l2-web" };
+
+  async function beginWithLeader(): Promise<Scene> {
+    await begin(({ client }) => client.put(serviceL2Statuses, l2Status("web", "node1")));
+    await scene.pass(2 * SETTLE_MS);
+    return scene;
+  }
+
+  function report(reason: string, message: string, at = "2026-01-01T11:30:00Z"): void {
+    scene.client.put(events, { ...event("Service", "web", reason, message), lastTimestamp: at });
+  }
+
+  it("says what to check within 10 seconds, even while speakers come and go", async () => {
+    const { client } = await beginWithLeader();
+    client.remove(serviceL2Statuses, STATUS);
+    await scene.pass(5_000);
+    expect(scene.condition).toMatch(/^True/);
+    client.remove(pods, { namespace, name: "speaker-node3" });
+    await scene.pass(4_000);
+    expect(scene.condition).toMatch(/^False NotAnnouncedYet: .* receive traffic /);
+  });
+
+  it("names a missing interface", async () => {
+    const { client } = await beginWithLeader();
+    client.remove(serviceL2Statuses, STATUS);
+    report("announceFailed", "");
+    await scene.pass(9_000);
+    expect(scene.condition).toMatch(/^False NoUsableInterface: /);
+  });
+
+  it("ignores a cause from before the last election", async () => {
+    const { client } = await beginWithLeader();
+    report("announceFailed", "", "2026-01-01T10:00:00Z");
+    client.remove(serviceL2Statuses, STATUS);
+    await scene.pass(9_000);
+    expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
+  });
+
+  it("names the host that has the address", async () => {
+    const { clock } = await begin();
+    const message = describeConflict({ address: "10.0.0.1", mac: "02:00:00:00:00:77" });
+    report("AddressConflict", message, rfc3339Seconds(clock.wallMs()));
+    await scene.pass(9_000);
+    expect(scene.condition).toMatch(/^False AddressConflict: .*02:00:00:00:00:77/);
+  });
+
+  it("isn't down while its speaker restarts, but is if no node takes over", async () => {
+    const { client } = await beginWithLeader();
+    client.remove(pods, { namespace, name: "speaker-node1" });
+    await scene.pass(25_000);
+    expect(scene.condition).toMatch(/^True/);
+    await scene.pass(10_000);
+    expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
+  });
+
+  it("is down within 10 seconds if no speaker is left to be the proxy responder", async () => {
+    const { client } = await beginWithLeader();
+    for (const name of ["node1", "node2", "node3"]) {
+      client.remove(pods, { namespace, name: `speaker-${name}` });
+    }
+    await scene.pass(10_000);
+    expect(scene.condition).toMatch(/^False NoSpeaker: /);
   });
 });

@@ -7,6 +7,7 @@ import type { Config } from "../../lib/config/config.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { ClusterInfo } from "../../lib/diagnosis/cluster/cluster-info.ts";
+import { mayBeProxied } from "../../lib/diagnosis/cluster/restarts.ts";
 import { speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import {
   leaderStatus,
@@ -14,6 +15,7 @@ import {
   routeStatus,
   sessionStatus,
 } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
+import { explainLeaderless } from "../../lib/diagnosis/reachability/leaderless.ts";
 import { nextHopsIn } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import type { Reachability } from "../../lib/diagnosis/reachability/result.ts";
@@ -52,8 +54,10 @@ import {
   announcedPatch,
   announcedCondition,
   TRANSIENT_MS,
+  isLeaderless,
   settleMs,
 } from "./announced-condition.ts";
+import { SpeakerEvents } from "./speaker-events.ts";
 
 /** Poll interval while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
@@ -102,6 +106,7 @@ export class AnnouncedReporter {
   readonly #bgpAdvertisements: Informer<CustomResource>;
   readonly #sessions: Informer<CustomResource>;
   readonly #announcers: Informer<CustomResource>;
+  readonly #events: SpeakerEvents;
   readonly #informers: readonly Pick<Informer<KubeObject>, "start" | "stop" | "whenSynced">[];
   readonly #pending = new Map<string, Pending>();
   /** Our last write of each Service. */
@@ -148,7 +153,9 @@ export class AnnouncedReporter {
       type: serviceBgpStatuses,
       onChange: (change) => this.#enqueue(this.#routes.apply(change)),
     });
+    this.#events = new SpeakerEvents(common, (keys) => this.#enqueue(keys));
     this.#informers = [
+      ...this.#events.informers,
       this.#nodes,
       this.#pods,
       this.#l2Advertisements,
@@ -175,13 +182,11 @@ export class AnnouncedReporter {
   /** Starts the informers, and writes when they have synced. Call it once, when active. */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
-    // The sessions only add details. MetalLB's CRDs don't include them, and older versions lack
-    // ServiceBGPStatus too.
-    await Promise.all(
-      this.#informers
-        .filter((informer) => informer !== this.#sessions && informer !== this.#announcers)
-        .map((informer) => informer.whenSynced()),
-    );
+    // Events and sessions only add details. MetalLB's CRDs don't include sessions, and older
+    // versions lack ServiceBGPStatus too.
+    const optional = new Set<object>([...this.#events.informers, this.#sessions, this.#announcers]);
+    const required = this.#informers.filter((informer) => !optional.has(informer));
+    await Promise.all(required.map((informer) => informer.whenSynced()));
     await Promise.race([
       this.#announcers.whenSynced(),
       sleep(this.#options.clock, ANNOUNCERS_WITHIN_MS),
@@ -219,6 +224,7 @@ export class AnnouncedReporter {
     if (kind === "deleted") {
       this.#pending.delete(key);
       this.#written.delete(key);
+      this.#events.forget(key);
       return;
     }
     // Most Services of a cluster aren't load balancers.
@@ -254,12 +260,11 @@ export class AnnouncedReporter {
     }
     const text = JSON.stringify(condition ?? null);
     const now = clock.now();
-    const pending = this.#pending.get(key);
-    const since = pending?.text === text ? pending.since : now;
-    this.#pending.set(key, { text, since });
+    // A new cause doesn't restart the time for which the VIP has had no leader.
+    const since = this.#pendingSince(key, isLeaderless(reachability) ? "leaderless" : text);
+    const settlesInMs = settleMs(reachability, service, this.#isProxied(key));
     // Another program removed or changed what we wrote. Back off to avoid a write loop.
-    const due =
-      since + (written?.text === text ? 2 * TRANSIENT_MS : settleMs(reachability, service));
+    const due = since + (written?.text === text ? 2 * TRANSIENT_MS : settlesInMs);
     if (now < due) return { kind: "retryAfter", ms: due - now };
     try {
       const { namespace = "", name } = service.metadata;
@@ -283,17 +288,38 @@ export class AnnouncedReporter {
     return "done";
   }
 
+  /** Since when the Service has been in this state without a write. */
+  #pendingSince(key: string, text: string): number {
+    const pending = this.#pending.get(key);
+    const since = pending?.text === text ? pending.since : this.#options.clock.now();
+    this.#pending.set(key, { text, since });
+    return since;
+  }
+
   #reachabilityOf(key: string, service: Service): Reachability | undefined {
-    if (service.spec.type !== "LoadBalancer" || this.#cluster === undefined) return undefined;
-    const leader = this.#leaderOf(key);
+    const cluster = this.#cluster;
+    if (service.spec.type !== "LoadBalancer" || cluster === undefined) return undefined;
+    const status = this.#leaderOf(key);
+    if (status !== undefined) this.#events.elected(key, status.since);
+    // A status outlives its speaker. The debounce time covers a restart.
+    const leader = cluster.parts.speakers.ready.has(status?.node ?? "") ? status : undefined;
     const routes = this.#routes
       .of(key)
       .map(routeStatus)
       .filter(({ peers }) => peers.length > 0);
-    return reachabilityOf(
-      { ...backendsOf(service, this.#slices.of(key)), leader, routes },
-      this.#cluster,
-    );
+    const state = { ...backendsOf(service, this.#slices.of(key)), leader, routes };
+    const reachability = reachabilityOf(state, cluster);
+    if (reachability?.kind !== "unreachable" || reachability.reason !== "NotAnnouncedYet") {
+      return reachability;
+    }
+    const now = rfc3339Seconds(this.#options.clock.wallMs());
+    return explainLeaderless(state.info, cluster, this.#events.of(key), now) ?? reachability;
+  }
+
+  #isProxied(key: string): boolean {
+    const leader = this.#leaderOf(key);
+    if (leader === undefined || this.#cluster === undefined) return false;
+    return mayBeProxied(leader.node, this.#cluster.parts);
   }
 
   #leaderOf(key: string): LeaderStatus | undefined {

@@ -84,7 +84,7 @@ export interface Node extends KubeObject {
   status?: NodeStatus;
 }
 
-interface NodeStatus extends Fields<k8s.V1NodeStatus, "addresses" | "daemonEndpoints"> {
+interface NodeStatus extends Fields<k8s.V1NodeStatus, "addresses"> {
   conditions?: Fields<k8s.V1NodeCondition, "type" | "status">[];
 }
 

@@ -94,7 +94,7 @@ function stripNode(object: KubeObject): object {
   if (status === undefined) return {};
   return {
     status: {
-      ...defined(status, ["addresses", "daemonEndpoints"]),
+      ...defined(status, ["addresses"]),
       ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
     },
   };

@@ -1,11 +1,10 @@
+/** The table of docs/reference/limits.md, from the constants that enforce the limits. */
+
 import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
-import { MAX_ENTRIES_PER_OWNER } from "../../speaker/election/claims/claim-list.ts";
-import { MAX_PEERS } from "../../speaker/election/membership/message.ts";
-/** The table of docs/reference/limits.md, from the constants that enforce the limits. */
+import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_EXCLUDE_ENTRIES } from "../../speaker/exclude-interfaces.ts";
 import { MAX_MEMBERSHIPS } from "../../speaker/io/packet/solicited-groups.ts";
-import { MAX_ANNOUNCING_INTERFACES } from "../../speaker/layer2/network-interface.ts";
 
 const LIMITS: readonly {
   readonly what: string;
@@ -15,7 +14,7 @@ const LIMITS: readonly {
 }[] = [
   {
     what: "Addresses that a node announces",
-    limit: MAX_ENTRIES_PER_OWNER,
+    limit: MAX_CLAIMS,
     effect: "Other nodes can announce the further addresses too",
   },
   { what: "Nodes with a speaker", limit: MAX_PEERS + 1, effect: "Further speakers are ignored" },
@@ -26,7 +25,7 @@ const LIMITS: readonly {
   },
   {
     what: "Network interfaces of a node that announce addresses",
-    limit: MAX_ANNOUNCING_INTERFACES,
+    limit: MAX_INTERFACES,
     effect: "Further interfaces don't announce",
   },
   {

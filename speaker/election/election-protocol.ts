@@ -1,115 +1,222 @@
 /**
- * Inputs and outputs of the agreement, which joins the membership, detection, and claims into one
- * machine. The packet thread connects it to real sockets, and the simulation to a simulated
- * network.
+ * Inputs and outputs of the leader election. The packet thread connects them to real sockets, and
+ * the simulation to a simulated network. IP addresses are canonical text, and MAC addresses are
+ * lower case with colons.
  */
 
+import type { AddressRow } from "../../lib/placement/address-table.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import type { LeaderIdentity } from "../layer2/probe-token.ts";
 import type { Machine } from "../machine.ts";
-import type {
-  ClaimsDropReason,
-  ClaimsInput,
-  ClaimsOutput,
-  LeadershipOutput,
-  PeerState,
-} from "./claims/claims-protocol.ts";
-import type { DetectionProfile } from "./failure-detector/failure-detector-protocol.ts";
-import type { EnvelopeDropReason } from "./membership/envelope.ts";
-import type { ListedPeer } from "./membership/membership.ts";
+import type { EnvelopeDropReason } from "./messages/envelope.ts";
+import type { Profile } from "./timing.ts";
 
 export interface ElectionOptions {
   /** The node's name in Kubernetes. */
   readonly node: string;
-  /** When the process started, in Unix ms. This is the boot id. */
+  /** When the process started, in Unix ms. Incarnations and versions count up from here. */
   readonly bootUnixMs: number;
   /** AES keys of 32 bytes. The first one encrypts. Without keys, messages aren't encrypted. */
   readonly keys: readonly Uint8Array[];
-  readonly profile: DetectionProfile;
-  /**
-   * `sticky`: a node that returns gets nothing back. `rank`: it gets back the addresses for which
-   * it is first in rank.
-   */
+  readonly profile: Profile;
+  /** `rank`: a node that returns preempts the leaders that rank after it. `sticky`: it doesn't. */
   readonly failback: "sticky" | "rank";
 }
 
-export type ElectionInput =
-  /** A datagram from the speaker at this address. */
-  | { readonly kind: "datagram"; readonly from: string; readonly bytes: Uint8Array }
-  /** The other speakers' pods that the API server lists. */
+/** A speaker pod that the API server lists. */
+export interface ListedPeer {
+  readonly node: string;
+  readonly address: string;
+}
+
+/** What the main thread knows from the API server. Each list replaces the previous one. */
+export type ClusterInput =
+  | { readonly kind: "row"; readonly row: AddressRow }
+  | { readonly kind: "removeRow"; readonly address: string }
+  /** All rows of the first table have arrived. */
+  | { readonly kind: "ready" }
+  /** Whether the table follows the API server now. */
+  | { readonly kind: "synced"; readonly isSynced: boolean }
+  /** The other speakers. Until the first list, this node has no quorum. */
   | { readonly kind: "peers"; readonly peers: readonly ListedPeer[] }
-  | Extract<
-      ClaimsInput,
-      {
-        kind:
-          | "row"
-          | "removeRow"
-          | "ready"
-          | "fresh"
-          | "notReady"
-          | "interfaces"
-          | "holder"
-          | "wanted";
-      }
-    >
+  /** The Nodes whose condition Ready isn't true. */
+  | { readonly kind: "notReady"; readonly nodes: readonly string[] }
+  /** The nodes on which a speaker pod of MetalLB runs, during a migration. */
+  | { readonly kind: "metalLbNodes"; readonly nodes: readonly string[] };
+
+/** Another host says that `address` is at `mac`. */
+export interface AddressReply {
+  readonly kind: "reply";
+  readonly address: string;
+  readonly mac: string;
+  readonly interfaceIndex: number;
+  /** Set if the reply returns the nonce of this node's probe. Only a live speaker does that. */
+  readonly leader?: LeaderIdentity | undefined;
+  /** Set if `mac` is a default gateway's: `address` is its own, or it acts as a proxy. */
+  readonly gateway?: "owner" | "proxy" | undefined;
+  /** This node's own kernel answers ARP for `address` too, so that of any Node may do so. */
+  readonly kernelsAnswer?: boolean | undefined;
+}
+
+export type ElectionInput =
+  | ClusterInput
+  | { readonly kind: "interfaces"; readonly interfaces: readonly NetworkInterface[] }
+  /** A datagram to the speakers' port. Its source only keeps the parts of messages apart. */
+  | { readonly kind: "datagram"; readonly from: string; readonly bytes: Uint8Array }
   /** Another host sent a frame, so the network works. One input per 20 ms is enough. */
   | { readonly kind: "frame" }
-  /** The kernel at this address answered a question. */
-  | { readonly kind: "answer"; readonly address: string }
+  /** The kernel at this address answered `probeKernel`. */
+  | { readonly kind: "kernelAlive"; readonly address: string }
+  /** An ARP reply or a solicited neighbor advertisement, after `probe`. */
+  | AddressReply
   /**
-   * The process was paused for `lagMs`, in addition to the time that it meant to wait. The
-   * datagrams that arrived during the pause must follow, and only then `timeout`. Otherwise, their
-   * senders would look silent.
+   * Another host told the network that a VIP of this node is at `mac`: by gratuitous ARP, by an ARP
+   * request with the VIP as its sender, or by an unsolicited neighbor advertisement.
    */
-  | { readonly kind: "woke"; readonly lagMs: number }
-  /** Leaves the cluster. With `handsOver`, hands all addresses over first. `stopped` follows. */
+  | { readonly kind: "announcement"; readonly address: string; readonly mac: string }
+  /** The host answered `checkHost`. */
+  | { readonly kind: "hostAlive"; readonly address: string }
+  /** After `leads` with `waitsForDataPlane`: the wait is over, and this node announces the VIP. */
+  | { readonly kind: "forwarding"; readonly address: string }
+  /** Leaves the cluster. With `handsOver`, hands all VIPs over first. `stopped` follows. */
   | { readonly kind: "stop"; readonly handsOver: boolean }
+  /** After a pause of the process, pass the waiting datagrams first. */
   | { readonly kind: "timeout" };
 
-export type ElectionOutput =
-  /** Send to the speaker at this address. All speakers use the same port. */
-  | { readonly kind: "datagram"; readonly to: string; readonly bytes: Uint8Array }
+/** What this node must do for a VIP. */
+export type VipOutput =
+  /** Answer for the VIP on exactly these interfaces. `taken` is false if it did so before. */
+  | {
+      readonly kind: "leads";
+      readonly address: string;
+      readonly reason: LeadReason;
+      readonly interfaces: readonly NetworkInterface[];
+      readonly taken: boolean;
+      /** Stay silent until the node forwards the VIP's traffic, and then send `forwarding`. */
+      readonly waitsForDataPlane: boolean;
+    }
+  /** Continue to answer, but send no gratuitous ARP, because another node takes over. */
+  | { readonly kind: "handingOver"; readonly address: string; readonly to: string }
+  | { readonly kind: "lost"; readonly address: string; readonly reason: LostReason }
+  /** This node would lead the VIP, but no node has a usable interface for it. */
+  | {
+      readonly kind: "blocked";
+      readonly address: string;
+      readonly wanted: readonly string[] | "all";
+    }
+  /** Start the schedule of gratuitous ARPs again, because clients may have cached another node. */
+  | { readonly kind: "reannounce"; readonly address: string }
+  /** Send one gratuitous ARP. */
+  | { readonly kind: "refresh"; readonly address: string }
+  /** Send an ARP probe or a neighbor solicitation with this speaker's nonce. */
+  | {
+      readonly kind: "probe";
+      readonly address: string;
+      /** Only to this MAC address. A switch with ARP suppression passes that on. */
+      readonly to?: string | undefined;
+      readonly interfaces: readonly NetworkInterface[];
+    }
+  /** Send an echo request and a TCP SYN for `address` to this MAC address. */
+  | {
+      readonly kind: "checkHost";
+      readonly address: string;
+      readonly mac: string;
+      readonly interfaceIndex: number;
+    }
+  | InUse;
+
+/** For events and logs: another host answers for a VIP. */
+export interface InUse {
+  readonly kind: "inUse";
+  readonly address: string;
+  readonly mac: string;
   /**
-   * Ask the kernel at this address, by ICMP echo and by a TCP connection to the speakers' port.
-   * Also ask the default gateway, so that this node knows whether it receives anything.
+   * - `leader`: a live speaker that this one exchanges no messages with.
+   * - `owner`: the node `node` or the gateway has the address itself, or MetalLB on that node.
+   * - `host`: a host with an unknown MAC address.
+   * - `cache`: a switch, a proxy, or a kernel, in the name of `node`, of the gateway, or of a Node
+   *   whose MAC address isn't known.
    */
-  | { readonly kind: "ask"; readonly address: string }
-  | Extract<
-      ClaimsOutput,
-      {
-        kind:
-          | LeadershipOutput["kind"]
-          | "reannounce"
-          | "handingOver"
-          | "settled"
-          | "whoHas"
-          | "readFrames"
-          | "inUse";
-      }
-    >
-  /** Another node, or a new state of it. */
+  readonly by: "leader" | "owner" | "host" | "cache";
+  /** The node with this MAC address. */
+  readonly node: string | undefined;
+  /** Some of the nodes whose MAC addresses aren't known yet. The host may be one of them. */
+  readonly unknownPeers: readonly string[];
+}
+
+/** `away`: the speaker has left or is silent, but its node isn't known to be down. */
+export type PeerState = "alive" | "away" | "dead";
+
+/** For logs, events, and metrics. */
+export type MemberOutput =
   | {
       readonly kind: "member";
       readonly node: string;
       readonly state: PeerState;
       readonly before: PeerState | undefined;
     }
-  /** The node is alive, and whether messages of its speaker arrive has changed. */
+  /** The node's kernel answers, but its speaker has been silent for long. Or that has ended. */
   | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
-  /** The speakers agree that this node is dead, because its kernel doesn't answer. */
-  | { readonly kind: "nodeDead"; readonly node: string; readonly silentForMs: number }
+  /** Neither the node's speaker nor its kernel answers. */
+  | { readonly kind: "nodeDead"; readonly node: string; readonly silentForMs: number };
+
+export type ElectionOutput =
+  | VipOutput
+  | MemberOutput
+  /** Send to the speaker at this address. All speakers use the same port. */
+  | { readonly kind: "datagram"; readonly to: string; readonly bytes: Uint8Array }
+  /**
+   * Probe the kernel at this address, by ICMP echo and by a TCP connection to the speakers' port.
+   * Also probe the default gateway, so that this node knows whether it receives anything.
+   */
+  | { readonly kind: "probeKernel"; readonly address: string }
+  /** This node can lead VIPs from now on. Comes once. */
+  | { readonly kind: "settled" }
   | { readonly kind: "dropped"; readonly reason: ElectionDropReason }
   | { readonly kind: "stopped" };
 
-export type ElectionDropReason =
-  | ClaimsDropReason
-  | EnvelopeDropReason
-  | "oldMessage"
-  | "tooManySpeakers";
+export type ElectionDropReason = EnvelopeDropReason | "notAMember";
 
-/** Decides which addresses this node announces: the agreement, or without membership `FirstInRank`. */
+/**
+ * Why this node got a VIP.
+ *
+ * - `FirstInRank`: it had no leader.
+ * - `LeaderDead`: its leader failed.
+ * - `HandedOver`: its leader gave it to this node.
+ * - `Resumed`: this node had it before its speaker started.
+ * - `LeaderNotFresh`: its leader is no longer eligible, and can't know that.
+ * - `GroupMerged`: it moves together with another VIP of this node.
+ * - `InterfacesChanged`: this node keeps it, on other interfaces.
+ */
+export type LeadReason =
+  | "FirstInRank"
+  | "LeaderDead"
+  | "HandedOver"
+  | "Resumed"
+  | "LeaderNotFresh"
+  | "GroupMerged"
+  | "InterfacesChanged";
+
+/**
+ * Why this node lost a VIP. `BetterClaim`: it lost the tie-break against another member. `InUse`:
+ * it lost the tie-break against a leader that it exchanges no messages with.
+ */
+export type LostReason =
+  | "Removed"
+  | "NotFirstInRank"
+  | "NotEligible"
+  | "NoUsableInterface"
+  | "HandedOver"
+  | "BetterClaim"
+  | "Stopping"
+  | "InUse";
+
+/** The election, as the packet thread uses it. */
 export interface Elector extends Machine<ElectionInput, ElectionOutput> {
-  /**
-   * The MAC address that this node answers with for a node without a speaker. Undefined if it
-   * doesn't answer. See `Claims.proxyMac`.
-   */
-  proxyMac?(address: string, interfaceIndex: number): string | undefined;
+  /** What this node's replies to probes say about it. */
+  readonly identity: LeaderIdentity;
+  /** This node receives nothing, so others may lead its VIPs. It must send no gratuitous ARP. */
+  readonly isCutOff: boolean;
+  /** The leader's MAC address, if this node is the VIP's proxy responder on that interface. */
+  proxyMac(address: string, interfaceIndex: number): string | undefined;
 }

@@ -1,383 +1,325 @@
 /**
- * Joins the membership (which speakers run), detection (which nodes are dead), and claims (which
- * node leads which address) into one machine. The outputs of each become inputs of the others,
- * until only outputs for the outside are left.
+ * The speakers' leader election: decides which node answers for each VIP, without the API server.
+ * docs/contributing/leadership.md has the rules. This file only connects the parts:
  *
- * | From              |                              | To                                                       |
- * | ----------------- | ---------------------------- | -------------------------------------------------------- |
- * | a message         | its sender runs              | membership and detection                                 |
- * | a message         | its content                  | detection (reports) or claims (lists)                    |
- * | membership        | a speaker started or stopped | detection (nodes to watch) and claims (possible leaders) |
- * | detection         | a node is dead               | membership, and from there claims                        |
- * | detection, claims | heartbeats, reports, lists   | messages                                                 |
+ * - `membership/`: which speakers are alive, the failure detector, and the quorum.
+ * - `claims/`: which node leads which VIP, and the tie-break after a split brain.
+ * - `gossip.ts` and `messages/`: how both reach the other speakers.
+ * - `vip/`: the state machine of each VIP.
  */
 
 import { strict as assert } from "node:assert";
-import { type Instant, isDue, type Machine, type Random } from "../machine.ts";
-import type { ClaimsInput, ClaimsOutput } from "./claims/claims-protocol.ts";
-import { Claims } from "./claims/claims.ts";
-import type { ElectionInput, ElectionOptions, ElectionOutput } from "./election-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import type { LeaderIdentity } from "../layer2/probe-token.ts";
+import { type Instant, isDue, type Random } from "../machine.ts";
+import { OwnClaims } from "./claims/own-claims.ts";
+import { PeerClaims } from "./claims/peer-claims.ts";
 import type {
-  FailureDetectorInput,
-  FailureDetectorOutput,
-} from "./failure-detector/failure-detector-protocol.ts";
-import { FailureDetector } from "./failure-detector/failure-detector.ts";
-import { Envelopes } from "./membership/envelope.ts";
-import { Membership } from "./membership/membership.ts";
-import type { Body, Message } from "./membership/message.ts";
+  ElectionInput,
+  ElectionOptions,
+  ElectionOutput,
+  Elector,
+} from "./election-protocol.ts";
+import { Gossip } from "./gossip.ts";
+import { FailureDetector } from "./membership/failure-detector.ts";
+import { MemberReports } from "./membership/member-reports.ts";
+import { type Member, Membership } from "./membership/membership.ts";
+import { reachesMajority } from "./membership/quorum.ts";
+import { Envelopes } from "./messages/envelope.ts";
+import type { MemberState, Message } from "./messages/message.ts";
+import { CATCH_UP_MS } from "./timing.ts";
+import { Vips } from "./vip/vips.ts";
 
-/**
- * Most steps between the machines after one input. More mean that they trigger each other in a
- * loop.
- */
-const MAX_STEPS = 100_000;
+/** What this speaker does, apart from single VIPs. */
+type Phase =
+  /** It has no table yet. */
+  | { readonly kind: "loading" }
+  /** It learns the claims of the others, and those of its own node. */
+  | { readonly kind: "joining"; readonly until: Instant }
+  | { readonly kind: "serving" }
+  | { readonly kind: "stopped" };
 
-type Step =
-  | { readonly to: "detection"; readonly input: FailureDetectorInput }
-  | { readonly to: "claims"; readonly input: ClaimsInput };
-
-export class Election implements Machine<ElectionInput, ElectionOutput> {
-  readonly #node: string;
-  readonly #beatIntervalMs: number;
+export class Election implements Elector {
+  readonly #options: ElectionOptions;
   readonly #envelopes: Envelopes;
   readonly #membership: Membership;
-  readonly #detection: FailureDetector;
-  readonly #claims: Claims;
-  /** The boot id in every message. Higher than the start time if the clock was set back. */
-  #boot: number;
-  /** When to ask the next node without a running speaker. */
-  #nextQuestion: Instant = -Infinity;
+  readonly #detector: FailureDetector;
+  readonly #reports: MemberReports;
+  readonly #own: OwnClaims;
+  readonly #peers: PeerClaims;
+  readonly #gossip: Gossip;
+  readonly #vips: Vips;
+  #phase: Phase = { kind: "loading" };
+  /** Since when this node reaches a majority without a break. */
+  #majoritySince: Instant | undefined;
+  #haveMembersChanged = false;
+  /** Interfaces that replace the present ones, unless a lost one returns in time. */
+  #degraded: { readonly interfaces: readonly NetworkInterface[]; at: Instant } | undefined;
   #now: Instant = -Infinity;
-  #steps: Step[] = [];
   #outputs: ElectionOutput[] = [];
 
-  /** @param wallMs converts an instant to Unix ms, for terms. */
-  constructor(
-    { node, bootUnixMs: boot, keys, profile, failback }: ElectionOptions,
-    random: Random,
-    wallMs: (now: Instant) => number,
-  ) {
-    this.#node = node;
-    this.#boot = boot;
-    this.#beatIntervalMs = profile.beatIntervalMs;
-    this.#envelopes = new Envelopes(keys, random);
-    this.#membership = new Membership(node);
-    this.#detection = new FailureDetector({ node, profile });
-    this.#claims = new Claims({
-      node,
-      boot,
-      random,
-      wallMs,
-      failback,
-      patienceMs: profile.kernelSilentForMs,
-      heartbeatMs: profile.askAfterMs,
+  /** @param wallMs converts an instant to Unix ms, for terms */
+  constructor(options: ElectionOptions, random: Random, wallMs: (now: Instant) => number) {
+    const { node, bootUnixMs, keys, profile, failback } = options;
+    const emit = (output: ElectionOutput): void => {
+      this.#outputs.push(output);
+    };
+    const envelopes = new Envelopes(keys, random);
+    const own = new OwnClaims(node);
+    const membership = new Membership(node, bootUnixMs, {
+      changed: (member, before) => this.#memberChanged(member, before),
+      forgotten: (name) => this.#forget(name),
     });
+    const peers = new PeerClaims({
+      claimChanged: (address, claim) => this.#vips.claimChanged(address, claim),
+      infoChanged: (name) => this.#vips.memberChanged(name),
+    });
+    const gossip = new Gossip({
+      membership,
+      own,
+      peers,
+      envelopes,
+      profile,
+      emit,
+      verify: (member, rumor, now) => detector.verify(member, rumor, now),
+    });
+    const detector = new FailureDetector({
+      membership,
+      profile,
+      random,
+      ping: (target, sequence) => gossip.send(target, { kind: "ping", sequence }),
+      pingReq: (relay, { node: target }, sequence) => {
+        gossip.send(relay, { kind: "pingReq", sequence, target }, gossip.recordsAbout(target));
+      },
+      probeKernel: ({ address }) => emit({ kind: "probeKernel", address }),
+      failed: (member, { isDown, silentForMs }) => {
+        if (isDown) emit({ kind: "nodeDead", node: member.node, silentForMs });
+      },
+    });
+    const isReceiving = (now: Instant): boolean => detector.isReceiving(now);
+    this.#options = options;
+    this.#envelopes = envelopes;
+    this.#membership = membership;
+    this.#detector = detector;
+    this.#reports = new MemberReports(membership, emit);
+    this.#own = own;
+    this.#peers = peers;
+    this.#gossip = gossip;
+    this.#vips = new Vips({ membership, own, peers, random, failback, isReceiving, wallMs }, emit);
+  }
+
+  get identity(): LeaderIdentity {
+    return this.#vips.identity;
+  }
+
+  get isCutOff(): boolean {
+    return !this.#detector.isReceiving(this.#now);
+  }
+
+  proxyMac(address: string, interfaceIndex: number): string | undefined {
+    return this.#vips.proxyMac(address, interfaceIndex);
+  }
+
+  /** The node that leads the address or did so last, as far as this node knows. */
+  leaderOf(address: string): string | undefined {
+    return this.#vips.leaderOf(address);
   }
 
   handle(input: ElectionInput, now: Instant): ElectionOutput[] {
     assert.ok(now >= this.#now, "time goes back");
+    if (this.#phase.kind === "stopped") return [];
+    this.#noticeStall(now);
     this.#now = now;
-    this.#steps = [];
     this.#outputs = [];
-    this.#begin(input);
-    // The loop also reaches the steps that are added while it runs.
-    for (const step of this.#steps) {
-      assert.ok(
-        this.#steps.length < MAX_STEPS,
-        "the machines of the agreement go round in circles",
-      );
-      if (step.to === "detection") {
-        for (const output of this.#detection.handle(step.input, now)) this.#fromDetection(output);
-      } else {
-        for (const output of this.#claims.handle(step.input, now)) this.#fromClaims(output);
-      }
-    }
+    this.#take(input, now);
     return this.#outputs;
   }
 
   nextTimeout(): Instant | undefined {
-    const question = this.#membership.hasAbsent ? this.#nextQuestion : undefined;
-    const deadlines = [question, this.#detection.nextTimeout(), this.#claims.nextTimeout()];
-    return deadlines.reduce<Instant | undefined>(
-      (first, next) =>
-        next === undefined || (first !== undefined && first <= next) ? first : next,
-      undefined,
+    const phase = this.#phase;
+    if (phase.kind === "stopped") return undefined;
+    if (this.#haveMembersChanged || this.#gossip.hasWork) return this.#now;
+    const next = Math.min(
+      this.#detector.nextTimeout(),
+      this.#degraded?.at ?? Infinity,
+      this.#own.info.hasQuorum ? Infinity : (this.#majoritySince ?? Infinity) + CATCH_UP_MS,
+      phase.kind === "joining" ? phase.until : Infinity,
+      phase.kind === "serving" ? this.#vips.nextTimeout() : Infinity,
     );
+    return Math.max(next, this.#now);
   }
 
-  /** See `Claims.leaderOf`. */
-  leaderOf(address: string): string | undefined {
-    return this.#claims.leaderOf(address);
-  }
-
-  /** See `Claims.proxyMac`. */
-  proxyMac(address: string, interfaceIndex: number): string | undefined {
-    return this.#claims.proxyMac(address, interfaceIndex);
-  }
-
-  #begin(input: ElectionInput): void {
+  #take(input: ElectionInput, now: Instant): void {
     switch (input.kind) {
       case "datagram":
-        return this.#receive(input.from, input.bytes);
-      case "peers":
-        this.#membership.setListed(input.peers, this.#now);
-        return this.#membershipChanged();
+        return this.#receive(input.from, input.bytes, now);
       case "frame":
-      case "answer":
-        this.#steps.push({ to: "detection", input }, { to: "claims", input: { kind: "frame" } });
-        return;
-      case "woke":
-        this.#steps.push({ to: "detection", input });
-        return;
+        return this.#received(now);
+      case "kernelAlive":
+        this.#received(now);
+        this.#detector.kernelAnswered(input.address);
+        return this.#reports.kernelAnswered(input.address, now);
+      case "peers":
+        this.#membership.setListed(input.peers);
+        return this.#detector.probeNow();
+      case "interfaces":
+        return this.#setInterfaces(input.interfaces, now);
+      case "ready":
+        if (this.#phase.kind !== "loading") return;
+        this.#phase = { kind: "joining", until: now + CATCH_UP_MS };
+        return this.#gossip.broadcast(this.#options.node);
       case "stop":
-        // Without a handover, the addresses stay on this node. Its kernel forwards until its next
-        // speaker starts.
-        if (input.handsOver) this.#steps.push({ to: "claims", input: { kind: "release" } });
-        else this.#leave();
-        return;
+        if (!input.handsOver || this.#phase.kind !== "serving") return this.#leave();
+        return this.#vips.setInfo({ isStopping: true });
       case "timeout":
-        this.#askAbsent();
-        if (isDue(this.#detection.nextTimeout(), this.#now)) {
-          this.#steps.push({ to: "detection", input });
-        }
-        if (isDue(this.#claims.nextTimeout(), this.#now)) this.#steps.push({ to: "claims", input });
-        return;
+        return this.#timeout(now);
       default:
-        this.#steps.push({ to: "claims", input });
+        return this.#vips.take(input, now);
     }
   }
 
-  #fromDetection(output: FailureDetectorOutput): void {
-    switch (output.kind) {
-      case "heartbeat":
-        return this.#greet(output.to);
-      case "ask":
-        this.#outputs.push(output);
-        return;
-      case "unreachable":
-        this.#outputs.push(output);
-        if (!output.isUnreachable) return;
-        this.#tellAll({
-          kind: "report",
-          about: output.node,
-          boot: this.#membership.latestBoot(output.node),
-          class: "away",
-        });
-        return this.#change(output.node, () => this.#membership.wentAway(output.node, this.#now));
-      case "report":
-        return this.#tellAll({
-          kind: "report",
-          about: output.about,
-          boot: output.boot,
-          class: output.class,
-        });
-      case "suspected":
-      case "cleared":
-        this.#steps.push({
-          to: "claims",
-          input: { kind: "suspected", node: output.node, isSuspected: output.kind === "suspected" },
-        });
-        return;
-      case "nodeDead":
-        this.#outputs.push(output);
-        return this.#change(output.node, () => this.#membership.died(output.node, this.#now));
+  #timeout(now: Instant): void {
+    const isNewInterval = this.#detector.timeout(now);
+    this.#updateQuorum(now, isNewInterval);
+    if (this.#degraded !== undefined && now >= this.#degraded.at) {
+      this.#vips.setInterfaces(this.#degraded.interfaces);
+      this.#degraded = undefined;
     }
+    if (this.#phase.kind === "joining" && isDue(this.#phase.until, now)) this.#serve();
+    if (this.#phase.kind === "serving") this.#vips.step(now);
+    this.#gossip.flush();
+    if (isNewInterval) this.#gossip.updateDigest();
+    if (this.#own.info.isStopping && this.#own.size === 0) this.#leave();
   }
 
-  #fromClaims(output: ClaimsOutput): void {
-    switch (output.kind) {
-      case "send":
-        // A machine that was paused looks dead. When it wakes up, this message waits there, and
-        // says who has its addresses.
-        if (output.to === "all") {
-          this.#sendTo(this.#addresses(), { kind: "update", update: output.update });
-        } else {
-          this.#send(output.to, { kind: "update", update: output.update });
-        }
-        return;
-      case "pull":
-        return this.#send(output.to, { kind: "pull", publisher: output.publisher });
-      case "greet":
-        if (output.to !== "all") return this.#greet(output.to);
-        return this.#sendTo(this.#addresses(), {
-          kind: "heartbeat",
-          ...this.#claims.heartbeatFor("all"),
-        });
-      case "released":
-        return this.#leave();
-      default:
-        this.#outputs.push(output);
-    }
-  }
-
-  #receive(from: string, bytes: Uint8Array): void {
+  #receive(from: string, bytes: Uint8Array, now: Instant): void {
     const message = this.#envelopes.open(from, bytes);
     if (message === "part") return;
-    if (typeof message === "string") {
-      this.#outputs.push({ kind: "dropped", reason: message });
+    const sender = typeof message === "string" ? undefined : this.#membership.get(message.sender);
+    if (typeof message === "string" || sender === undefined) {
+      const reason = typeof message === "string" ? message : "notAMember";
+      this.#outputs.push({ kind: "dropped", reason });
       return;
     }
-    const { sender, boot, body } = message;
-    if (body.kind === "heartbeat") {
-      // Two nodes whose clocks were set back must accept each other's answers.
-      this.#adoptLaterStart(
-        Math.max(
-          0,
-          ...body.digests.flatMap((digest) =>
-            digest.publisher === this.#node ? [digest.boot] : [],
-          ),
-        ),
-      );
-      if (body.asks !== undefined) this.#greet(sender, { answers: body.asks }, from);
-    }
-    const before = this.#membership.stateOf(sender);
-    const sign = this.#membership.heard(message, from, this.#now);
-    if (sign === "unproven") return this.#greet(sender, { asks: this.#membership.askAgain() });
-    if (sign !== "alive") {
-      // If the sender's clock was set back, it must continue with a higher boot id.
-      if (sign === "old") {
-        this.#send(sender, {
-          kind: "heartbeat",
-          isReady: false,
-          digests: [{ publisher: sender, boot: this.#membership.latestBoot(sender), version: 0 }],
-        });
-      }
-      this.#outputs.push({
-        kind: "dropped",
-        reason: sign === "old" ? "oldMessage" : "tooManySpeakers",
-      });
-      return;
-    }
-    this.#noteState(sender, before);
-    this.#steps.push({ to: "detection", input: { kind: "heard", node: sender, boot } });
-    this.#read(message);
+    this.#received(now);
+    this.#gossip.merge(sender, message.records, now);
+    this.#read(sender, message, now);
   }
 
-  #read({ sender, boot, body }: Message): void {
+  #read(sender: Member, { body, records }: Message, now: Instant): void {
+    const gossip = this.#gossip;
+    const { digest } = gossip;
     switch (body.kind) {
-      case "heartbeat":
-        this.#steps.push({
-          to: "claims",
-          input: {
-            kind: "heartbeat",
-            from: sender,
-            boot,
-            isReady: body.isReady,
-            digests: body.digests,
-          },
-        });
+      case "ping":
+        return gossip.send(sender, { ...body, kind: "ack", target: this.#options.node, digest });
+      case "pingReq": {
+        const target = this.#membership.get(body.target);
+        const ping = { kind: "ping", sequence: body.sequence, origin: sender.node } as const;
+        // The target must learn what it's accused of, to refute it.
+        const accusation = records.filter(({ node }) => node === body.target).slice(0, 1);
+        if (target !== undefined) gossip.send(target, ping, accusation);
         return;
-      case "report":
-        if (body.class === "away" && !this.#detection.hears(body.about)) {
-          this.#change(body.about, () => this.#membership.wentAway(body.about, this.#now));
+      }
+      case "ack": {
+        const origin = this.#membership.get(body.origin ?? "");
+        const target = this.#membership.get(body.target);
+        if (origin !== undefined) {
+          return gossip.send(
+            origin,
+            { ...body, origin: undefined, digest },
+            gossip.recordsAbout(body.target),
+          );
         }
-        // This node doesn't watch dead nodes any more, so it sends no more reports. The sender may
-        // have missed the last one.
-        if (body.class === "silent" && this.#membership.stateOf(body.about) === "dead") {
-          this.#send(sender, { ...body, class: "dead" });
-        }
-        this.#steps.push({
-          to: "detection",
-          input: {
-            kind: "report",
-            from: sender,
-            about: body.about,
-            boot: body.boot,
-            class: body.class,
-          },
-        });
-        return;
-      case "update":
-        this.#steps.push({ to: "claims", input: { kind: "update", update: body.update } });
+        if (target === undefined || body.origin !== undefined) return;
+        this.#detector.acknowledged(target, body.sequence);
+        return gossip.compare(sender, body.digest, now);
+      }
+      case "gossip":
+        if (body.wantsReply) gossip.push(sender, false);
         return;
       case "pull":
-        this.#steps.push({
-          to: "claims",
-          input: { kind: "pull", from: sender, publisher: body.publisher },
-        });
-        return;
-      case "bye":
-        return this.#change(sender, () => this.#membership.left(sender, boot, this.#now));
+        return gossip.pulled(sender, body.publishers);
+      case "update":
+        return gossip.update(sender, body.update, now);
     }
   }
 
-  /** Other nodes know a higher boot id of this node. It continues with one above that. */
-  #adoptLaterStart(boot: number): void {
-    if (boot <= this.#boot) return;
-    this.#boot = boot + 1;
-    this.#steps.push({ to: "claims", input: { kind: "boot", boot: this.#boot } });
+  #received(now: Instant): void {
+    const wasCutOff = this.#detector.received(now);
+    if (wasCutOff) this.#vips.reconnected();
   }
 
-  /** Asks nodes in turn whether their speakers run again. */
-  #askAbsent(): void {
-    if (this.#now < this.#nextQuestion) return;
-    this.#nextQuestion = this.#now + this.#beatIntervalMs;
-    if (this.#membership.forgetGone(this.#now)) this.#membershipChanged();
-    for (const node of this.#membership.nextAbsent()) {
-      this.#greet(node, { asks: this.#membership.askAgain() });
+  #memberChanged(member: Member, before: MemberState): void {
+    const { node, state } = member;
+    const wasRunning = before === "alive" || before === "suspect";
+    this.#haveMembersChanged = true;
+    this.#reports.changed(member, wasRunning, this.#now);
+    // Only the observers know of a suspicion, and the accused member itself.
+    if (state !== "suspect" && !(state === "alive" && wasRunning)) this.#gossip.spread(node);
+    if (state === "alive") this.#detector.clear(node);
+    if (state === "dead") {
+      if (this.#detector.observed.has(node)) this.#gossip.broadcast(node);
+      this.#peers.empty(node);
     }
+    this.#vips.memberChanged(node);
+    // During its absence, the member may have announced VIPs to clients on its side.
+    if (before === "dead" && this.#peers.infoOf(node) !== undefined) this.#vips.memberReturned();
   }
 
+  #forget(node: string): void {
+    this.#detector.forget(node);
+    this.#reports.forget(node);
+    this.#gossip.forget(node);
+    this.#peers.forget(node);
+  }
+
+  /** After it was cut off, a node learns the claims of the majority before its own can win. */
+  #updateQuorum(now: Instant, isNewInterval: boolean): void {
+    if (this.#haveMembersChanged || isNewInterval) {
+      const isMajority = reachesMajority(this.#membership, this.#detector.observed);
+      this.#majoritySince = isMajority ? (this.#majoritySince ?? now) : undefined;
+    }
+    this.#haveMembersChanged = false;
+    const hasQuorum = now >= (this.#majoritySince ?? Infinity) + CATCH_UP_MS;
+    if (hasQuorum !== this.#own.info.hasQuorum) this.#vips.setInfo({ hasQuorum });
+  }
+
+  /** The detector always has a deadline, so a later input shows that this process didn't run. */
+  #noticeStall(now: Instant): void {
+    const lagMs = now - Math.max(this.#now, this.#detector.nextTimeout());
+    if (lagMs <= 0 || lagMs === Infinity) return;
+    this.#detector.stalled(lagMs);
+    // The others may have declared this node dead meanwhile.
+    if (lagMs <= this.#options.profile.outageMs) return;
+    this.#majoritySince = undefined;
+  }
+
+  /** A link that flaps is as harmless as a short silence, so its loss counts only later. */
+  #setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
+    if (this.#vips.wouldLose(interfaces)) {
+      const at = this.#degraded?.at ?? now + this.#options.profile.outageMs;
+      this.#degraded = { interfaces, at };
+      return;
+    }
+    this.#degraded = undefined;
+    this.#vips.setInterfaces(interfaces);
+  }
+
+  /** Takes back what this node led before, and tells the others that it's alive. */
+  #serve(): void {
+    const { former } = this.#gossip;
+    this.#phase = { kind: "serving" };
+    this.#vips.start(former?.claims ?? []);
+    this.#membership.announce("alive");
+    this.#gossip.publishAbove(Math.max(this.#options.bootUnixMs, former?.version ?? 0));
+    this.#outputs.push({ kind: "settled" });
+  }
+
+  /** Claims that remain hold until the next speaker starts on this node, for a limited time. */
   #leave(): void {
-    this.#tellAll({ kind: "bye" });
+    this.#phase = { kind: "stopped" };
+    this.#membership.announce("left");
+    this.#gossip.broadcast(this.#options.node);
     this.#outputs.push({ kind: "stopped" });
-  }
-
-  #change(node: string, change: () => void): void {
-    const before = this.#membership.stateOf(node);
-    change();
-    this.#noteState(node, before);
-  }
-
-  #noteState(node: string, before: ReturnType<Membership["stateOf"]>): void {
-    const state = this.#membership.stateOf(node);
-    if (state === undefined || state === before) return;
-    this.#outputs.push({ kind: "member", node, state, before });
-    this.#membershipChanged();
-  }
-
-  #membershipChanged(): void {
-    this.#steps.push(
-      { to: "detection", input: { kind: "peers", peers: this.#membership.watched() } },
-      { to: "claims", input: { kind: "known", nodes: this.#membership.majorityNodes() } },
-      { to: "claims", input: { kind: "members", members: this.#membership.members() } },
-    );
-  }
-
-  /** Sends a heartbeat. */
-  #greet(
-    node: string,
-    question: { readonly asks?: number; readonly answers?: number } = {},
-    address = this.#membership.addressOf(node),
-  ): void {
-    this.#send(
-      node,
-      { kind: "heartbeat", ...this.#claims.heartbeatFor(node), ...question },
-      address,
-    );
-  }
-
-  #send(node: string, body: Body, address = this.#membership.addressOf(node)): void {
-    if (address !== undefined) this.#sendTo([address], body);
-  }
-
-  #tellAll(body: Body): void {
-    this.#sendTo(
-      this.#membership.alive().flatMap((node) => this.#membership.addressOf(node) ?? []),
-      body,
-    );
-  }
-
-  /** Of all other nodes, whether their speakers run or not. */
-  #addresses(): string[] {
-    return this.#membership.members().flatMap(({ node }) => this.#membership.addressOf(node) ?? []);
-  }
-
-  #sendTo(addresses: readonly string[], body: Body): void {
-    if (addresses.length === 0) return;
-    const datagrams = this.#envelopes.pack({ sender: this.#node, boot: this.#boot, body });
-    for (const to of addresses) {
-      for (const bytes of datagrams) this.#outputs.push({ kind: "datagram", to, bytes });
-    }
   }
 }

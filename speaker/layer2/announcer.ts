@@ -1,6 +1,6 @@
 /**
- * Gratuitous ARP and unsolicited neighbor advertisements, which update the caches of clients when a
- * VIP moves. There is one machine per family, and only the frames differ:
+ * The schedule of gratuitous ARP and unsolicited neighbor advertisements, which update the caches
+ * of clients when a VIP moves. There is one machine per family, and only the frames differ:
  *
  * - IPv4: gratuitous ARP (RFC 5227 §3, "ARP announcement"), with the VIP as both sender and target.
  *   Requests and replies alternate, because some devices accept only one of them.
@@ -39,6 +39,8 @@ export type AnnouncerInput =
       readonly interfaceIndexes: readonly number[];
     }
   | { readonly kind: "lost"; readonly address: string }
+  /** One additional announcement of an address that was gained. Its schedule continues. */
+  | { readonly kind: "refresh"; readonly address: string }
   /**
    * Nothing is announced there until the next "gained". If the interface had the same MAC before,
    * its schedule continues.
@@ -92,6 +94,11 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
         break;
       case "lost":
         for (const sender of this.#senders.values()) forget(sender, input.address);
+        break;
+      case "refresh":
+        for (const { announced, deadlines } of this.#senders.values()) {
+          if (announced.has(input.address)) deadlines.setEarlier(input.address, now);
+        }
         break;
       case "interfaceUp":
         if (this.#senders.get(input.interfaceIndex)?.mac !== input.mac) {
@@ -155,14 +162,18 @@ function takeDue(sender: Sender, now: Instant): DueAnnouncement[] {
     const announced = sender.announced.get(address);
     if (announced === undefined) continue;
     due.push({ address, step: announced.step });
-    announced.step += 1;
-    const offset = ANNOUNCE_SCHEDULE_MS[announced.step];
+    // A refresh doesn't use up a step of the schedule.
+    if (isDue(nextStepAt(announced), now)) announced.step += 1;
+    const nextAt = nextStepAt(announced);
     // After a late wake-up, missed steps are spaced at least a millisecond apart.
-    if (offset !== undefined) {
-      sender.deadlines.set(address, Math.max(announced.gainedAt + offset, now + 1));
-    }
+    if (nextAt !== undefined) sender.deadlines.set(address, Math.max(nextAt, now + 1));
   }
   return due;
+}
+
+function nextStepAt({ gainedAt, step }: Announced): Instant | undefined {
+  const offset = ANNOUNCE_SCHEDULE_MS[step];
+  return offset === undefined ? undefined : gainedAt + offset;
 }
 
 /** For IPv4. The target hardware address is zero, because receivers ignore it (RFC 5227 §3). */

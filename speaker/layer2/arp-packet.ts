@@ -12,6 +12,7 @@ import {
   macAddressFromBytes,
   macAddressToBytes,
 } from "../wire/mac-address.ts";
+import { readToken, TOKEN_LENGTH } from "./probe-token.ts";
 
 export const ArpOperation = { request: 1, reply: 2 } as const;
 export type ArpOperation = (typeof ArpOperation)[keyof typeof ArpOperation];
@@ -25,6 +26,8 @@ export interface ArpPacket {
   readonly senderProtocolAddress: IpAddress;
   readonly targetHardwareAddress: MacAddress;
   readonly targetProtocolAddress: IpAddress;
+  /** In the padding. See `probe-token.ts`. */
+  readonly token?: Uint8Array | undefined;
 }
 
 const ETHER_TYPE_ARP = 0x0806;
@@ -40,9 +43,9 @@ const IPV4_LENGTH = 4;
 export const ARP_FRAME_LENGTH = 42;
 
 /**
- * Decodes an Ethernet frame with an ARP packet, and ignores the padding after it. Shape: at least
- * 42 bytes. The checks are in the order of RFC 826's "Packet Reception". A frame with a VLAN tag is
- * rejected, because it belongs to another network.
+ * Decodes an Ethernet frame with an ARP packet, and ignores any padding but a token. Shape: at
+ * least 42 bytes. The checks are in the order of RFC 826's "Packet Reception". A frame with a VLAN
+ * tag is rejected, because it belongs to another network.
  *
  * @throws DecodeError when a rule is broken. The clause names the rule.
  */
@@ -92,7 +95,7 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
       "RFC 826 Packet Reception, ar$op",
     );
   }
-  return {
+  const packet: ArpPacket = {
     ethernetDestination,
     ethernetSource,
     operation,
@@ -101,15 +104,17 @@ export function decodeArpPacket(bytes: Uint8Array): ArpPacket {
     targetHardwareAddress: macAddressFromBytes(reader.bytes(MAC_LENGTH)),
     targetProtocolAddress: ipAddressFromBytes(reader.bytes(IPV4_LENGTH)),
   };
+  const token = readToken(bytes.subarray(ARP_FRAME_LENGTH));
+  return token === undefined ? packet : { ...packet, token };
 }
 
 /**
- * Encodes a frame. Shape: 42 bytes, unpadded: the interface pads.
+ * Encodes a frame. Shape: 42 bytes, or 56 with a token. The interface pads it to 60.
  *
  * @throws RangeError when a protocol address is not IPv4.
  */
 export function encodeArpPacket(packet: ArpPacket): Uint8Array {
-  return new ByteWriter(ARP_FRAME_LENGTH)
+  const writer = new ByteWriter(ARP_FRAME_LENGTH + TOKEN_LENGTH)
     .bytes(macAddressToBytes(packet.ethernetDestination))
     .bytes(macAddressToBytes(packet.ethernetSource))
     .u16(ETHER_TYPE_ARP)
@@ -121,8 +126,9 @@ export function encodeArpPacket(packet: ArpPacket): Uint8Array {
     .bytes(macAddressToBytes(packet.senderHardwareAddress))
     .bytes(ipv4Bytes(packet.senderProtocolAddress))
     .bytes(macAddressToBytes(packet.targetHardwareAddress))
-    .bytes(ipv4Bytes(packet.targetProtocolAddress))
-    .finish();
+    .bytes(ipv4Bytes(packet.targetProtocolAddress));
+  if (packet.token !== undefined) writer.bytes(packet.token);
+  return writer.finish();
 }
 
 function ipv4Bytes(address: IpAddress): Uint8Array {

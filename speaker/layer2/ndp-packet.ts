@@ -15,6 +15,7 @@ import {
   macAddressFromBytes,
   macAddressToBytes,
 } from "../wire/mac-address.ts";
+import { readToken, TOKEN_LENGTH } from "./probe-token.ts";
 
 interface NeighborHeaders {
   readonly ethernetDestination: MacAddress;
@@ -26,9 +27,11 @@ interface NeighborHeaders {
   readonly target: IpAddress;
   /**
    * The MAC address in the option for it: the source's in a solicitation, the target's in an
-   * advertisement. Other options are ignored.
+   * advertisement.
    */
   readonly linkLayerAddress?: MacAddress | undefined;
+  /** In the Nonce option. See `probe-token.ts`. Other nonces and options are ignored. */
+  readonly token?: Uint8Array | undefined;
 }
 
 /** "Who has target?" RFC 4861 §4.3. */
@@ -74,6 +77,9 @@ const LINK_LAYER_ADDRESS = { solicitation: 1, advertisement: 2 } as const;
 /** The length of options is a multiple of this, including type and length. */
 const OPTION_UNIT = 8;
 const OPTION_HEADER_LENGTH = 2;
+/** RFC 3971 §5.3.2. */
+const NONCE_OPTION = 14;
+const NONCE_OPTION_LENGTH = OPTION_HEADER_LENGTH + TOKEN_LENGTH;
 
 const PACKET_CLAUSE = "RFC 8200 3";
 
@@ -114,12 +120,13 @@ export function decodeNeighborMessage(bytes: Uint8Array): NeighborMessage {
   return { ethernetDestination, ethernetSource, source, destination, ...message };
 }
 
-type Message =
-  | Pick<NeighborSolicitation, "kind" | "target" | "linkLayerAddress">
-  | Pick<
-      NeighborAdvertisement,
-      "kind" | "target" | "linkLayerAddress" | "fromRouter" | "solicited" | "override"
-    >;
+type Options = Pick<NeighborHeaders, "linkLayerAddress" | "token">;
+
+type Message = Options &
+  (
+    | Pick<NeighborSolicitation, "kind" | "target">
+    | Pick<NeighborAdvertisement, "kind" | "target" | "fromRouter" | "solicited" | "override">
+  );
 
 interface Ipv6Header {
   readonly source: IpAddress;
@@ -145,7 +152,7 @@ function decodeMessage(reader: ByteReader, packet: Ipv6Header): Message {
   const flags = reader.u32();
   const target = ipAddressFromBytes(reader.bytes(ADDRESS_LENGTH));
   if (isMulticast(target)) throw reader.error("target is a multicast address", clause);
-  const linkLayerAddress = readLinkLayerAddress(reader, {
+  const options = readOptions(reader, {
     type: LINK_LAYER_ADDRESS[type === ICMP_SOLICITATION ? "solicitation" : "advertisement"],
     clause,
   });
@@ -160,29 +167,30 @@ function decodeMessage(reader: ByteReader, packet: Ipv6Header): Message {
       solicited,
       override: (flags & OVERRIDE_FLAG) !== 0,
       target,
-      linkLayerAddress,
+      ...options,
     };
   }
   if (packet.source.value === 0n) {
     if (packet.destination.value !== solicitedNodeGroup(target).value) {
       throw reader.error("probe is not for the target's solicited-node group", clause);
     }
-    if (linkLayerAddress !== undefined) {
+    if (options.linkLayerAddress !== undefined) {
       throw reader.error("probe has a source link-layer address", clause);
     }
   }
-  return { kind: "solicitation", target, linkLayerAddress };
+  return { kind: "solicitation", target, ...options };
 }
 
 /**
- * Reads all options, and returns the MAC address in the last one of this type. Options with another
- * length aren't for Ethernet, and are skipped.
+ * Reads all options, and returns the token and the MAC address in the last option of this type.
+ * Options with another length aren't for Ethernet, and are skipped.
  */
-function readLinkLayerAddress(
+function readOptions(
   reader: ByteReader,
   { type, clause }: { readonly type: number; readonly clause: string },
-): MacAddress | undefined {
-  let address: MacAddress | undefined;
+): Options {
+  let linkLayerAddress: MacAddress | undefined;
+  let token: Uint8Array | undefined;
   while (reader.remaining > 0) {
     const optionType = reader.u8();
     if (reader.remaining === 0) throw reader.error("option without a length", "RFC 4861 4.6");
@@ -196,9 +204,10 @@ function readLinkLayerAddress(
       );
     }
     const value = reader.bytes(length);
-    if (optionType === type && length === MAC_LENGTH) address = macAddressFromBytes(value);
+    if (optionType === type && length === MAC_LENGTH) linkLayerAddress = macAddressFromBytes(value);
+    if (optionType === NONCE_OPTION && length === TOKEN_LENGTH) token = readToken(value);
   }
-  return address;
+  return token === undefined ? { linkLayerAddress } : { linkLayerAddress, token };
 }
 
 /**
@@ -208,8 +217,11 @@ function readLinkLayerAddress(
  * @throws RangeError when an address isn't IPv6
  */
 export function encodeNeighborMessage(message: NeighborMessage): Uint8Array {
-  const { linkLayerAddress } = message;
-  const length = MESSAGE_LENGTH + (linkLayerAddress === undefined ? 0 : OPTION_UNIT);
+  const { linkLayerAddress, token } = message;
+  const length =
+    MESSAGE_LENGTH +
+    (linkLayerAddress === undefined ? 0 : OPTION_UNIT) +
+    (token === undefined ? 0 : NONCE_OPTION_LENGTH);
   const source = ipv6Bytes(message.source);
   const destination = ipv6Bytes(message.destination);
   const writer = new ByteWriter(ETHERNET_HEADER_LENGTH + IPV6_HEADER_LENGTH + length)
@@ -229,6 +241,12 @@ export function encodeNeighborMessage(message: NeighborMessage): Uint8Array {
     .bytes(ipv6Bytes(message.target));
   if (linkLayerAddress !== undefined) {
     writer.u8(LINK_LAYER_ADDRESS[message.kind]).u8(1).bytes(macAddressToBytes(linkLayerAddress));
+  }
+  if (token !== undefined) {
+    writer
+      .u8(NONCE_OPTION)
+      .u8(NONCE_OPTION_LENGTH / OPTION_UNIT)
+      .bytes(token);
   }
   const frame = writer.finish();
   const packet = frame.subarray(ETHERNET_HEADER_LENGTH + IPV6_HEADER_LENGTH);

@@ -7,9 +7,9 @@
  * address. It goes only to the sender. A DAD probe (source "::") has no sender, so the
  * answer goes to all nodes, without S. It shows the other host that the address is in use.
  *
- * A nonce in a probe makes no difference, because this node sends no probes, and recognizes its own
- * frames by the MAC. A solicitation with the same source and target is ignored. The MAC in the
- * solicitation is used for the answer if it belongs to one host, and isn't stored.
+ * A nonce in a DAD probe makes no difference, because this node sends no DAD probes, and recognizes
+ * its own frames by the MAC. A solicitation with the same source and target is ignored. The MAC in
+ * the solicitation is used for the answer if it belongs to one host, and isn't stored.
  */
 
 import { formatIpAddress } from "../../lib/net/ip-address.ts";
@@ -27,7 +27,7 @@ import type { Answer, Receiver } from "./responder.ts";
 const MULTICAST_PREFIX = "33:33:";
 
 /** The answer to a received frame, which can contain anything. */
-export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): Answer {
+export function answerNeighbor(bytes: Uint8Array, { mac, macFor, tokenFor }: Receiver): Answer {
   let solicitation: NeighborMessage;
   try {
     solicitation = decodeNeighborMessage(bytes);
@@ -36,13 +36,15 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
     return { kind: "dropped", reason: "malformed" };
   }
   if (solicitation.kind !== "solicitation") return { kind: "dropped", reason: "notRequest" };
-  const { ethernetDestination, ethernetSource, source, target } = solicitation;
+  const { ethernetDestination, ethernetSource, source, target, token: probe } = solicitation;
   if (ethernetDestination !== mac && !ethernetDestination.startsWith(MULTICAST_PREFIX)) {
     return { kind: "dropped", reason: "notForUs" };
   }
   if (ethernetSource === mac) return { kind: "dropped", reason: "ownFrame" };
   const address = formatIpAddress(target);
-  const answered = macFor(address);
+  const token = probe === undefined ? undefined : tokenFor?.(address, probe);
+  const named = macFor(address);
+  const answered = token !== undefined && named === "elsewhere" ? mac : named;
   if (answered === undefined) return { kind: "dropped", reason: "notOwner" };
   if (source.value === target.value) return { kind: "dropped", reason: "announcement", address };
   if (answered === "elsewhere") return { kind: "dropped", reason: "notOnInterface", address };
@@ -61,6 +63,7 @@ export function answerNeighbor(bytes: Uint8Array, { mac, macFor }: Receiver): An
     // A proxy responder's answer must not override the leader's own (RFC 4861 §7.2.8).
     override: answered === mac,
     linkLayerAddress: answered,
+    token,
   });
   return { kind: "frame", bytes: advertisement, address };
 }

@@ -22,6 +22,8 @@ export interface NeighborRequest {
   readonly subnets: readonly Subnet[];
   /** Destination MAC. By default broadcast, or for IPv6 the target's solicited-node group. */
   readonly to: MacAddress | undefined;
+  /** See `probe-token.ts`. */
+  readonly token?: Uint8Array | undefined;
 }
 
 /** The content of an answer: `target` is at `mac`. */
@@ -29,13 +31,8 @@ export interface NeighborReply {
   readonly ethernetDestination: MacAddress;
   readonly target: IpAddress;
   readonly mac: MacAddress;
+  readonly token?: Uint8Array | undefined;
 }
-
-/**
- * No machine has this address (RFC 2544 reserves it for benchmarks). A router that answers for it
- * answers for everything (proxy ARP), so its other answers say nothing either.
- */
-export const CONTROL_ADDRESS = "198.18.77.77";
 
 const UNSPECIFIED: IpAddress = { family: "IPv4", value: 0n };
 const ARP_OPERATION_LOW_BYTE = 21;
@@ -73,7 +70,7 @@ export function ownAddressFor(
  * give up its address (RFC 4862 §5.4.3).
  */
 export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | undefined {
-  const { target, mac, subnets, to } = request;
+  const { target, mac, subnets, to, token } = request;
   const own = ownAddressFor(subnets, target);
   if (target.family === "IPv4") {
     return encodeArpPacket({
@@ -85,6 +82,7 @@ export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | un
         own ?? subnets.find((subnet) => subnet.own.family === "IPv4")?.own ?? UNSPECIFIED,
       targetHardwareAddress: ZERO_MAC,
       targetProtocolAddress: target,
+      token,
     });
   }
   const source = own ?? subnets.find((subnet) => isLinkLocal(subnet.own))?.own;
@@ -98,6 +96,7 @@ export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | un
     destination: to === undefined ? group : target,
     target,
     linkLayerAddress: mac,
+    token,
   });
 }
 
@@ -105,7 +104,7 @@ export function encodeNeighborRequest(request: NeighborRequest): Uint8Array | un
 export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): NeighborReply | undefined {
   // Most frames are requests, which don't need to be decoded here.
   const mayBeReply = isIpv6
-    ? bytes[ICMP_TYPE_OFFSET] === NEIGHBOR_ADVERTISEMENT
+    ? mayBeAdvertisement(bytes)
     : bytes[ARP_OPERATION_LOW_BYTE] === ArpOperation.reply;
   if (!mayBeReply) return undefined;
   try {
@@ -116,16 +115,22 @@ export function decodeNeighborReply(bytes: Uint8Array, isIpv6: boolean): Neighbo
   }
 }
 
+/** A cheap test for an IPv6 frame, which saves decoding solicitations. */
+export function mayBeAdvertisement(bytes: Uint8Array): boolean {
+  return bytes[ICMP_TYPE_OFFSET] === NEIGHBOR_ADVERTISEMENT;
+}
+
 function replyIn(bytes: Uint8Array): NeighborReply | undefined {
   const {
     operation,
     ethernetDestination,
     senderProtocolAddress: target,
     senderHardwareAddress: mac,
+    token,
   } = decodeArpPacket(bytes);
   if (operation !== ArpOperation.reply) return undefined;
   if (mac === BROADCAST_MAC || mac === ZERO_MAC) return undefined;
-  return { ethernetDestination, target, mac };
+  return { ethernetDestination, target, mac, token };
 }
 
 /**
@@ -136,7 +141,6 @@ function advertisementIn(bytes: Uint8Array): NeighborReply | undefined {
   const message = decodeNeighborMessage(bytes);
   if (message.kind !== "advertisement" || !message.solicited) return undefined;
   const mac = message.linkLayerAddress ?? message.ethernetSource;
-  return isUnicastMac(mac)
-    ? { ethernetDestination: message.ethernetDestination, target: message.target, mac }
-    : undefined;
+  const { ethernetDestination, target, token } = message;
+  return isUnicastMac(mac) ? { ethernetDestination, target, mac, token } : undefined;
 }

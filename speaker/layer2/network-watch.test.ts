@@ -147,3 +147,18 @@ describe("a frame of another host", () => {
     );
   });
 });
+
+test("frames on the gateway's interface count, also if nodes have their own network", () => {
+  const frame = encodeArpPacket({
+    ethernetDestination: SECOND_MAC,
+    ethernetSource: GATEWAY_MAC,
+    operation: ArpOperation.reply,
+    senderHardwareAddress: GATEWAY_MAC,
+    senderProtocolAddress: parseIpAddress("192.0.2.254"),
+    targetHardwareAddress: SECOND_MAC,
+    targetProtocolAddress: parseIpAddress("192.0.2.1"),
+  });
+  expect(watch.frame(ETH1, frame, 0)).toBe(false);
+  watch.setGateway({ interfaceIndex: ETH1, address: "192.0.2.254" });
+  expect(watch.frame(ETH1, frame, 100)).toBe(true);
+});

@@ -49,6 +49,11 @@ export class NetworkWatch {
   #unanswered = 0;
   #probedAt: Instant = -Infinity;
 
+  /** Undefined until the default gateway has answered. */
+  get gatewayMac(): MacAddress | undefined {
+    return this.#gatewayMac;
+  }
+
   /** The usable interfaces of this node. */
   setInterfaces(interfaces: readonly NetworkInterface[]): void {
     this.#interfaces = interfaces;
@@ -78,7 +83,9 @@ export class NetworkWatch {
       this.#readAnswer(parseIpAddress(this.#gateway.address), bytes);
     }
     if (now - this.#reportedAt < REPORT_INTERVAL_MS) return false;
-    if (this.#nodeInterface !== undefined && interfaceIndex !== this.#nodeInterface) return false;
+    // Other interfaces may lead only to this node's pods. The nodes' network can be a quiet cable.
+    const leadsOutside = [this.#nodeInterface ?? interfaceIndex, this.#gateway?.interfaceIndex];
+    if (!leadsOutside.includes(interfaceIndex)) return false;
     if (bytes.length < SOURCE.end) return false;
     const source = macAddressFromBytes(bytes.subarray(SOURCE.start, SOURCE.end));
     if (this.#ownMacs.has(source)) return false;

@@ -65,7 +65,7 @@ describe("responder", () => {
       "for an address that is not ours",
       { targetProtocolAddress: parseIpAddress("192.0.2.81") },
       {},
-      { reason: "notOwner", target: "192.0.2.81" },
+      { reason: "notOwner" },
     ],
     [
       "on an interface where it is not announced",
@@ -84,7 +84,6 @@ describe("responder", () => {
     expect(answerTo(change, receiver)).toEqual({
       kind: "dropped",
       ...expected,
-      sender: expect.anything(),
     });
   });
 

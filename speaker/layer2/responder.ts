@@ -25,6 +25,12 @@ export interface Receiver {
    * but doesn't announce it here, or not yet. Undefined: this node doesn't answer for it.
    */
   readonly macFor: (address: string) => MacAddress | "elsewhere" | undefined;
+  /**
+   * The token for the reply to another speaker's probe (see `probe-token.ts`). Undefined unless
+   * this node is the leader or the proxy responder on this interface. With a token, it replies even
+   * before it announces the address.
+   */
+  readonly tokenFor?: (address: string, probe: Uint8Array) => Uint8Array | undefined;
 }
 
 /** The reasons for not answering a frame. */
@@ -60,44 +66,31 @@ interface Dropped {
   readonly reason: DropReason;
   /** Set if this node answers for the target. The request then counts as received. */
   readonly address?: string;
-  /** For "notOwner": the address that the sender looks for. */
-  readonly target?: string;
 }
 
-/** The host that sent a packet. */
-interface Sender {
-  readonly address: string;
-  readonly mac: MacAddress;
-}
-
-export type Answer = (Reply | Dropped) & { readonly sender?: Sender };
+export type Answer = Reply | Dropped;
 
 /** The answer to a received frame, which can contain anything. */
 export function answerArp(bytes: Uint8Array, receiver: Receiver): Answer {
   try {
-    const packet = decodeArpPacket(bytes);
-    return {
-      ...answerTo(packet, receiver),
-      sender: {
-        address: formatIpAddress(packet.senderProtocolAddress),
-        mac: packet.senderHardwareAddress,
-      },
-    };
+    return answerTo(decodeArpPacket(bytes), receiver);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     return { kind: "dropped", reason: "malformed" };
   }
 }
 
-function answerTo(request: ArpPacket, { mac, macFor }: Receiver): Answer {
+function answerTo(request: ArpPacket, { mac, macFor, tokenFor }: Receiver): Answer {
   if (request.operation !== ArpOperation.request) return { kind: "dropped", reason: "notRequest" };
   if (request.ethernetDestination !== BROADCAST_MAC && request.ethernetDestination !== mac) {
     return { kind: "dropped", reason: "notForUs" };
   }
   if (request.ethernetSource === mac) return { kind: "dropped", reason: "ownFrame" };
   const address = formatIpAddress(request.targetProtocolAddress);
-  const answered = macFor(address);
-  if (answered === undefined) return { kind: "dropped", reason: "notOwner", target: address };
+  const token = request.token === undefined ? undefined : tokenFor?.(address, request.token);
+  const named = macFor(address);
+  const answered = token !== undefined && named === "elsewhere" ? mac : named;
+  if (answered === undefined) return { kind: "dropped", reason: "notOwner" };
   if (request.senderProtocolAddress.value === request.targetProtocolAddress.value) {
     return { kind: "dropped", reason: "announcement", address };
   }
@@ -111,6 +104,7 @@ function answerTo(request: ArpPacket, { mac, macFor }: Receiver): Answer {
     senderProtocolAddress: request.targetProtocolAddress,
     targetHardwareAddress: request.senderHardwareAddress,
     targetProtocolAddress: request.senderProtocolAddress,
+    token,
   });
   return { kind: "frame", bytes: reply, address };
 }

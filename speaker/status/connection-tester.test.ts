@@ -40,7 +40,7 @@ class Scene {
   readonly testers: ConnectionTester[];
 
   /** @param key of the Service, or of a next hop */
-  constructor(hasMembership: boolean, key = "default/web", address = "10.0.0.80") {
+  constructor(key = "default/web", address = "10.0.0.80") {
     const { client, clock } = this;
     const table = new AddressTable();
     table.apply([
@@ -70,7 +70,6 @@ class Scene {
       });
       const tester = new ConnectionTester({
         ...common,
-        hasMembership,
         node,
         table,
         statuses,
@@ -93,11 +92,9 @@ class Scene {
           },
         ],
       });
-      if (hasMembership) {
-        for (const other of NODES) {
-          if (other !== node) {
-            tester.take({ kind: "member", node: other, state: "alive", before: undefined });
-          }
+      for (const other of NODES) {
+        if (other !== node) {
+          tester.take({ kind: "member", node: other, state: "alive", before: undefined });
         }
       }
       statuses.start();
@@ -119,28 +116,25 @@ class Scene {
   }
 }
 
-it.each([true, false])(
-  "one speaker tests the Service, and confirms a failure (with membership: %s)",
-  async (hasMembership) => {
-    const scene = new Scene(hasMembership);
-    await scene.pass(20_000);
-    expect(scene.tests).toHaveLength(2);
-    expect(new Set(scene.tests).size).toBe(1);
-    expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
-      test: { from: scene.tests[0], result: "NoHost" },
-    });
-  },
-);
+it("one speaker tests the Service, and confirms a failure", async () => {
+  const scene = new Scene();
+  await scene.pass(20_000);
+  expect(scene.tests).toHaveLength(2);
+  expect(new Set(scene.tests).size).toBe(1);
+  expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+    test: { from: scene.tests[0], result: "NoHost" },
+  });
+});
 
 it("retests soon after a failure, because applications can start to listen late", async () => {
-  const scene = new Scene(true);
+  const scene = new Scene();
   await scene.pass(60_000);
   expect(scene.tests.length).toBeGreaterThanOrEqual(3);
   expect(scene.tests.length).toBeLessThanOrEqual(4);
 });
 
 it("tests again if the pods change during a test", async () => {
-  const scene = new Scene(true);
+  const scene = new Scene();
   await scene.pass(1_200);
   expect(scene.tests).toHaveLength(1);
   for (const tester of scene.testers) {
@@ -151,7 +145,7 @@ it("tests again if the pods change during a test", async () => {
 });
 
 it("doesn't take an unused address of a pool for a next hop without a node", async () => {
-  const scene = new Scene(true, nextHopKey("192.0.2.1"), "192.0.2.1");
+  const scene = new Scene(nextHopKey("192.0.2.1"), "192.0.2.1");
   const pool = { metadata: { name: "routed" }, spec: { addresses: ["10.0.0.128/25"] } };
   const { config } = parseConfig({
     pools: [pool],
@@ -177,7 +171,6 @@ it("tests a new Service soon, however many others fail", async () => {
   };
   const tester = new ConnectionTester({
     ...common,
-    hasMembership: true,
     node: "node2",
     table,
     statuses: { get: (key) => objects.get(key) },

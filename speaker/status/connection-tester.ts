@@ -81,8 +81,6 @@ export interface ConnectionTesterOptions extends TestSystem {
   readonly namespace: string;
   /** Name of this node. */
   readonly node: string;
-  /** Whether this speaker knows which others are running. */
-  readonly hasMembership: boolean;
   readonly table: Pick<AddressTable, "announcementOf">;
   readonly statuses: Pick<Informer<CustomResource>, "get">;
 }
@@ -190,21 +188,13 @@ export class ConnectionTester {
       this.#due.set(service, now + (isRunning ? CHANGED_MS : INTERVAL_MS));
       const object = statuses.get(this.#statuses.get(service) ?? "");
       if (object === undefined || isRunning) continue;
-      const speakers = this.#speakersFor(service);
+      const speakers = [this.#options.node, ...this.#others];
       if (testerOf(service, speakers, statusOf(object).node) !== this.#options.node) continue;
       this.#nextAt = now + (speakers.length * 1000) / TESTS_PER_SECOND;
       void this.#run(service, object);
       break;
     }
     this.#schedule();
-  }
-
-  /** Without membership, every node that may announce the Service counts as running. */
-  #speakersFor(service: string): string[] {
-    const { node, hasMembership, table } = this.#options;
-    return hasMembership
-      ? [node, ...this.#others]
-      : (table.announcementOf(service)?.candidates ?? []).map((candidate) => candidate.node);
   }
 
   async #run(service: string, object: CustomResource): Promise<void> {

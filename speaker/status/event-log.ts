@@ -4,7 +4,7 @@
  */
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { Logger } from "../../lib/runtime/log.ts";
-import type { LeadReason } from "../election/claims/claims-protocol.ts";
+import type { LeadReason } from "../election/election-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 

@@ -7,7 +7,7 @@ import type { Change } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
-import type { LeadReason } from "../election/claims/claims-protocol.ts";
+import type { LeadReason } from "../election/election-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import {
   GATHER_MS,

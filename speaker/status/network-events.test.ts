@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
 import type { EventBody } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import type { InUse } from "../election/election-protocol.ts";
 import { NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
 
-function subject(): {
+function subject(hasMembership = true): {
   readonly clock: FakeClock;
   readonly events: NetworkEvents;
   readonly seen: string[];
@@ -24,6 +25,7 @@ function subject(): {
       recorder,
       node: "node1",
       servicesOf,
+      hasMembership,
       mayRun: (node) => node !== "broken",
     }),
     seen,
@@ -61,37 +63,61 @@ test("a short interruption makes no event", async () => {
   expect(seen).toEqual([]);
 });
 
-test("reports an address conflict, unless the other host may be a node", async () => {
+const MAC = "02:00:00:00:00:09";
+const CONFLICT =
+  `Service/web AddressConflict: Another machine uses 10.0.0.1. Its MAC address is ${MAC}. ` +
+  "Remove the address from that machine, or from the pool.";
+
+function inUse(by: InUse["by"], change: Partial<InUse> = {}): InUse {
+  const address = "10.0.0.1";
+  return { kind: "inUse", address, mac: MAC, by, node: undefined, unknownPeers: [], ...change };
+}
+
+test.each(["host", "leader", "owner"] as const)("a %s is a conflict unless it's a node", (by) => {
+  const { events, seen } = subject();
+  events.take(inUse(by, { node: "node2" }));
+  expect(seen).toEqual([]);
+  events.take(inUse(by));
+  expect(seen).toEqual([CONFLICT]);
+});
+
+test("a host isn't reported while it may be a node whose speaker can run", async () => {
   const { clock, events, seen } = subject();
-  for (let time = 0; time < 3; time++) {
-    events.take({ kind: "inUse", address: "10.0.0.1", mac: "02:00:00:00:00:09" });
-  }
-  events.take({ kind: "inUse", address: "10.0.0.1", mac: "02:00:00:00:00:02", node: "node2" });
-  events.take({
-    kind: "inUse",
-    address: "10.0.0.1",
-    mac: "02:00:00:00:00:03",
-    strangers: ["broken", "node3"],
-  });
-  events.take({ kind: "inUse", address: "10.0.0.1", mac: undefined });
-  const warning = (mac: string): string =>
-    `Service/web AddressConflict: Another machine uses 10.0.0.1. Its MAC address is ${mac}. ` +
-    "Remove the address from that machine, or from the pool.";
-  expect(seen).toEqual([warning("02:00:00:00:00:09")]);
   // After a power failure, the pods of all nodes are old, and not ready yet.
-  events.take({
-    kind: "inUse",
-    address: "10.0.0.1",
-    mac: "02:00:00:00:00:08",
-    strangers: ["broken"],
-  });
-  expect(seen).toHaveLength(1);
+  events.take(inUse("host", { unknownPeers: ["broken"] }));
   await clock.advance(STARTS_MS);
-  events.take({
-    kind: "inUse",
-    address: "10.0.0.1",
-    mac: "02:00:00:00:00:08",
-    strangers: ["broken"],
-  });
-  expect(seen.slice(1)).toEqual([warning("02:00:00:00:00:08")]);
+  events.take(inUse("host", { unknownPeers: ["broken", "node3"] }));
+  expect(seen).toEqual([]);
+  events.take(inUse("host", { unknownPeers: ["broken"] }));
+  expect(seen).toEqual([CONFLICT]);
+});
+
+test("without membership, another leader is no conflict", () => {
+  const { events, seen } = subject(false);
+  events.take(inUse("leader"));
+  expect(seen).toEqual([]);
+  events.take(inUse("host"));
+  expect(seen).toEqual([CONFLICT]);
+});
+
+test("a host that changes its MAC address causes no more events", async () => {
+  const { clock, events, seen } = subject();
+  for (const mac of [MAC, "02:00:00:00:00:0a", "02:00:00:00:00:0b"]) {
+    events.take(inUse("host", { mac }));
+  }
+  expect(seen).toEqual([CONFLICT]);
+  await clock.advance(RECORD_AGAIN_MS);
+  events.take(inUse("host"));
+  expect(seen).toEqual([CONFLICT, CONFLICT]);
+});
+
+test("a reply from a cache is no conflict, and its event names the node or the gateway", () => {
+  const { events, seen } = subject();
+  for (const node of ["node2", undefined, "node2", undefined]) {
+    events.take(inUse("cache", { node }));
+  }
+  expect(seen).toEqual([
+    expect.stringMatching(/^Service\/web UnexpectedARPReply: .* node node2 .*strictARP/),
+    expect.stringMatching(/^Service\/web UnexpectedARPReply: The default gateway .*proxy ARP/),
+  ]);
 });

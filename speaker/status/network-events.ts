@@ -1,11 +1,12 @@
 /**
- * Records Kubernetes events about network faults that only speakers can detect: blocked ports, and
- * IP address conflicts.
+ * Records Kubernetes events about network faults that only speakers can detect: blocked ports, IP
+ * address conflicts, and ARP replies from something else than a leader.
  */
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
-import { nodes, type Service, services } from "../../lib/kube/objects.ts";
+import { type EventBody, nodes, type Service, services } from "../../lib/kube/objects.ts";
 import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { InUse } from "../election/election-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 
 /**
@@ -23,8 +24,8 @@ export const RECORD_AGAIN_MS = 300_000;
  * (milliseconds).
  */
 export const STARTS_MS = 60_000;
-/** Most conflicts that are remembered, so that each is recorded once in a while. */
-const MAX_CONFLICTS = 10_000;
+/** Most faults that are remembered, so that each is recorded once in a while. */
+const MAX_FAULTS = 10_000;
 /** Most nodes in a message. */
 const MAX_NAMES = 5;
 
@@ -35,6 +36,8 @@ export interface NetworkEventsOptions {
   readonly node: string;
   /** The Services with this address. */
   readonly servicesOf: (address: string) => readonly Service[];
+  /** Whether this speaker knows the other speakers. */
+  readonly hasMembership: boolean;
   /** See `SpeakerPods`. */
   readonly mayRun: (node: string) => boolean;
 }
@@ -45,10 +48,28 @@ function abbreviate(names: readonly string[]): string {
   return names.length > MAX_NAMES ? `${listed}, and ${names.length - MAX_NAMES} more` : listed;
 }
 
+/** Names the likely causes of replies that the election ignores. Without a node: the gateway's. */
+function describeUnexpectedReply({ address, mac, node }: InUse): string {
+  if (node === undefined) {
+    return (
+      `The default gateway or a Node without a speaker (${mac}) answers ARP or NDP for ` +
+      `${address}. Herald announces the IP anyway. If clients can't connect, turn off proxy ARP ` +
+      "on the gateway's interface to this network, or set strictARP: true for kube-proxy in IPVS " +
+      "mode."
+    );
+  }
+  return (
+    `ARP or NDP replies for ${address} name node ${node} (${mac}), but don't come from its ` +
+    "speaker. Herald announces the IP anyway. If kube-proxy runs in IPVS mode, set " +
+    `strictARP: true. If the IP is configured on an interface of ${node}, remove it there. ` +
+    "If a switch with ARP suppression answers from its cache, you don't need to do anything."
+  );
+}
+
 export class NetworkEvents {
   readonly #options: NetworkEventsOptions;
   readonly #unreachable = new Set<string>();
-  /** When each conflict was last recorded, by "address mac". */
+  /** When each fault was last recorded. */
   readonly #recordedAt = new Map<string, number>();
   readonly #startedAt: number;
   #hasWarned = false;
@@ -102,26 +123,42 @@ export class NetworkEvents {
     if (this.#unreachable.size > 0) this.#recordIn(RECORD_AGAIN_MS);
   }
 
-  #inUse(conflict: Extract<FromPacketThread, { kind: "inUse" }>): void {
-    const { clock, recorder, servicesOf, mayRun } = this.#options;
-    const { address, mac, node, strangers: unknownPeers = [] } = conflict;
-    if (mac === undefined) return;
-    // The host may be a node that can't be reached. Then "SpeakersUnreachable" says what to do.
-    if (node !== undefined) return;
-    const isStarting = clock.now() < this.#startedAt + STARTS_MS;
-    if (unknownPeers.some((peer) => isStarting || mayRun(peer))) return;
-    const key = `${address} ${mac}`;
-    const recordedAt = this.#recordedAt.get(key) ?? -Infinity;
-    if (clock.now() < recordedAt + RECORD_AGAIN_MS) return;
-    if (this.#recordedAt.size >= MAX_CONFLICTS) this.#recordedAt.clear();
-    this.#recordedAt.set(key, clock.now());
-    const message = describeConflict({ address, mac });
-    for (const service of servicesOf(address)) {
-      recorder.event(referenceTo(services, service), {
-        type: "Warning",
-        reason: ADDRESS_CONFLICT,
-        message,
+  #inUse(inUse: InUse): void {
+    const { address, mac, by, node } = inUse;
+    if (by === "cache") {
+      // One cause affects all VIPs, so one event per node is enough.
+      this.#warn(`reply ${node ?? ""}`, address, {
+        reason: "UnexpectedARPReply",
+        message: describeUnexpectedReply(inUse),
       });
+    } else if (!this.#mayBeOwnNode(inUse)) {
+      // The key has no MAC address, because a host can invent any number of them.
+      this.#warn(`conflict ${address}`, address, {
+        reason: ADDRESS_CONFLICT,
+        message: describeConflict({ address, mac }),
+      });
+    }
+  }
+
+  /** If it's a node that can't be reached, "SpeakersUnreachable" says what to do. */
+  #mayBeOwnNode({ by, node, unknownPeers }: InUse): boolean {
+    const { clock, hasMembership, mayRun } = this.#options;
+    if (node !== undefined) return true;
+    // Without membership, this is how a speaker finds the leader of its own cluster.
+    if (by === "leader" && !hasMembership) return true;
+    const isStarting = clock.now() < this.#startedAt + STARTS_MS;
+    return unknownPeers.some((peer) => isStarting || mayRun(peer));
+  }
+
+  /** Records a warning on the Services of the address, unless the fault was recorded recently. */
+  #warn(fault: string, address: string, event: Omit<EventBody, "type">): void {
+    const { clock, recorder, servicesOf } = this.#options;
+    const recordedAt = this.#recordedAt.get(fault) ?? -Infinity;
+    if (clock.now() < recordedAt + RECORD_AGAIN_MS) return;
+    if (this.#recordedAt.size >= MAX_FAULTS) this.#recordedAt.clear();
+    this.#recordedAt.set(fault, clock.now());
+    for (const service of servicesOf(address)) {
+      recorder.event(referenceTo(services, service), { type: "Warning", ...event });
     }
   }
 }

@@ -6,7 +6,7 @@ import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.t
 import type { Informer } from "../../lib/kube/informer.ts";
 import { type EventBody, type Service, services } from "../../lib/kube/objects.ts";
 import { describeLeaderReason } from "../../lib/placement/leader-reasons.ts";
-import type { LeadReason } from "../election/claims/claims-protocol.ts";
+import type { LeadReason } from "../election/election-protocol.ts";
 
 /**
  * Why an address moved to this node, in words. Empty if no other node had the address before.

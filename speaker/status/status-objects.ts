@@ -1,7 +1,7 @@
 /**
  * The reconciler for this speaker's status objects of one kind. An object's name is a hash of the
- * node and the subject, such as a Service, so a restarted speaker finds it again. The speaker's Pod
- * owns the objects, so Kubernetes deletes them with it.
+ * node and the subject, such as a Service, so a restarted speaker finds it again. Kubernetes
+ * deletes the objects together with their owner.
  */
 import { createHash } from "node:crypto";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
@@ -27,7 +27,7 @@ export interface StatusObjectsOptions {
   /** Herald's own namespace, which contains the objects. */
   readonly namespace: string;
   readonly node: string;
-  /** The own Pod. Undefined outside of a cluster. */
+  /** The own Pod or its DaemonSet. Undefined outside of a cluster. */
   readonly owner: () => OwnerReference | undefined;
   readonly onResult: NonNullable<WorkQueueOptions["onResult"]>;
 }
@@ -136,12 +136,14 @@ export class StatusObjects {
       });
       return "done";
     }
-    const pod = owner();
+    const reference = owner();
     const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
     await client.patch(
       this.#type,
       { namespace, name },
-      { metadata: { labels, ...(pod === undefined ? {} : { ownerReferences: [pod] }) } },
+      {
+        metadata: { labels, ...(reference === undefined ? {} : { ownerReferences: [reference] }) },
+      },
       { type: "apply", fieldManager: FIELD_MANAGER, force: true },
     );
     // The API server refuses to apply fields that it doesn't know, and MetalLB's definitions lack

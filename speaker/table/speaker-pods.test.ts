@@ -4,7 +4,7 @@ import { type Pod, pods } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { UNREACHABLE_AFTER_MS } from "../election/failure-detector/failure-detector.ts";
+import { UNREACHABLE_AFTER_MS } from "../election/membership/member-reports.ts";
 import { SpeakerPods, peersOf } from "./speaker-pods.ts";
 
 const namespace = "metallb-system";

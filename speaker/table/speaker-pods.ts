@@ -11,8 +11,8 @@ import { isNotReady } from "../../lib/placement/object-info.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { UNREACHABLE_AFTER_MS } from "../election/failure-detector/failure-detector.ts";
-import type { ListedPeer } from "../election/membership/membership.ts";
+import type { ListedPeer } from "../election/election-protocol.ts";
+import { UNREACHABLE_AFTER_MS } from "../election/membership/member-reports.ts";
 
 export interface SpeakerPodsOptions {
   readonly client: KubeClient;

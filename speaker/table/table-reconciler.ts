@@ -28,7 +28,7 @@ import {
   serviceInfo,
   serviceKeyOfSlice,
 } from "../../lib/placement/object-info.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { ClusterView } from "../io/bgp/bgp-announcer.ts";
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
@@ -39,6 +39,12 @@ import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
  * Services that would be most of the work.
  */
 export const GATHER_MS = 50;
+
+/**
+ * The election learns which Nodes are NotReady when none has changed for this time (milliseconds).
+ * After an outage of the control plane, all VIPs would otherwise go to the first that recovers.
+ */
+export const READINESS_SETTLES_MS = 15_000;
 
 export interface TableReconcilerOptions {
   readonly eligibility: EligibilityOptions;
@@ -58,7 +64,7 @@ export class TableReconciler {
   readonly #options: TableReconcilerOptions;
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #notReady = new Set<string>();
-  #frozen: ReadonlySet<string> = new Set();
+  #metalLbNodes: ReadonlySet<string> = new Set();
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
   readonly #outcomes = new Map<string, string>();
   readonly #dirty = new Set<string>();
@@ -70,6 +76,7 @@ export class TableReconciler {
   #scheduled = false;
   #flushedAt = Number.NEGATIVE_INFINITY;
   #isFirst = true;
+  #readinessTimer: Timer | undefined;
 
   constructor(options: TableReconcilerOptions) {
     this.#options = options;
@@ -135,9 +142,9 @@ export class TableReconciler {
     if (before === undefined || !isSameNode(before, info)) this.#invalidateAll();
   }
 
-  /** Takes the nodes whose programs hang. */
-  setFrozen(nodes: ReadonlySet<string>): void {
-    this.#frozen = nodes;
+  /** Takes the nodes on which a speaker of MetalLB runs. */
+  setMetalLbNodes(nodes: readonly string[]): void {
+    this.#metalLbNodes = new Set(nodes);
     this.#invalidateAll();
   }
 
@@ -145,7 +152,11 @@ export class TableReconciler {
     if (this.#notReady.has(node) === notReady) return;
     if (notReady) this.#notReady.add(node);
     else this.#notReady.delete(node);
-    this.#options.send({ kind: "notReady", nodes: [...this.#notReady] });
+    const { clock, send } = this.#options;
+    const tell = (): void => send({ kind: "notReady", nodes: [...this.#notReady] });
+    this.#readinessTimer?.cancel();
+    if (this.#started) this.#readinessTimer = clock.after(READINESS_SETTLES_MS, tell);
+    else tell();
     this.#invalidateAll();
   }
 
@@ -251,9 +262,10 @@ export class TableReconciler {
       this.#coverageOf(this.#config),
     );
     if (eligibility.kind !== "announce") return eligibility;
-    // During a migration, the address stays on its node, even if MetalLB is too slow to answer an
-    // ARP probe.
+    // During a migration, the VIP stays on its node, even if MetalLB is too slow to answer a probe.
+    // A status that names a node without MetalLB is left over or forged.
     const chosen = this.#options.nodeOfMetalLb(key);
+    if (chosen === undefined || !this.#metalLbNodes.has(chosen)) return eligibility;
     const kept = eligibility.candidates.filter(
       ({ node }) => node === chosen && !this.#notReady.has(node),
     );
@@ -265,11 +277,8 @@ export class TableReconciler {
     return this.#coverage;
   }
 
-  /** Pods on frozen nodes count only if there are no others. */
   #serving(key: string): Serving {
-    const endpoints = this.#slices.of(key).flatMap(endpointInfo);
-    const others = servingOf(endpoints.filter(({ nodeName = "" }) => !this.#frozen.has(nodeName)));
-    return others.any ? others : servingOf(endpoints);
+    return servingOf(this.#slices.of(key).flatMap(endpointInfo));
   }
 
   /** Logs the result for a Service if it differs from the last one. */

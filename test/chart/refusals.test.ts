@@ -40,10 +40,6 @@ const REFUSED: readonly (readonly [values: string, answer: string])[] = [
     "prometheus.serviceAccount and prometheus.namespace are required",
   ],
   [
-    "speaker: {memberlist: {enabled: false}, nodeSelector: {a: b}}",
-    "speaker.nodeSelector needs speaker.memberlist.enabled",
-  ],
-  [
     "tls: {cipherSuites: TLS_AES_128_GCM_SHA256}",
     "tls.cipherSuites applies only to TLS 1.2. Set tls.minVersion",
   ],

@@ -1,9 +1,8 @@
-/** Fuzz targets for the messages between speakers: all types, complete lists, and changes of lists. */
+/** Fuzz targets for the messages between speakers. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { ClaimEntry } from "../../speaker/election/claims/claims-protocol.ts";
-import { Envelopes } from "../../speaker/election/membership/envelope.ts";
-import type { Body } from "../../speaker/election/membership/message.ts";
+import { Envelopes } from "../../speaker/election/messages/envelope.ts";
+import type { Body, Claim } from "../../speaker/election/messages/message.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { DecodeError } from "../../speaker/wire/decode-error.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
@@ -15,54 +14,51 @@ function check(holds: boolean, what: string): void {
   if (!holds) throw new Error(what);
 }
 
-function list(count: number): Body {
-  const states: readonly ClaimEntry["state"][] = ["claim", "releasing", "inUse"];
-  const entries = Array.from({ length: count }, (_, index) => ({
+function claimUpdate(count: number): Body {
+  const states: readonly Claim["state"][] = ["pending", "leader", "releasing", "conflict"];
+  const claims = Array.from({ length: count }, (_, index) => ({
     address: index % 5 === 4 ? `fd00::${index + 1}` : `192.0.2.${index}`,
-    state: states[index % states.length] ?? "claim",
+    state: states[index % states.length] ?? "leader",
     term: BOOT + index,
     successor: [undefined, "node-b", "node-ç"][index % 3],
   }));
-  const facts = {
-    ready: true,
-    fresh: false,
-    inMajority: true,
-    stations: [
-      {
-        name: "eth0",
-        mac: "02:00:00:00:00:01",
-        addresses: ["192.0.2.1/24"],
-        hasIpv6: true,
-        isSecondary: false,
-      },
-    ],
+  const mac = "02:00:00:00:00:01";
+  const eth0 = {
+    name: "eth0",
+    mac,
+    addresses: ["192.0.2.1/24"],
+    hasIpv6: true,
+    isSecondary: false,
   };
+  const info = {
+    isSynced: false,
+    hasQuorum: true,
+    isStopping: false,
+    interfaces: [eth0],
+    macs: [mac],
+  };
+  const removed = ["192.0.2.250", "fd00::ff"];
   return {
     kind: "update",
-    update: {
-      publisher: "node-a",
-      boot: BOOT,
-      facts,
-      isWhole: count > 20,
-      version: 2,
-      entries,
-      removed: ["192.0.2.250", "fd00::ff"],
-    },
+    update: { publisher: "node-a", base: 1, version: 2, info, claims, removed },
   };
 }
 
 function seeds(): readonly Uint8Array[] {
-  const digest = { publisher: "node-a", boot: BOOT, version: 4 };
+  const records = [
+    { node: "node-a", incarnation: BOOT, state: "alive", isDown: false, version: 4 },
+  ] as const;
   const bodies: readonly Body[] = [
-    { kind: "heartbeat", isReady: false, digests: [digest] },
-    { kind: "heartbeat", isReady: true, digests: [digest, { ...digest, publisher: "node-c" }] },
-    { kind: "report", about: "node-b", boot: BOOT, class: "silent" },
-    { kind: "pull", publisher: "node-b" },
-    list(0),
-    list(6),
-    list(LARGE_LIST),
+    { kind: "ping", sequence: BOOT, origin: "node-c" },
+    { kind: "pingReq", sequence: BOOT, target: "node-c" },
+    { kind: "ack", sequence: BOOT, target: "node-a", digest: 7 },
+    { kind: "gossip", wantsReply: true },
+    { kind: "pull", publishers: ["node-b"] },
+    claimUpdate(0),
+    claimUpdate(6),
+    claimUpdate(LARGE_LIST),
   ];
-  return bodies.flatMap((body) => envelopes().pack({ sender: "node-a", boot: BOOT, body }));
+  return bodies.flatMap((body) => envelopes().pack({ sender: "node-a", records, body }));
 }
 
 function envelopes(): Envelopes {
@@ -97,7 +93,7 @@ const canary: FuzzTarget = {
     reader.skip(1);
     const kinds = [1, 2, 3, 4];
     const kind = kinds[reader.u8()];
-    check(kind !== undefined, "used an index that nothing stands behind");
+    check(kind !== undefined, "the index is out of range");
   },
 };
 

@@ -5,7 +5,14 @@ import { targets } from "./targets.ts";
 const options = { seed: 42, budgetMs: 100, atLeastRuns: 2000 };
 
 /** These targets drop invalid input themselves, so the fuzzer sees no DecodeError. */
-const NEVER_REJECT = new Set(["arp-responder", "ndp-responder", "route-tables", "bgp-session"]);
+const NEVER_REJECT = new Set([
+  "arp-responder",
+  "ndp-responder",
+  "address-claim",
+  "host-answer",
+  "route-tables",
+  "bgp-session",
+]);
 
 describe("fuzz", () => {
   test.each(targets.filter(({ isCanary }) => isCanary !== true))(

@@ -4,9 +4,11 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { decodeBfdPacket, encodeBfdPacket } from "../../speaker/bfd/bfd-packet.ts";
 import { BfdSession } from "../../speaker/bfd/session.ts";
+import { decodeAddressClaim } from "../../speaker/layer2/address-claim.ts";
 import {
   ARP_FRAME_LENGTH,
   decodeArpPacket,
@@ -14,7 +16,13 @@ import {
 } from "../../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../speaker/layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../speaker/layer2/ndp-responder.ts";
+import {
+  createProbeToken,
+  decodeLeaderToken,
+  encodeLeaderToken,
+} from "../../speaker/layer2/probe-token.ts";
 import { answerArp } from "../../speaker/layer2/responder.ts";
+import { decodeHostAnswer, encodeHostCheck } from "../../speaker/probes/host-check.ts";
 import { ByteReader } from "../../speaker/wire/byte-reader.ts";
 import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { loadVectors } from "../vectors/load.ts";
@@ -23,8 +31,17 @@ import { electionTargets } from "./election-targets.ts";
 import type { FuzzTarget } from "./fuzz-target.ts";
 import { systemTargets } from "./system-targets.ts";
 
+const OWN = parseMacAddress("02:00:00:00:00:0b");
+const PROBE = createProbeToken(seededRandom(1));
+const IDENTITY = { isSynced: true, hasQuorum: true, mac: OWN };
+const TOKENS = [PROBE, encodeLeaderToken(PROBE, IDENTITY)];
+
 function arpSeeds(): readonly Uint8Array[] {
-  return loadVectors("arp").map(({ bytes }) => bytes);
+  const frames = loadVectors("arp").map(({ bytes }) => bytes);
+  const withTokens = TOKENS.flatMap((token) =>
+    frames.map((bytes) => Uint8Array.of(...bytes.subarray(0, ARP_FRAME_LENGTH), ...token)),
+  );
+  return [...frames, ...withTokens];
 }
 
 function check(holds: boolean, what: string): void {
@@ -37,13 +54,11 @@ const arp: FuzzTarget = {
   run(bytes) {
     const encoded = encodeArpPacket(decodeArpPacket(bytes));
     check(
-      encoded.every((byte, index) => byte === bytes[index]) && encoded.length === ARP_FRAME_LENGTH,
+      encoded.every((byte, index) => byte === bytes[index]) && encoded.length >= ARP_FRAME_LENGTH,
       "encoding what was decoded gives other bytes",
     );
   },
 };
-
-const OWN = parseMacAddress("02:00:00:00:00:0b");
 
 const responder: FuzzTarget = {
   name: "arp-responder",
@@ -52,6 +67,8 @@ const responder: FuzzTarget = {
     const output = answerArp(bytes, {
       mac: OWN,
       macFor: (address) => (address === "192.0.2.80" ? OWN : undefined),
+      tokenFor: (address, probe) =>
+        address === "192.0.2.80" ? encodeLeaderToken(probe, IDENTITY) : undefined,
     });
     check(
       output.kind === "dropped" || output.address === "192.0.2.80",
@@ -61,7 +78,21 @@ const responder: FuzzTarget = {
 };
 
 function ndpSeeds(): readonly Uint8Array[] {
-  return loadVectors("ndp").map(({ bytes }) => bytes);
+  const frames = loadVectors("ndp").map(({ bytes }) => bytes);
+  const address = parseIpAddress("fd09::b");
+  const headers = {
+    ethernetDestination: OWN,
+    ethernetSource: parseMacAddress("02:00:00:00:00:0a"),
+    source: parseIpAddress("fd09::a"),
+    destination: address,
+    target: address,
+  };
+  const flags = { fromRouter: false, solicited: true, override: true };
+  const withTokens = TOKENS.flatMap((token) => [
+    encodeNeighborMessage({ kind: "solicitation", ...headers, token }),
+    encodeNeighborMessage({ kind: "advertisement", ...headers, ...flags, token }),
+  ]);
+  return [...frames, ...withTokens];
 }
 
 /**
@@ -103,6 +134,8 @@ const ndpResponder: FuzzTarget = {
     const output = answerNeighbor(mended(bytes), {
       mac: OWN,
       macFor: (address) => (address === "fd09::b" ? OWN : undefined),
+      tokenFor: (address, probe) =>
+        address === "fd09::b" ? encodeLeaderToken(probe, IDENTITY) : undefined,
     });
     if (output.kind !== "frame") return;
     const answer = decodeNeighborMessage(output.bytes);
@@ -110,6 +143,41 @@ const ndpResponder: FuzzTarget = {
       answer.kind === "advertisement" && answer.ethernetSource === OWN,
       "an answer for another address",
     );
+  },
+};
+
+const addressClaim: FuzzTarget = {
+  name: "address-claim",
+  seeds: () => [...arpSeeds(), ...ndpSeeds()],
+  run(bytes) {
+    const claim = decodeAddressClaim(bytes, "IPv4") ?? decodeAddressClaim(mended(bytes), "IPv6");
+    const leader = decodeLeaderToken(claim?.token, PROBE);
+    if (leader === undefined) return;
+    const token = encodeLeaderToken(PROBE, leader);
+    check(
+      isDeepStrictEqual(token.subarray(0, 7), claim?.token?.subarray(0, 7)),
+      "a leader without the magic and the inverted nonce",
+    );
+  },
+};
+
+const HOST_CHECKS = ["192.0.2.80", "fd09::b"].map((address) => ({
+  address,
+  // The host checks itself, so that its requests differ from answers in only a few bytes.
+  source: parseIpAddress(address),
+  target: parseIpAddress(address),
+  sourcePort: 9,
+  sequence: 2 ** 32 - 1,
+}));
+
+const hostAnswer: FuzzTarget = {
+  name: "host-answer",
+  seeds: () => HOST_CHECKS.flatMap((each) => encodeHostCheck(each, { from: OWN, to: OWN })),
+  run(bytes) {
+    const checkOf = (sender: string): (typeof HOST_CHECKS)[number] | undefined =>
+      HOST_CHECKS.find(({ address }) => address === sender);
+    const alive = decodeHostAnswer(bytes, checkOf);
+    check(alive === undefined || checkOf(alive) !== undefined, "a host that wasn't checked");
   },
 };
 
@@ -160,6 +228,8 @@ export const targets: readonly FuzzTarget[] = [
   responder,
   ndp,
   ndpResponder,
+  addressClaim,
+  hostAnswer,
   bfd,
   ...systemTargets,
   ...bgpTargets,

@@ -46,6 +46,15 @@ export interface CommandOptions {
   readonly timeoutMs?: number;
 }
 
+/** Options for a new lab. */
+export interface LabOptions {
+  readonly name?: string;
+  readonly nodes?: number;
+  readonly stays?: boolean;
+  /** Time until a silent Node becomes NotReady. The default is 20. */
+  readonly nodeGraceSeconds?: number;
+}
+
 /** Why no lab can run on this machine, as a sentence; undefined when one can. */
 export function whyNoLab(): string | undefined {
   try {
@@ -74,12 +83,11 @@ export class Lab {
    *   this process. Others are removed by the next `up` if this process was killed.
    * @throws LabUnavailable when this machine can't run one, or one with this name is running.
    */
-  static async up(
-    options: { readonly name?: string; readonly nodes?: number; readonly stays?: boolean } = {},
-  ): Promise<Lab> {
+  static async up(options: LabOptions = {}): Promise<Lab> {
     const lab = new Lab(
       await Cluster.create(options.name ?? "lab", options.nodes ?? 3, {
         stays: options.stays ?? false,
+        nodeGraceSeconds: options.nodeGraceSeconds,
       }),
     );
     try {
@@ -329,6 +337,16 @@ export class Lab {
 
   powerOff(node: string): Promise<void> {
     return this.cluster.powerOff(node);
+  }
+
+  /** See `Cluster.killAll`. */
+  killAll(node: string): Promise<void> {
+    return this.cluster.killAll(node);
+  }
+
+  /** See `Cluster.stopAgent`. */
+  stopAgent(node: string): Promise<void> {
+    return this.cluster.stopAgent(node);
   }
 
   crashSpeaker(node: string): Promise<void> {

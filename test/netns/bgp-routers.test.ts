@@ -1,3 +1,8 @@
+/**
+ * BGP sessions with GoBGP, OpenBGPD, and misbehaving routers at the same time. None of them may
+ * affect the others. The lab has FRR and BIRD.
+ */
+
 import { execFile, spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -15,10 +20,6 @@ import { encodeMessage, MessageType } from "../../speaker/bgp/message-stream.ts"
 import { encodeNotification } from "../../speaker/bgp/notification-message.ts";
 import { BgpSessions, type SessionPlan } from "../../speaker/io/bgp/bgp-sessions.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
-/**
- * BGP sessions with GoBGP, OpenBGPD, and misbehaving routers at the same time. None of them may
- * affect the others. The lab has FRR and BIRD.
- */
 import { withSkipReason } from "../skip-reason.ts";
 import { inNetworkNamespace } from "./network-namespace.ts";
 import { GREETING, OddRouter } from "./odd-router.ts";

@@ -4,9 +4,8 @@
  * missed changes when its watch is back.
  */
 
-import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
-import type { ElectionInput } from "../../speaker/election/election-protocol.ts";
-import type { ListedPeer } from "../../speaker/election/membership/membership.ts";
+import type { AddressRow } from "../../lib/placement/address-table.ts";
+import type { ElectionInput, ListedPeer } from "../../speaker/election/election-protocol.ts";
 import type { Instant } from "../../speaker/machine.ts";
 import type { NodeId } from "./events.ts";
 
@@ -45,7 +44,7 @@ export class ApiServer {
     { readonly row: AddressRow | undefined; readonly version: number }
   >();
   readonly #views: readonly View[];
-  readonly #pods: readonly ListedPeer[];
+  #pods: readonly ListedPeer[];
   #version = 0;
   #changedAt: Instant = 0;
 
@@ -92,6 +91,19 @@ export class ApiServer {
 
   remove(address: string, now: Instant): void {
     this.#change(address, undefined, now);
+  }
+
+  /** The node's speaker pod has another IP address. */
+  readdress(node: NodeId, address: string, now: Instant): void {
+    this.#pods = this.#pods.map((pod, id) => (id === node ? { ...pod, address } : pod));
+    this.broadcast({ kind: "peers", peers: this.#pods }, now);
+  }
+
+  /** Tells all running speakers, as a change of Nodes or pods does. */
+  broadcast(input: ElectionInput, now: Instant): void {
+    for (const [node, { isAway, isHung }] of this.#views.entries()) {
+      if (!isAway && !isHung) this.#options.feed(node, input, now);
+    }
   }
 
   /** The node's process starts. */
@@ -170,7 +182,7 @@ export class ApiServer {
     if (view.isFresh === isFresh || !view.hasListed) return;
     view.isFresh = isFresh;
     if (this.#options.hasProcess(node)) {
-      this.#options.feed(node, { kind: "fresh", fresh: isFresh }, now);
+      this.#options.feed(node, { kind: "synced", isSynced: isFresh }, now);
     }
   }
 

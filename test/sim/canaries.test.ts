@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { findOut } from "./canary-run.ts";
+import { runCanary } from "./canary-run.ts";
 import { canaries } from "./sabotage.ts";
 
 describe("canary", () => {
-  test.each(canaries)("$name is found out: $broken", (canary) => {
-    expect(findOut(canary).seed).toBeDefined();
+  test.each(canaries)("$name is detected: $broken", (canary) => {
+    expect(runCanary(canary).seed).toBeDefined();
   });
 });

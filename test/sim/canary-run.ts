@@ -13,7 +13,7 @@ const NODES = 5;
  * @returns the seed in which its rule was broken, if any, and the rules that other seeds broke
  *   before
  */
-export function findOut({ machine, rule, scenario }: Canary): {
+export function runCanary({ machine, rule, scenario }: Canary): {
   readonly seed: number | undefined;
   readonly others: readonly string[];
 } {

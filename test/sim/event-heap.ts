@@ -64,7 +64,8 @@ export class EventHeap<Value> {
   }
 
   #isBefore(left: number, right: number): boolean {
-    const [leftAt, rightAt] = [this.#at[left] as number, this.#at[right] as number];
+    const leftAt = this.#at[left] as number;
+    const rightAt = this.#at[right] as number;
     return (
       leftAt < rightAt ||
       (leftAt === rightAt && (this.#order[left] as number) < (this.#order[right] as number))

@@ -3,9 +3,11 @@
  * function is called. The cluster counts them by kind, and checkers ask which ones are active.
  */
 
+import { PROFILES } from "../../speaker/election/timing.ts";
 import type { Cluster } from "./cluster.ts";
 import { type NodeId, nodeName } from "./events.ts";
 import { GOOD_LINKS, type HostId, type LinkQuality } from "./links.ts";
+import type { SimNode } from "./node.ts";
 import type { FaultKind } from "./world.ts";
 
 /** Ends a failure. Calling it again has no effect. */
@@ -95,7 +97,60 @@ export function powerOffForGood(cluster: Cluster, node: NodeId): void {
 export function killForGood(cluster: Cluster, node: NodeId): void {
   const end = cluster.fault("kill", `${nodeName(node)} for good`);
   cluster.node(node).kill(cluster.now);
-  end();
+  cluster.at(cluster.now + PROFILES.default.holdMs - 2000, end);
+}
+
+/** Kubernetes is stopped on the node, as by `k3s-killall.sh`. Only its kernel still answers. */
+export function killAll(cluster: Cluster, node: NodeId): void {
+  killForGood(cluster, node);
+  cluster.node(node).hasDataPlane = false;
+}
+
+/** The speakers stall for `stallMs` in each second, and read what they receive late. */
+export function busy(
+  cluster: Cluster,
+  nodes: readonly NodeId[],
+  { stallMs, readDelayMs = 0 }: { readonly stallMs: number; readonly readDelayMs?: number },
+): End {
+  const end = cluster.fault("busy", `${list(nodes)} for ${stallMs.toFixed(0)} ms in each second`);
+  let isOver = false;
+  const stall = (node: SimNode): void => {
+    if (isOver) return;
+    cluster.at(cluster.now + 1000, () => stall(node));
+    if (node.state !== "running") return;
+    node.pause(cluster.now);
+    cluster.at(cluster.now + stallMs, (now) => node.resume(now));
+  };
+  for (const node of nodes.map((id) => cluster.node(id))) {
+    node.readDelayMs = readDelayMs;
+    cluster.at(cluster.now + 1000 * cluster.random.next(), () => stall(node));
+  }
+  return () => {
+    isOver = true;
+    for (const id of nodes) cluster.node(id).readDelayMs = 0;
+    cluster.at(cluster.now + stallMs, end);
+  };
+}
+
+/** The client repeats the node's last datagrams to all speakers, five times per second. */
+export function replay(cluster: Cluster, node: NodeId): End {
+  const end = cluster.fault("replay", nodeName(node));
+  const recorded = [...cluster.node(node).lastSent];
+  let isOver = false;
+  const repeat = (): void => {
+    if (isOver) return;
+    cluster.at(cluster.now + 200, repeat);
+    for (const { address: to } of cluster.nodes) {
+      for (const bytes of recorded) {
+        cluster.perform({ kind: "datagram", from: cluster.client, to, bytes });
+      }
+    }
+  };
+  repeat();
+  return () => {
+    isOver = true;
+    end();
+  };
 }
 
 /** A node gets its process or its power back. The failure ends when the process can take part. */
@@ -175,12 +230,10 @@ export function unplug(
   node: NodeId,
   { carrier = false, uplink = false, kind = "flap" }: UnplugOptions,
 ): End {
-  const end = partition(
-    cluster,
-    [node],
-    others(cluster, node).filter((host) => !uplink || host < cluster.nodes.length),
-    kind,
+  const unreachable = others(cluster, node).filter(
+    (host) => !uplink || host < cluster.nodes.length,
   );
+  const end = partition(cluster, [node], unreachable, kind);
   if (carrier) cluster.node(node).setCarrier(false, cluster.now);
   let isOver = false;
   return () => {
@@ -192,8 +245,8 @@ export function unplug(
 }
 
 /** The node can send, but receives nothing. */
-export function deafen(cluster: Cluster, node: NodeId): End {
-  return cut(cluster, others(cluster, node), [node], "deaf");
+export function dropInbound(cluster: Cluster, node: NodeId): End {
+  return cut(cluster, others(cluster, node), [node], "inbound");
 }
 
 /** The links lose and delay packets. */
@@ -246,11 +299,14 @@ export function stepClock(cluster: Cluster, node: NodeId, byMs: number): void {
   end();
 }
 
-/** All hosts except one: nodes, gateway, and client. */
+/** The nodes, the gateway, and the client. */
+export function allHosts(cluster: Cluster): HostId[] {
+  return Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host);
+}
+
+/** All hosts except one. */
 export function others(cluster: Cluster, node: NodeId): readonly HostId[] {
-  return Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host).filter(
-    (host) => host !== node,
-  );
+  return allHosts(cluster).filter((host) => host !== node);
 }
 
 function list(hosts: readonly HostId[]): string {

@@ -5,8 +5,8 @@
  */
 
 import { strict as assert } from "node:assert";
-import type { DetectionProfile } from "../../speaker/election/failure-detector/failure-detector-protocol.ts";
-import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
+import type { Profile } from "../../speaker/election/timing.ts";
+import { PROFILES } from "../../speaker/election/timing.ts";
 import { Cluster } from "./cluster.ts";
 import { groupRows, pick } from "./draw.ts";
 import { type NodeId, nodeIdOf } from "./events.ts";
@@ -23,14 +23,21 @@ const PROFILE_NAMES = ["fast", "default", "calm"] as const;
 
 interface Setting {
   readonly nodes: number;
-  readonly profile?: DetectionProfile["name"];
+  readonly profile?: Profile["name"];
   readonly groups?: number;
   readonly seed?: number;
 }
 
+/** Per node and second. */
+interface Traffic {
+  readonly packets: number;
+  readonly kbit: number;
+  readonly processorMs: number;
+}
+
 /** A cluster that has started. */
 function cluster({ nodes, profile = "default", groups = 2 * nodes, seed = 1 }: Setting): Cluster {
-  const machine = machines["agreement"];
+  const machine = machines["election"];
   assert.ok(machine !== undefined);
   const made = new Cluster({ seed, nodes, profile: PROFILES[profile], machine, checkers: [] });
   const candidates = made.nodes.map(({ name }) => ({ node: name, score: 0 }));
@@ -45,13 +52,10 @@ function cluster({ nodes, profile = "default", groups = 2 * nodes, seed = 1 }: S
  * Packets and bits that one node sends without failures, and the CPU time of its simulation, on
  * average.
  */
-function traffic(
-  world: Cluster,
-  seconds: number,
-): { readonly packets: number; readonly kbit: number; readonly processorMs: number } {
-  const nodes = world.nodes.length;
+function traffic(sim: Cluster, seconds: number): Traffic {
+  const nodes = sim.nodes.length;
   const count = (): { datagrams: number; bytes: number } =>
-    world.nodes.reduce(
+    sim.nodes.reduce(
       (sum, { sent }) => ({
         datagrams: sum.datagrams + sent.datagrams,
         bytes: sum.bytes + sent.bytes + HEADER_BYTES * sent.datagrams,
@@ -60,7 +64,7 @@ function traffic(
     );
   const before = count();
   const begun = process.cpuUsage();
-  world.run(seconds * 1000);
+  sim.run(seconds * 1000);
   const { user, system } = process.cpuUsage(begun);
   const after = count();
   const kbit = ((after.bytes - before.bytes) * 8) / 1000 / nodes / seconds;
@@ -72,65 +76,52 @@ function traffic(
 }
 
 /** Times from a loss of power until all other nodes know that the node is dead. */
-function deaths(world: Cluster, count: number): number[] {
+function deaths(sim: Cluster, count: number): number[] {
   const times: number[] = [];
   for (let index = 0; index < count; index++) {
-    world.run(1000 * world.random.next());
-    const living = world.nodes.filter(({ state }) => state === "running");
-    const victim = pick(world.random, living);
-    const begin = world.now;
+    sim.run(1000 * sim.random.next());
+    const survivors = sim.nodes.filter(({ state }) => state === "running");
+    const victim = pick(sim.random, survivors);
+    const begin = sim.now;
     const deadFor = new Set<NodeId>();
-    world.onEvent = (event) => {
-      if (
-        event.kind === "member" &&
-        event.state === "dead" &&
-        nodeIdOf(event.about) === victim.id
-      ) {
-        deadFor.add(event.node);
-      }
+    sim.onEvent = (event) => {
+      if (event.kind !== "member" || event.state !== "dead") return;
+      if (nodeIdOf(event.about) === victim.id) deadFor.add(event.node);
     };
-    faults.restart(world, victim.id, DOWN_MS, "powerOff");
-    while (world.now - begin < DOWN_MS && deadFor.size < living.length - 1) world.run(1);
-    if (deadFor.size === living.length - 1) times.push(world.now - begin);
-    world.onEvent = () => {};
-    world.runUntil(begin + DOWN_MS + REST_MS);
+    faults.restart(sim, victim.id, DOWN_MS, "powerOff");
+    while (sim.now - begin < DOWN_MS && deadFor.size < survivors.length - 1) sim.run(1);
+    if (deadFor.size === survivors.length - 1) times.push(sim.now - begin);
+    sim.onEvent = () => {};
+    sim.runUntil(begin + DOWN_MS + REST_MS);
   }
   return times;
 }
 
 /** The share of pauses of a whole machine that moved an address. */
-function pauses({
-  profile,
-  ms,
-  count,
-}: {
-  readonly profile: DetectionProfile["name"];
-  readonly ms: number;
-  readonly count: number;
-}): number {
-  const world = cluster({ nodes: 5, profile });
+function pauses(profile: Profile["name"], ms: number, count: number): number {
+  const sim = cluster({ nodes: 5, profile });
   let moved = 0;
   for (let index = 0; index < count; index++) {
-    world.run(500 * world.random.next());
+    sim.run(500 * sim.random.next());
     const leader = pick(
-      world.random,
-      world.nodes.filter(({ led }) => led.size > 0),
+      sim.random,
+      sim.nodes.filter(({ led }) => led.size > 0),
     );
-    const before = world.counters.moves;
-    faults.pauseMachine(world, leader.id, ms);
-    world.run(ms + REST_MS);
-    if (world.counters.moves > before) moved += 1;
+    const before = sim.counters.moves;
+    faults.pauseMachine(sim, leader.id, ms);
+    sim.run(ms + REST_MS);
+    if (sim.counters.moves > before) moved += 1;
   }
   return moved / count;
 }
 
 /** Moves in ten minutes with five nodes and bad links, without a failed node. */
-function losses(profile: DetectionProfile["name"], loss: number): number {
-  const world = cluster({ nodes: 5, profile });
-  const before = world.counters.moves;
-  faults.degrade(world, { loss, jitterMs: 2 });
-  world.run(600_000);
-  return world.counters.moves - before;
+function losses(profile: Profile["name"], loss: number): number {
+  const sim = cluster({ nodes: 5, profile });
+  const before = sim.counters.moves;
+  faults.degrade(sim, { loss, jitterMs: 2 });
+  sim.run(600_000);
+  return sim.counters.moves - before;
 }
 
 function quantile(values: readonly number[], part: number): string {
@@ -161,8 +152,8 @@ export function printFigures({
   if (wanted("size")) {
     head("nodes", "packets/s a node", "kbit/s a node", "processor ms/s a node", "heap MB a node");
     for (const nodes of sizes) {
-      const world = cluster({ nodes, groups: Math.min(50, 2 * nodes) });
-      const { packets, kbit, processorMs } = traffic(world, 30);
+      const sim = cluster({ nodes, groups: Math.min(50, 2 * nodes) });
+      const { packets, kbit, processorMs } = traffic(sim, 30);
       row(
         nodes,
         packets.toFixed(1),
@@ -182,12 +173,7 @@ export function printFigures({
   if (wanted("pauses")) {
     head("pause of the machine, ms", ...PROFILE_NAMES);
     for (const ms of [300, 500, 900, 1500, 3000, 6000]) {
-      row(
-        ms,
-        ...PROFILE_NAMES.map(
-          (profile) => `${Math.round(100 * pauses({ profile, ms, count: 100 }))} %`,
-        ),
-      );
+      row(ms, ...PROFILE_NAMES.map((profile) => `${Math.round(100 * pauses(profile, ms, 100))} %`));
     }
   }
   if (wanted("loss")) {

@@ -5,10 +5,10 @@
 
 import type { Random } from "../../speaker/machine.ts";
 
-/** Number of a host on the segment. */
+/** Number of a host in the network. */
 export type HostId = number;
 
-/** The effect of the network on a packet. Probabilities are in [0, 1], and times in milliseconds. */
+/** What the network does to a packet. Probabilities are in [0, 1], and times in milliseconds. */
 export interface LinkQuality {
   readonly latencyMs: number;
   /** Each packet is delayed by up to this time, so packets can overtake each other. */

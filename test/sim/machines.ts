@@ -5,7 +5,7 @@ import type { MachineFactory } from "./cluster.ts";
 import { NaiveElection } from "./naive-election.ts";
 
 export const machines: Readonly<Record<string, MachineFactory>> = {
-  agreement: (options, random, wallMs) => new Election(options, random, wallMs),
+  election: (options, random, wallMs) => new Election(options, random, wallMs),
   naive: (options, random) => new NaiveElection(options, random),
   returnersFirst: (options, random) => new NaiveElection(options, random, true),
 };

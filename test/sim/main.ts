@@ -16,7 +16,7 @@
 
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { findOut } from "./canary-run.ts";
+import { runCanary } from "./canary-run.ts";
 import { printFigures } from "./figures.ts";
 import { machines } from "./machines.ts";
 import type { RunResult } from "./run.ts";
@@ -41,7 +41,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     canaries: { type: "boolean", default: false },
     figures: { type: "boolean", default: false },
-    machine: { type: "string", default: "agreement" },
+    machine: { type: "string", default: "election" },
     threads: { type: "string", default: String(Math.min(4, availableParallelism())) },
     verbose: { type: "boolean", default: false },
   },
@@ -86,7 +86,7 @@ async function runAllSeeds(): Promise<boolean> {
     number(values.threads),
     ({ result, tookMs }: SeedDone) => {
       summary.add(result);
-      if (values.verbose || result.violation !== undefined) print(result, tookMs);
+      if (values.verbose || result.violation !== undefined) printResult(result, tookMs);
     },
   );
   process.stdout.write(summary.text(performance.now() - begin));
@@ -98,9 +98,8 @@ async function runScenarios(): Promise<boolean> {
   const jobs = scenarios
     .filter(({ name }) => name.includes(values.only))
     .flatMap(({ name, seeds = usual }) => {
-      return (values.seed === undefined ? seeds : [number(values.seed)]).map(
-        (seed): ScenarioJob => ({ name, seed, machine: values.machine }),
-      );
+      const chosen = values.seed === undefined ? seeds : [number(values.seed)];
+      return chosen.map((seed): ScenarioJob => ({ name, seed, machine: values.machine }));
     });
   let failed = 0;
   await runOnThreads(
@@ -110,9 +109,9 @@ async function runScenarios(): Promise<boolean> {
     ({ job, error }: ScenarioDone) => {
       if (error !== undefined) failed += 1;
       if (error !== undefined || values.seeds === undefined) {
-        process.stdout.write(
-          `${error === undefined ? "ok    " : "FAILED"}  ${job.name}, seed ${job.seed}\n${error === undefined ? "" : `  ${error}\n`}`,
-        );
+        const verdict = error === undefined ? "ok    " : "FAILED";
+        printLine(`${verdict}  ${job.name}, seed ${job.seed}`);
+        if (error !== undefined) printLine(`  ${error}`);
       }
     },
   );
@@ -121,32 +120,42 @@ async function runScenarios(): Promise<boolean> {
 }
 
 function runCanaries(): boolean {
-  const living = canaries.filter((canary) => {
-    const { seed, others } = findOut(canary);
+  const survivors = canaries.filter((canary) => {
+    const { seed, others } = runCanary(canary);
     const verdict =
       seed === undefined
-        ? `NOT FOUND OUT by "${canary.rule}"`
-        : `found out by "${canary.rule}", seed ${seed}`;
-    process.stdout.write(
-      `${canary.name}: ${verdict}${others.length === 0 ? "" : `, before by ${others.join(", ")}`} (${canary.broken})\n`,
-    );
+        ? `NOT DETECTED by "${canary.rule}"`
+        : `detected by "${canary.rule}", seed ${seed}`;
+    const earlier = others.length === 0 ? "" : `, before by ${others.join(", ")}`;
+    printLine(`${canary.name}: ${verdict}${earlier} (${canary.broken})`);
     return seed === undefined;
   });
   process.stdout.write(
-    `sim: ${canaries.length - living.length} of ${canaries.length} canaries found out\n`,
+    `sim: ${canaries.length - survivors.length} of ${canaries.length} canaries detected\n`,
   );
-  return living.length === 0;
+  return survivors.length === 0;
 }
 
-function print(result: RunResult, tookMs: number): void {
-  process.stdout.write(
-    `seed ${result.seed}: ${result.nodes} nodes, ${result.groups} groups, ${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms, ${result.moves} moves, longest overlap ${result.longestOverlapMs.toFixed(0)} ms, ${JSON.stringify(result.applied)}\n`,
-  );
-  if (result.violation === undefined) return;
-  for (const event of result.story.slice(-STORY_EVENTS)) process.stdout.write(`  ${event}\n`);
-  process.stdout.write(
-    `FAILED seed ${result.seed}: ${result.violation.rule}: ${result.violation.message}\n  again: npm run sim -- --seed ${result.seed}${nodes === undefined ? "" : ` --nodes ${nodes}`}\n`,
-  );
+function printResult(result: RunResult, tookMs: number): void {
+  const { seed, violation } = result;
+  const figures = [
+    `${result.nodes} nodes`,
+    `${result.groups} groups`,
+    `${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms`,
+    `${result.moves} moves`,
+    `longest overlap ${result.longestOverlapMs.toFixed(0)} ms`,
+    JSON.stringify(result.applied),
+  ];
+  printLine(`seed ${seed}: ${figures.join(", ")}`);
+  if (violation === undefined) return;
+  for (const event of result.story.slice(-STORY_EVENTS)) printLine(`  ${event}`);
+  const nodesFlag = nodes === undefined ? "" : ` --nodes ${nodes}`;
+  printLine(`FAILED seed ${seed}: ${violation.rule}: ${violation.message}`);
+  printLine(`  again: npm run sim -- --seed ${seed}${nodesFlag}`);
+}
+
+function printLine(text: string): void {
+  process.stdout.write(`${text}\n`);
 }
 
 function range(from: number, count: number): number[] {

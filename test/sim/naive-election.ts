@@ -3,7 +3,7 @@
  * recent message leads the address. The checkers must find its errors.
  */
 
-import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type {
   ElectionInput,
   ElectionOptions,
@@ -18,7 +18,7 @@ const SILENCE_MS = 800;
 
 export class NaiveElection implements ElectionMachine {
   readonly #options: ElectionOptions;
-  readonly #heard = new Map<string, Instant>();
+  readonly #lastSeenAt = new Map<string, Instant>();
   readonly #rows = new Map<string, AddressRow>();
   readonly #led = new Set<string>();
   #peers: readonly { readonly node: string; readonly address: string }[] = [];
@@ -43,7 +43,7 @@ export class NaiveElection implements ElectionMachine {
     const outputs: ElectionOutput[] = [];
     this.#next ??= now;
     if (input.kind === "datagram") {
-      this.#hear(new TextDecoder().decode(input.bytes.subarray(2)), now);
+      this.#receive(new TextDecoder().decode(input.bytes.subarray(2)), now);
     }
     if (input.kind === "peers") this.#peers = input.peers;
     if (input.kind === "row") this.#rows.set(input.row.address, input.row);
@@ -62,14 +62,14 @@ export class NaiveElection implements ElectionMachine {
     return outputs;
   }
 
-  #hear(node: string, now: Instant): void {
-    if (now - (this.#heard.get(node) ?? now) > SILENCE_MS) this.#returnedAt.set(node, now);
-    this.#heard.set(node, now);
+  #receive(node: string, now: Instant): void {
+    if (now - (this.#lastSeenAt.get(node) ?? now) > SILENCE_MS) this.#returnedAt.set(node, now);
+    this.#lastSeenAt.set(node, now);
   }
 
   #elect(now: Instant, outputs: ElectionOutput[]): void {
     const isAlive = (node: string): boolean =>
-      node === this.#options.node || now - (this.#heard.get(node) ?? -1e9) < SILENCE_MS;
+      node === this.#options.node || now - (this.#lastSeenAt.get(node) ?? -1e9) < SILENCE_MS;
     const returnedAt = ({ node }: { readonly node: string }): Instant =>
       this.#returnersFirst ? (this.#returnedAt.get(node) ?? 0) : 0;
     for (const address of new Set([...this.#rows.keys(), ...this.#led])) {
@@ -88,6 +88,7 @@ export class NaiveElection implements ElectionMachine {
           reason: "LeaderDead",
           interfaces: this.#interfaces,
           taken: true,
+          waitsForDataPlane: false,
         });
       } else if (!mine && this.#led.delete(address)) {
         outputs.push({ kind: "lost", address, reason: "BetterClaim" });

@@ -116,8 +116,8 @@ describe("datagrams", () => {
 });
 
 describe("kernels", () => {
-  const ask = (host: number): NetworkInput => ({ kind: "ask", from: 0, address: to(host) });
-  const answers = (): number => arrived.filter(({ input }) => input.kind === "answer").length;
+  const ask = (host: number): NetworkInput => ({ kind: "probeKernel", from: 0, address: to(host) });
+  const answers = (): number => arrived.filter(({ input }) => input.kind === "kernelAlive").length;
 
   test("answer by themselves, also without a process", () => {
     for (const isRunning of [true, false]) {

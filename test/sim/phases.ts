@@ -1,4 +1,4 @@
-/** Phases with failures. Each begins now, and returns its duration. Its failures have ended by then. */
+/** Phases with failures. Each begins now, and returns the time until its failures have ended. */
 
 import type { Random } from "../../speaker/machine.ts";
 import type { Cluster } from "./cluster.ts";
@@ -14,8 +14,15 @@ export interface Phase {
 }
 
 /** Phases that are useful only without other failures. */
-export const QUIET_PHASES: readonly FaultKind[] = ["pause", "deaf", "flap", "blackout", "update"];
+export const QUIET_PHASES: readonly FaultKind[] = [
+  "pause",
+  "inbound",
+  "flap",
+  "blackout",
+  "update",
+];
 const START_MS = faults.START_MS;
+const LASTING_MS = 9000;
 
 /**
  * Pauses that must not move anything: short ones of all machines, often at the same time, and long
@@ -28,7 +35,8 @@ const shortPauses: Phase = {
     for (let index = 0; index < count; index++) {
       const at = cluster.now + random.next() * 4000;
       const node = pick(random, cluster.nodes).id;
-      const [isMachine, length] = [random.next() < 0.4, random.next()];
+      const isMachine = random.next() < 0.4;
+      const length = random.next();
       cluster.at(at, () =>
         isMachine
           ? faults.pauseMachine(cluster, node, 20 + 880 * length)
@@ -44,7 +52,8 @@ const longPauses: Phase = {
   begin(cluster, random) {
     let last = 0;
     for (const node of someNodes(cluster, random, cluster.nodes.length / 2)) {
-      const [at, ms] = [random.next() * 1500, 200 + 3500 * random.next() ** 2];
+      const at = random.next() * 1500;
+      const ms = 200 + 3500 * random.next() ** 2;
       const pause = random.next() < 0.5 ? faults.pauseMachine : faults.pauseProcess;
       cluster.at(cluster.now + at, () => pause(cluster, node, ms));
       last = Math.max(last, at + ms);
@@ -88,13 +97,10 @@ const pairs: Phase = {
   },
 };
 
-const split: Phase = {
+const partition: Phase = {
   name: "partition",
   begin(cluster, random) {
-    const hosts = shuffled(
-      random,
-      Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host),
-    );
+    const hosts = shuffled(random, faults.allHosts(cluster));
     const size = between(random, 1, hosts.length - 1);
     const ms = 100 + 7000 * random.next() ** 2;
     const end = faults.partition(cluster, hosts.slice(0, size), hosts.slice(size));
@@ -106,10 +112,7 @@ const split: Phase = {
 const oneWay: Phase = {
   name: "oneWay",
   begin(cluster, random) {
-    const hosts = shuffled(
-      random,
-      Array.from({ length: cluster.nodes.length + 2 }, (_, host) => host),
-    );
+    const hosts = shuffled(random, faults.allHosts(cluster));
     const size = between(random, 1, hosts.length - 1);
     const ms = 100 + 5000 * random.next() ** 2;
     cluster.at(cluster.now + ms, faults.cut(cluster, hosts.slice(0, size), hosts.slice(size)));
@@ -117,13 +120,13 @@ const oneWay: Phase = {
   },
 };
 
-const deafness: Phase = {
-  name: "deaf",
+const inboundLoss: Phase = {
+  name: "inbound",
   begin(cluster, random) {
     const [node] = someNodes(cluster, random, 1);
     // Sometimes longer than the suspicion of membership.
     const ms = 1500 + 8000 * random.next() ** 2;
-    if (node !== undefined) cluster.at(cluster.now + ms, faults.deafen(cluster, node));
+    if (node !== undefined) cluster.at(cluster.now + ms, faults.dropInbound(cluster, node));
     return ms;
   },
 };
@@ -135,10 +138,8 @@ const flap: Phase = {
     const ms = 100 + 4000 * random.next() ** 2;
     const draw = random.next();
     if (node !== undefined) {
-      cluster.at(
-        cluster.now + ms,
-        faults.unplug(cluster, node, { carrier: draw < 0.3, uplink: draw > 0.6 }),
-      );
+      const plugIn = faults.unplug(cluster, node, { carrier: draw < 0.3, uplink: draw > 0.6 });
+      cluster.at(cluster.now + ms, plugIn);
     }
     return ms;
   },
@@ -154,10 +155,8 @@ const crashes: Phase = {
       : someNodes(cluster, random, Math.min(5, cluster.nodes.length - 1));
     let last = 0;
     for (const node of nodes) {
-      const [at, downMs] = [
-        isAll ? random.next() * 20 : random.next() * 2000,
-        20 + 3000 * random.next() ** 2,
-      ];
+      const at = random.next() * (isAll ? 20 : 2000);
+      const downMs = 20 + 3000 * random.next() ** 2;
       cluster.at(cluster.now + at, () => faults.restart(cluster, node, downMs));
       last = Math.max(last, at + downMs + START_MS);
     }
@@ -170,7 +169,8 @@ const powerOffs: Phase = {
   begin(cluster, random) {
     let last = 0;
     for (const node of someNodes(cluster, random, Math.min(4, cluster.nodes.length / 2))) {
-      const [at, downMs] = [random.next() * 2000, 1000 + 4000 * random.next()];
+      const at = random.next() * 2000;
+      const downMs = 1000 + 4000 * random.next();
       cluster.at(cluster.now + at, () => faults.restart(cluster, node, downMs, "powerOff"));
       last = Math.max(last, at + downMs + START_MS);
     }
@@ -200,15 +200,33 @@ const absences: Phase = {
     const index = between(random, 300, 900);
     cluster.at(cluster.now + 3500, (now) => {
       const end = cluster.fault("rows", "another group");
-      for (const row of groupRows(
-        index,
-        cluster.nodes.map(({ name }) => ({ node: name, score: 0 })),
-      )) {
-        cluster.api.upsert(row, now);
-      }
+      const everyone = cluster.nodes.map(({ name }) => ({ node: name, score: 0 }));
+      for (const row of groupRows(index, everyone)) cluster.api.upsert(row, now);
       end();
     });
     return awayMs + START_MS;
+  },
+};
+
+/** A failure that goes on for longer than clients may wait, often on busy nodes. */
+const lasting: Phase = {
+  name: "busy",
+  begin(cluster, random) {
+    const [node] = someNodes(cluster, random, 1);
+    if (node === undefined || cluster.isBare) return 0;
+    const ends = [faults.replay(cluster, node)];
+    const fail = pick(random, [faults.dropInbound, faults.powerOffForGood, faults.killAll]);
+    // Stalls delay a verdict by their length, and the hold of a silent speaker leaves little room.
+    const stallMs = (fail === faults.killAll ? 150 : 400) * random.next();
+    const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
+    ends.push(faults.busy(cluster, others, { stallMs, readDelayMs: 30 * random.next() }));
+    const end = fail(cluster, node);
+    if (end !== undefined) ends.push(end);
+    cluster.at(cluster.now + LASTING_MS, () => {
+      for (const each of ends) each();
+      faults.comeBack(cluster, node);
+    });
+    return LASTING_MS + START_MS;
   },
 };
 
@@ -260,12 +278,8 @@ const api: Phase = {
       if (draw < 0.4) {
         faults.delayApi(cluster, node, { lagMs: 1500 * random.next(), ms });
       } else {
-        faults.loseApi(
-          cluster,
-          [node],
-          ms * (0.3 + 0.7 * random.next()),
-          draw < 0.7 ? "away" : "hung",
-        );
+        const lostMs = ms * (0.3 + 0.7 * random.next());
+        faults.loseApi(cluster, [node], lostMs, draw < 0.7 ? "away" : "hung");
       }
     }
     changeRows(cluster, random, ms);
@@ -330,13 +344,14 @@ export const phases: readonly Phase[] = [
   updates,
   pairs,
   longPauses,
-  split,
+  partition,
   oneWay,
-  deafness,
+  inboundLoss,
   flap,
   crashes,
   powerOffs,
   absences,
+  lasting,
   stops,
   storm,
   api,

@@ -1,13 +1,13 @@
 /** Runs one seed, and returns the result. */
 
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { PROFILES } from "../../speaker/election/failure-detector/profiles.ts";
+import { PROFILES } from "../../speaker/election/timing.ts";
 import type { Instant } from "../../speaker/machine.ts";
 import { allCheckers } from "./checkers/all.ts";
 import { Cluster, type MachineFactory } from "./cluster.ts";
 import { describeEvent } from "./events.ts";
 import type { LinkCounters } from "./links.ts";
-import { groupsOf, isBareIn, letLoose, nodesOf, START_UP_MS } from "./schedule.ts";
+import { addQuirks, groupsOf, isBareIn, scheduleFaults, nodesOf, START_UP_MS } from "./schedule.ts";
 import { type FaultKind, Violation } from "./world.ts";
 
 export interface RunOptions {
@@ -47,7 +47,7 @@ export interface RunResult {
 const ENCRYPTED_EVERY = 7;
 const KEY = Uint8Array.from({ length: 32 }, (_, index) => index);
 
-/** Runs a seed to its end, or to the first broken rule. The same seed always gives the same events. */
+/** Runs a seed to its end, or to the first broken rule. A seed always gives the same events. */
 export function runSeed({
   seed,
   nodes: wanted,
@@ -68,18 +68,19 @@ export function runSeed({
     keys,
     isBare: isBareIn(seed),
   });
+  addQuirks(cluster, random);
   onStart?.(cluster);
   const groups = groupsOf(random, nodes);
   for (const row of groups.flat()) cluster.api.upsert(row, 0);
   const starting = cluster.fault("rows", "the cluster starts");
   cluster.at(START_UP_MS - 3000, starting);
-  const loose = letLoose(cluster, random);
-  const violation = judge(() => {
-    while (cluster.now < loose.endsAt()) cluster.run(1000);
+  const schedule = scheduleFaults(cluster, random);
+  const violation = catchViolation(() => {
+    while (cluster.now < schedule.endsAt()) cluster.run(1000);
     cluster.finish();
     const quietSince = cluster.quietSince();
     if (quietSince === undefined || cluster.now - quietSince < 4000) {
-      cluster.fail("the schedule ends in peace", "faults are still at work");
+      cluster.fail("the schedule ends without faults", "faults are still active");
     }
   });
   return {
@@ -105,7 +106,7 @@ export function runSeed({
 }
 
 /** A broken rule is a result, and so is an error in the machine. */
-function judge(run: () => void): Violation | undefined {
+function catchViolation(run: () => void): Violation | undefined {
   try {
     run();
     return undefined;

@@ -3,12 +3,13 @@
  * error must find it. Otherwise, the simulation doesn't check this rule.
  */
 
-import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
-import { Envelopes } from "../../speaker/election/membership/envelope.ts";
+import type { ElectionOutput } from "../../speaker/election/election-protocol.ts";
+import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { MachineFactory } from "./cluster.ts";
 import { machines } from "./machines.ts";
 import type { ElectionMachine } from "./node.ts";
 import { cutOff } from "./scenarios/terms.ts";
+import { wrapped } from "./wrapped.ts";
 
 export interface Canary {
   readonly name: string;
@@ -21,22 +22,9 @@ export interface Canary {
   readonly machine: MachineFactory;
 }
 
-type Wrap = (
-  handle: (input: ElectionInput) => ElectionOutput[],
-  input: ElectionInput,
-) => ElectionOutput[];
-
-/** A machine whose inputs and outputs pass through `wrap`. */
-function wrapped(machine: ElectionMachine, wrap: Wrap): ElectionMachine {
-  return {
-    handle: (input, now) => wrap((inner) => machine.handle(inner, now), input),
-    nextTimeout: () => machine.nextTimeout(),
-  };
-}
-
-function agreement(...[options, random, wallMs]: Parameters<MachineFactory>): ElectionMachine {
-  const factory = machines["agreement"];
-  if (factory === undefined) throw new Error("no agreement");
+function election(...[options, random, wallMs]: Parameters<MachineFactory>): ElectionMachine {
+  const factory = machines["election"];
+  if (factory === undefined) throw new Error("no election");
   return factory(options, random, wallMs);
 }
 
@@ -50,25 +38,25 @@ function hasClaims(output: ElectionOutput): boolean {
 export const canaries: readonly Canary[] = [
   {
     name: "naive",
-    broken: "the first candidate with a recent message leads, without claims or questions",
+    broken: "the first candidate with a recent message leads, without claims or probes",
     rule: "a node that receives nothing takes no address",
-    machine: machines["naive"] ?? agreement,
+    machine: machines["naive"] ?? election,
   },
   {
     name: "claims",
     broken: "claims never reach anybody",
     rule: "no two leaders that can learn of each other",
     machine: (options, random, wallMs) =>
-      wrapped(agreement(options, random, wallMs), (handle, input) =>
+      wrapped(election(options, random, wallMs), (handle, input) =>
         handle(input).filter((output) => !hasClaims(output)),
       ),
   },
   {
     name: "tables",
-    broken: "no node ever learns that its table is complete, so that no address has an leader",
+    broken: "no node ever learns that its table is complete, so that no address has a leader",
     rule: "one leader",
     machine: (options, random, wallMs) =>
-      wrapped(agreement(options, random, wallMs), (handle, input) =>
+      wrapped(election(options, random, wallMs), (handle, input) =>
         input.kind === "ready" ? [] : handle(input),
       ),
   },
@@ -76,7 +64,7 @@ export const canaries: readonly Canary[] = [
     name: "terms",
     broken: "terms start at 1 if no node remembers higher ones",
     rule: "terms only grow",
-    machine: (options, random) => agreement(options, random, () => 0),
+    machine: (options, random) => election(options, random, () => 0),
   },
   {
     name: "suspicion",
@@ -85,19 +73,19 @@ export const canaries: readonly Canary[] = [
     machine: (options, random, wallMs) => {
       const profile = {
         ...options.profile,
-        beatIntervalMs: 30,
-        askAfterMs: 35,
-        kernelSilentForMs: 25,
+        probeIntervalMs: 30,
+        retryIntervalMs: 10,
+        holdMs: 60,
       };
-      return agreement({ ...options, profile }, random, wallMs);
+      return election({ ...options, profile }, random, wallMs);
     },
   },
   {
-    name: "hearing",
+    name: "phantom frames",
     broken: "nodes count frames that never arrived",
     rule: "a node that receives nothing takes no address",
     machine: (options, random, wallMs) =>
-      wrapped(agreement(options, random, wallMs), (handle, input) => {
+      wrapped(election(options, random, wallMs), (handle, input) => {
         if (input.kind !== "timeout") return handle(input);
         return [...handle(input), ...handle({ kind: "frame" })];
       }),
@@ -107,6 +95,6 @@ export const canaries: readonly Canary[] = [
     broken: "a returning node gets all addresses",
     rule: "a flapping link moves only its node's addresses",
     scenario: cutOff.name,
-    machine: machines["returnersFirst"] ?? agreement,
+    machine: machines["returnersFirst"] ?? election,
   },
 ];

@@ -3,7 +3,7 @@
  * At the end, there is a time without failures.
  */
 
-import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
 import type { Cluster } from "./cluster.ts";
 import { between, groupRows, shuffled } from "./draw.ts";
@@ -46,6 +46,17 @@ export function nodesOf(seed: number, random: Random): number {
   return random.next() < 0.2 ? between(random, 17, 40) : between(random, 3, 16);
 }
 
+/** Gives the network of every second seed some quirks, for the whole run. */
+export function addQuirks(cluster: Cluster, random: Random): void {
+  if (cluster.seed % 2 === 1) return;
+  const { quirks } = cluster.network;
+  quirks.suppressesArp = random.next() < 0.3;
+  quirks.filtersSpoofing = random.next() < 0.3;
+  if (random.next() < 0.3) quirks.proxies.add(cluster.gateway);
+  if (random.next() < 0.3) for (const { id } of cluster.nodes) quirks.kernelsAnswer.add(id);
+  if (random.next() < 0.3) quirks.rewrittenMacs.set(0, "02:aa:bb:cc:dd:ee");
+}
+
 /** Services of a cluster: rows by group. */
 export function groupsOf(random: Random, nodes: number): readonly (readonly AddressRow[])[] {
   const names = Array.from({ length: nodes }, (_, id) => nodeName(id));
@@ -54,18 +65,23 @@ export function groupsOf(random: Random, nodes: number): readonly (readonly Addr
     const draw = random.next();
     const some = names.filter(() => random.next() < 0.6).map((node) => ({ node, score: 0 }));
     const preferred = names.map((node) => ({ node, score: random.next() < 0.3 ? 1 : 0 }));
-    const candidates = draw < 0.7 || some.length === 0 ? everyone : draw < 0.9 ? some : preferred;
+    let candidates = everyone;
+    if (draw >= 0.7 && some.length > 0) candidates = draw < 0.9 ? some : preferred;
     return groupRows(index, candidates, random.next() < 0.2);
   });
 }
 
 /** Causes the failures of the seed in a cluster, and returns the end of the run. */
-export function letLoose(cluster: Cluster, random: Random): { readonly endsAt: () => Instant } {
+export function scheduleFaults(
+  cluster: Cluster,
+  random: Random,
+): { readonly endsAt: () => Instant } {
   let endsAt = RUN_MS;
   const order = shuffled(random, phases);
   let turn = 0;
   const begin = (): void => {
-    const phase = order[turn++ % order.length];
+    const phase = order[turn % order.length];
+    turn += 1;
     if (phase === undefined || cluster.now > LAST_PHASE_AT) {
       endsAt = Math.max(RUN_MS, cluster.now + TAIL_MS);
       return;
@@ -74,12 +90,9 @@ export function letLoose(cluster: Cluster, random: Random): { readonly endsAt: (
     const duration = phase.begin(cluster, random);
     endsAt = Math.max(endsAt, cluster.now + duration + TAIL_MS);
     const isFollowedByQuiet = next !== undefined && QUIET_PHASES.includes(next.name);
-    cluster.at(
-      cluster.now +
-        duration +
-        (isFollowedByQuiet || QUIET_PHASES.includes(phase.name) ? REST_MS : random.next() * 2000),
-      begin,
-    );
+    const needsRest = isFollowedByQuiet || QUIET_PHASES.includes(phase.name);
+    const gapMs = needsRest ? REST_MS : random.next() * 2000;
+    cluster.at(cluster.now + duration + gapMs, begin);
   };
   cluster.at(START_UP_MS, begin);
   return { endsAt: () => endsAt };

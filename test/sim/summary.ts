@@ -12,7 +12,9 @@ const KINDS: readonly FaultKind[] = [
   "stop",
   "powerOff",
   "absent",
-  "deaf",
+  "inbound",
+  "busy",
+  "replay",
   "flap",
   "loss",
   "apiAway",
@@ -73,7 +75,11 @@ export class Summary {
     const zeroText = zeros.length === 0 ? "" : `never happened: ${zeros.join(", ")}\n`;
     const failed =
       this.#failed.length === 0 ? "all rules held" : `BROKEN in seeds ${this.#failed.join(" ")}`;
-    return `sim: ${counts}; longest overlap ${this.#longestOverlapMs.toFixed(0)} ms, with loss ${this.#longestLossyOverlapMs.toFixed(0)} ms\n${zeroText}sim: ${failed}, ${(tookMs / 1000).toFixed(1)} s\n`;
+    const overlaps =
+      `longest overlap ${this.#longestOverlapMs.toFixed(0)} ms, ` +
+      `with loss ${this.#longestLossyOverlapMs.toFixed(0)} ms`;
+    const seconds = (tookMs / 1000).toFixed(1);
+    return `sim: ${counts}; ${overlaps}\n${zeroText}sim: ${failed}, ${seconds} s\n`;
   }
 
   #zeros(): string[] {

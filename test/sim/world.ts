@@ -1,8 +1,11 @@
 /** The complete state of a run for checkers. No node knows all of it. */
 
-import type { AddressRow } from "../../speaker/election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Instant } from "../../speaker/machine.ts";
+import type { ApiServer } from "./api-server.ts";
 import type { NodeId, SimEvent } from "./events.ts";
+import type { HostId } from "./links.ts";
+import type { Network } from "./network.ts";
 import type { SimNode } from "./node.ts";
 
 /** Kinds of failures. */
@@ -23,7 +26,12 @@ export type FaultKind =
   | "oneWay"
   /** Two nodes can't reach each other. All others can reach both. */
   | "pair"
-  | "deaf"
+  /** A node sends, but receives nothing. */
+  | "inbound"
+  /** Speakers stall again and again, or read their sockets late. */
+  | "busy"
+  /** A host repeats a datagram that it has recorded. */
+  | "replay"
   | "flap"
   | "loss"
   | "apiAway"
@@ -35,10 +43,17 @@ export type FaultKind =
 export interface World {
   readonly now: Instant;
   readonly nodes: readonly SimNode[];
+  readonly network: Network;
+  readonly api: ApiServer;
+  readonly gateway: HostId;
+  readonly client: HostId;
+  readonly isBare: boolean;
+  /** When a failure last began or ended. */
+  readonly changedAt: Instant;
   /** Nodes that own the address, including paused and silent ones. */
   leaders(address: string): ReadonlySet<NodeId>;
   /** The nodes that clients get for the address, from any speaker. */
-  told(address: string): ReadonlySet<NodeId>;
+  answers(address: string): ReadonlySet<NodeId>;
   /** Addresses with more than one leader. */
   contested(): Iterable<string>;
   /** All current rows of the API server. */
@@ -47,7 +62,7 @@ export interface World {
   /** Both directions between two nodes work. */
   areConnected(left: NodeId, right: NodeId): boolean;
   /** The node receives nothing at all, not even frames of the gateway. */
-  isDeaf(node: NodeId): boolean;
+  receivesNothing(node: NodeId): boolean;
   /** No packet gets through between the node and any other node, in either direction. */
   isIsolated(node: NodeId): boolean;
   /** Share of packets that are lost at random. */

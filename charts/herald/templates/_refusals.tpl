@@ -25,9 +25,6 @@ It accepts MetalLB-only values, so that this file can explain them.
 {{- if and (or .Values.prometheus.podMonitor.enabled .Values.prometheus.serviceMonitor.enabled) .Values.prometheus.rbacPrometheus (not (and .Values.prometheus.serviceAccount .Values.prometheus.namespace)) -}}
 {{- fail "\n\nvalues: prometheus.serviceAccount and prometheus.namespace are required to give Prometheus access to the metrics. Set them to the ServiceAccount and namespace that Prometheus uses. If Prometheus already has access, set prometheus.rbacPrometheus to false instead." -}}
 {{- end -}}
-{{- if and .Values.speaker.enabled (not .Values.speaker.memberlist.enabled) .Values.speaker.nodeSelector -}}
-{{- fail "\n\nvalues: speaker.nodeSelector needs speaker.memberlist.enabled, because without it Herald assumes that every node runs a speaker. Set speaker.memberlist.enabled to true, or remove speaker.nodeSelector." -}}
-{{- end -}}
 {{- if and .Values.tls.cipherSuites (ne .Values.tls.minVersion "VersionTLS12") -}}
 {{- fail "\n\nvalues: tls.cipherSuites applies only to TLS 1.2. Set tls.minVersion to VersionTLS12 as well, or remove tls.cipherSuites." -}}
 {{- end -}}

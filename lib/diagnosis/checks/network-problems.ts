@@ -2,6 +2,7 @@
  * Problems that speakers and controllers report as events: closed ports, and other programs or
  * machines that use a Service's address.
  */
+import type { CoreEvent } from "../../kube/objects.ts";
 import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
 import {
   type ClusterView,
@@ -25,22 +26,20 @@ const LASTS_MS: Readonly<Record<string, number>> = {
 };
 
 export function networkProblems(view: ClusterView): Problem[] {
-  const { pods } = view.snapshot;
-  // A new speaker doesn't know what the former one reported.
-  const unreachable = podsOf(pods, "speaker").flatMap(({ metadata, spec }) => {
-    const node = { kind: "Node", name: spec?.nodeName ?? "" };
-    const reasons = ["SpeakersUnreachable", "SpeakersReachable"];
-    return recent(view, node, reasons, metadata.creationTimestamp);
-  });
   return [
-    ...unreachable,
+    ...unreachableSpeakers(view),
     ...[...view.services.values()].flatMap((entry) => conflictsOf(view, entry)),
   ];
 }
 
-/** Another machine had the address of the Service first, so no node announces it. */
-export function addressConflict(entry: ServiceEntry, view: ClusterView): Problem | undefined {
-  return conflictsOf(view, entry).find(({ reason }) => reason === "AddressConflict");
+/** The speakers that report that they can't reach others. */
+export function unreachableSpeakers(view: ClusterView): Problem[] {
+  return podsOf(view.snapshot.pods, "speaker").flatMap(({ metadata, spec }) => {
+    const node = { kind: "Node", name: spec?.nodeName ?? "" };
+    const reasons = ["SpeakersUnreachable", "SpeakersReachable"];
+    // A new speaker doesn't know what the former one reported.
+    return recent(view, node, reasons, metadata.creationTimestamp);
+  });
 }
 
 /** Other programs or machines that use the address of the Service. */
@@ -82,9 +81,14 @@ function recent(
     .get(subjectKey(subject))
     ?.findLast(({ reason = "" }) => reasons.includes(reason));
   if (event?.reason === undefined || timeOf(event) < since) return [];
-  const ageMs = Date.parse(at) - Date.parse(timeOf(event));
-  if (ageMs > (LASTS_MS[event.reason] ?? 0)) return [];
+  if (!isCurrent(event, at)) return [];
   return [
     { severity: "error", subject, reason: event.reason, ...splitAdvice(event.message ?? "") },
   ];
+}
+
+/** Whether the event reports a fault that still counts at this time (RFC 3339). */
+export function isCurrent(event: CoreEvent, now: string): boolean {
+  const ageMs = Date.parse(now) - Date.parse(timeOf(event));
+  return ageMs <= (LASTS_MS[event.reason ?? ""] ?? -Infinity);
 }

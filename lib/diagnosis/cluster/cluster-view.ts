@@ -3,14 +3,15 @@ import { compareText } from "../../compare-text.ts";
 import type { FieldError } from "../../config/config.ts";
 import { parseBgp } from "../../config/parse-bgp.ts";
 import { parseConfig } from "../../config/parse-config.ts";
-import type { CoreEvent, Service } from "../../kube/objects.ts";
+import { type CoreEvent, keyOf, type Service } from "../../kube/objects.ts";
 import { AddressTable, type TableChange } from "../../placement/address-table.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
-import { ClusterInfo } from "./cluster-info.ts";
+import { ClusterInfo, type ClusterParts } from "./cluster-info.ts";
+import { isVouchedFor, mayBeProxied } from "./restarts.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { speakersOf } from "./speaker-settings.ts";
 import {
@@ -61,13 +62,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     { peers: bgpPeers, advertisements: bgpAdvertisements, communities, bfdProfiles, pools },
     nodes.map(({ labels }) => labels),
   );
-  // While an address moves, the old and the new leader can both have an object.
-  const leaders = new Map(
-    snapshot.l2Statuses
-      .map(leaderStatus)
-      .sort((a, b) => compareText(a.since, b.since))
-      .map((status) => [status.service, status]),
-  );
+  const leaders = leaderStatusesOf(snapshot, { speakers, notReady });
   // A node without power can't report that its sessions have ended.
   const isDown = (node: string): boolean => notReady.has(node) && !speakers.ready.has(node);
   const sessions = snapshot.bgpSessions
@@ -94,6 +89,26 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     leaders: leadersOf(leaders, table),
     events: eventsBySubject([...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents]),
   };
+}
+
+/** By Service or next hop, without stale statuses. */
+function leaderStatusesOf(
+  { l2Statuses, services, pods }: Snapshot,
+  nodes: Pick<ClusterParts, "speakers" | "notReady">,
+): ReadonlyMap<string, LeaderStatus> {
+  const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
+  const counts = ({ node, service }: LeaderStatus): boolean => {
+    if (nodes.speakers.ready.has(node)) return true;
+    if (!mayBeProxied(node, nodes)) return false;
+    const object = servicesByKey.get(service);
+    return object === undefined || isVouchedFor(object, pods);
+  };
+  // While an address moves, the old and the new leader can both have an object.
+  const statuses = l2Statuses
+    .map(leaderStatus)
+    .filter(counts)
+    .sort((a, b) => compareText(a.since, b.since));
+  return new Map(statuses.map((status) => [status.service, status]));
 }
 
 interface Subject {

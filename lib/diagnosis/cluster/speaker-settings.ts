@@ -13,8 +13,6 @@ export interface Speakers {
   /** Names of the nodes that have a speaker pod in any state. */
   readonly all: ReadonlySet<string>;
   readonly settings: Omit<EligibilityOptions, "node">;
-  /** The speakers run the leader election and the failure detector with each other. */
-  readonly hasMembership: boolean;
   /** Failback is on: a VIP always goes to its highest-ranked node, even if it has a leader. */
   readonly movesToFirst: boolean;
 }
@@ -42,7 +40,6 @@ export function isReady({ metadata, status }: Pod): boolean {
 
 export function speakersOf(pods: readonly Pod[]): Speakers {
   const speakers = podsOf(pods, "speaker");
-  const containers = speakers.flatMap(({ spec }) => spec?.containers ?? []);
   // Controllers have the same loadBalancerClass, and also run while Kubernetes allows no speakers.
   const args = [...speakers, ...podsOf(pods, "controller")]
     .flatMap(({ spec }) => spec?.containers ?? [])
@@ -51,15 +48,10 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
   const nodesOf = (some: readonly Pod[]): ReadonlySet<string> =>
     new Set(some.flatMap(({ spec }) => spec?.nodeName ?? []));
   const lbClass = flag("lb-class") ?? "";
-  const hasBindAddress = containers
-    .filter(({ name }) => name === "speaker")
-    .every(({ env }) => env?.some(({ name }) => name === "METALLB_ML_BIND_ADDR") ?? true);
-  const hasMembership = flag("ml-bindaddr") !== undefined || hasBindAddress;
   return {
     ready: nodesOf(speakers.filter(isReady)),
     all: nodesOf(speakers),
-    hasMembership,
-    movesToFirst: flag("failback") === "rank" || !hasMembership,
+    movesToFirst: flag("failback") === "rank",
     settings: {
       loadBalancerClass: lbClass === "" ? undefined : lbClass,
       ignoreExcludeLb: /^(1|t|true)$/i.test(flag("ignore-exclude-lb") ?? ""),

@@ -27,6 +27,14 @@ describe("a planned move", () => {
     });
   });
 
+  it("is refused to a NotReady node, even if its speaker runs", () => {
+    const nodes = [node("node1"), node("node2", {}, { Ready: "False" }), node("node3")];
+    expect(plan("node2", { nodes })).toEqual({
+      kind: "refused",
+      message: "node2 can't take over 10.0.0.1: the node is NotReady.",
+    });
+  });
+
   it("takes along the Services that share the address", () => {
     const shared = { annotations: { "metallb.io/allow-shared-ip": "yes" } };
     const services = [

@@ -55,6 +55,9 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
       `${to} can't announce ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,
     );
   }
+  if (cluster.parts.notReady.has(to)) {
+    return refused(`${to} can't take over ${listOf(addresses)}: the node is NotReady.`);
+  }
   if (!cluster.parts.speakers.ready.has(to)) {
     return refused(`${to} can't announce ${listOf(addresses)}: no speaker is ready there.`);
   }

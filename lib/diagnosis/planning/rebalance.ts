@@ -35,7 +35,6 @@ export function planRebalance(view: ClusterView, drained?: string): BalancingMov
 
 /** The moves of next hops. */
 export function planNextHops(view: ClusterView, drained?: string): BalancingMove[] {
-  if (!view.cluster.parts.speakers.hasMembership) return [];
   const nextHops = view.table.rows().filter(({ order }) => order !== undefined);
   return planMoves(nextHops, view, drained);
 }
@@ -63,7 +62,7 @@ function planMoves(
     const isPinned = together.some((key) => services.get(key)?.info.preferredNode !== undefined);
     if (isPinned || !ready.has(leader)) continue;
     const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter(
-      (node) => ready.has(node) && !cordoned.has(node),
+      (node) => ready.has(node) && !cordoned.has(node) && !cluster.parts.notReady.has(node),
     );
     movable.set(leader, [
       ...(movable.get(leader) ?? []),

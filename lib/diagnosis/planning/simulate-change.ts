@@ -4,7 +4,6 @@ import type { CustomResource } from "../../kube/objects.ts";
 import type { AddressRow } from "../../placement/address-table.ts";
 import { announcementsOf } from "../../placement/bgp-routes.ts";
 import { nextHopKey } from "../../placement/next-hops.ts";
-import { hasOtherScores } from "../../placement/placement.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../cluster/cluster-view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { NextHop } from "../reachability/next-hops.ts";
@@ -12,7 +11,7 @@ import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { Move, Simulation } from "./move.ts";
 import { subjectOf } from "./simulate-drain.ts";
-import { Succession } from "./succession.ts";
+import { electedNode } from "./succession.ts";
 
 type ConfigList =
   | "pools"
@@ -52,7 +51,7 @@ export function simulateChange(snapshot: Snapshot, changed: readonly CustomResou
     ...own.map(({ kind, name, path, message }) => `${kind} ${name}: ${path}: ${message}`),
   ];
   if (errors.length > 0) return { moves: [], errors };
-  const change: Change = { before, after, succession: new Succession(before), leaders: new Map() };
+  const change: Change = { before, after };
   const moves = [...before.services.values()].flatMap((entry) => moveOf(entry, change) ?? []);
   return {
     moves: [
@@ -96,9 +95,6 @@ function applied(
 interface Change {
   readonly before: ClusterView;
   readonly after: ClusterView;
-  readonly succession: Succession;
-  /** The next leader of each group so far. Services that share an address have the same. */
-  readonly leaders: Map<string, string | undefined>;
 }
 
 interface RowChange {
@@ -110,7 +106,7 @@ interface RowChange {
 
 /** Undefined if nothing changes for the Service. */
 function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
-  const { before, after, succession } = change;
+  const { before, after } = change;
   const { info } = entry;
   const { key } = info;
   const from = entry.leader?.node;
@@ -150,7 +146,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
         ? undefined
         : { ...subject, message: "The address is announced only over BGP from now on." };
     }
-    const to = row === undefined ? undefined : succession.next(row, "");
+    const to = row === undefined ? undefined : electedNode(row, after.cluster);
     return to === undefined ? undefined : { ...subject, to, message: `${to} becomes the leader.` };
   }
   const silence = reachabilityOf({ ...entry, leader: undefined, routes: [] }, after.cluster);
@@ -188,25 +184,21 @@ function rowOf({ table }: ClusterView, key: string): AddressRow | undefined {
  * preference.
  */
 function nextLeader(from: string, { old, row, change }: RowChange): string | undefined {
-  const { after, succession, leaders } = change;
-  if (leaders.has(row.group)) return leaders.get(row.group);
-  const own = row.candidates.find(({ node }) => node === from);
-  let to: string | undefined = from;
-  if (own === undefined) {
-    to = succession.next(row, from);
-  } else if (after.cluster.parts.speakers.movesToFirst && row.order === undefined) {
-    to = succession.first(row);
-  } else if (old !== undefined && hasOtherScores(scoresOf(old), scoresOf(row))) {
-    const preferred = row.candidates.filter(({ score }) => score > own.score);
-    to = succession.next({ ...row, candidates: preferred }, from) ?? from;
-  }
-  leaders.set(row.group, to);
-  if (to !== from) succession.moved(from, to);
-  return to;
+  const { cluster } = change.after;
+  const elected = electedNode(row, cluster);
+  const scoreOf = (name: string | undefined): number | undefined =>
+    row.candidates.find(({ node }) => node === name)?.score;
+  const own = scoreOf(from);
+  const failsBack = cluster.parts.speakers.movesToFirst && row.order === undefined;
+  if (own === undefined || failsBack) return elected;
+  const isPreferred = (scoreOf(elected) ?? own) > own;
+  return isPreferred && old !== undefined && hasNewScores(old, row) ? elected : from;
 }
 
-function scoresOf({ candidates }: AddressRow): ReadonlyMap<string, number> {
-  return new Map(candidates.map(({ node, score }) => [node, score]));
+/** New and removed candidates don't count, so that a node that joins attracts nothing. */
+function hasNewScores(old: AddressRow, row: AddressRow): boolean {
+  const before = new Map(old.candidates.map(({ node, score }) => [node, score]));
+  return row.candidates.some(({ node, score }) => (before.get(node) ?? score) !== score);
 }
 
 /** Whether a node may announce the Service over BGP. */

@@ -7,7 +7,7 @@ import { nextHopKey } from "../../placement/next-hops.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../cluster/cluster-view.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { Move, Simulation } from "./move.ts";
-import { Succession } from "./succession.ts";
+import { electedNode } from "./succession.ts";
 
 export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
   const now = viewOf(snapshot);
@@ -18,7 +18,6 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
       endpoints: (slice.endpoints ?? []).filter(({ nodeName }) => nodeName !== node),
     })),
   });
-  const succession = new Succession(now, new Set([node]));
   const led = groupsOf(now, node);
   const early: Move[] = [];
   const late: Move[] = [];
@@ -27,8 +26,9 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
     const leaves =
       row === undefined || !row.candidates.some((candidate) => candidate.node === node);
     const to =
-      row === undefined ? undefined : succession.next({ group, candidates: row.candidates }, node);
-    succession.moved(node, to);
+      row === undefined
+        ? undefined
+        : electedNode({ group, candidates: row.candidates }, now.cluster, node);
     const message = messageFor({ node, to, leaves, hasRow: row !== undefined });
     const moves = leaves ? early : late;
     for (const entry of entries) {
@@ -37,8 +37,7 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
   }
   for (const { address } of now.cluster.parts.nextHops.filter((hop) => hop.node === node)) {
     const row = now.table.row(address);
-    const to = row === undefined ? undefined : succession.next(row, node);
-    succession.moved(node, to);
+    const to = row === undefined ? undefined : electedNode(row, now.cluster, node);
     late.push({
       service: nextHopKey(address),
       addresses: [address],

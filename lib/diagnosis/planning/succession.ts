@@ -1,74 +1,31 @@
 /**
- * Predicts which node leads an address next. The rules are those of the speakers, in
- * `lib/placement/placement.ts`.
+ * Predicts which node leads an address next. As in `speaker/election/vip/vip-view.ts`, it's the
+ * fittest candidate that is first in rank. Only speakers know their interfaces, so the prediction
+ * assumes that all candidates have one in the VIP's subnet.
  */
 import type { AddressRow } from "../../placement/address-table.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
-import { capOf, successorOf } from "../../placement/placement.ts";
 import { rank } from "../../placement/rank.ts";
-import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
 
-/** The candidates that can take an address now. */
-interface Able {
-  readonly able: readonly Candidate[];
-  readonly scores: ReadonlyMap<string, number>;
+type Group = Pick<AddressRow, "group" | "candidates" | "order">;
+
+/** The candidates that can take an address now, because their speakers are ready. */
+export function ableCandidates(
+  { candidates }: Pick<AddressRow, "candidates">,
+  { parts: { speakers } }: ClusterInfo,
+): readonly Candidate[] {
+  return candidates.filter(({ node }) => speakers.ready.has(node));
 }
 
-export class Succession {
-  readonly #ready: ReadonlySet<string>;
-  readonly #groups: number;
-  /** Number of groups that each node leads. */
-  readonly #loads = new Map<string, number>();
-  readonly #known = new Map<readonly Candidate[], Able>();
-
-  /** @param away nodes that can't take an address, in addition to those without a ready speaker */
-  constructor({ cluster, table, leaders }: ClusterView, away: ReadonlySet<string> = new Set()) {
-    this.#ready = new Set([...cluster.parts.speakers.ready].filter((node) => !away.has(node)));
-    this.#groups = new Set(table.rows().map(({ group }) => group)).size;
-    for (const leader of leaders.values()) this.#add(leader, 1);
-  }
-
-  /** The backup: the node that takes over the group from `leader`. Undefined if there is none. */
-  next(
-    { group, candidates, order: own }: Pick<AddressRow, "group" | "candidates" | "order">,
-    leader: string,
-  ): string | undefined {
-    const { able, scores } = this.#able(candidates);
-    const order = own?.filter((node) => scores.has(node)) ?? rank(group, able);
-    const cap = capOf(this.#groups, able.length - Number(scores.has(leader)));
-    return successorOf(
-      { nodes: order.filter((node) => node !== leader), scores },
-      (node) => (this.#loads.get(node) ?? 0) >= cap,
-    );
-  }
-
-  /** The first of the candidates that can take the group, whatever else they lead. */
-  first({ group, candidates }: Pick<AddressRow, "group" | "candidates">): string | undefined {
-    return rank(group, this.#able(candidates).able)[0];
-  }
-
-  /** Names of the candidates that can take the group, sorted. */
-  namesOf({ candidates }: Pick<AddressRow, "candidates">): readonly string[] {
-    return this.#able(candidates).able.map(({ node }) => node);
-  }
-
-  /** Counts a move, so that later predictions consider it. */
-  moved(from: string, to: string | undefined): void {
-    this.#add(from, -1);
-    if (to !== undefined) this.#add(to, 1);
-  }
-
-  /** Most Services have the same list of candidates, as the same object. */
-  #able(candidates: readonly Candidate[]): Able {
-    const known = this.#known.get(candidates);
-    if (known !== undefined) return known;
-    const able = candidates.filter(({ node }) => this.#ready.has(node));
-    const made = { able, scores: new Map(able.map(({ node, score }) => [node, score])) };
-    this.#known.set(candidates, made);
-    return made;
-  }
-
-  #add(node: string, change: number): void {
-    this.#loads.set(node, (this.#loads.get(node) ?? 0) + change);
-  }
+/**
+ * The node that wins an election for the group. Undefined if no node can take it.
+ *
+ * @param except a node that doesn't take part, such as a leader that has failed
+ */
+export function electedNode(row: Group, cluster: ClusterInfo, except?: string): string | undefined {
+  const able = ableCandidates(row, cluster).filter(({ node }) => node !== except);
+  const names = new Set(able.map(({ node }) => node));
+  const order = row.order?.filter((node) => names.has(node)) ?? rank(row.group, able);
+  return order.find((node) => !cluster.parts.notReady.has(node)) ?? order[0];
 }

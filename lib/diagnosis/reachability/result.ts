@@ -15,6 +15,7 @@ export type UnreachableReason =
   | "NoNextHop"
   | "NextHopWithoutPods"
   | "NoSpeaker"
+  | "NoUsableInterface"
   | "NoBgpSession"
   | "NotAnnouncedYet";
 

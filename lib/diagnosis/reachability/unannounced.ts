@@ -9,6 +9,7 @@ import {
   type WithdrawReason,
 } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { mayBeProxied } from "../cluster/restarts.ts";
 import { listPods } from "../cluster/speaker-settings.ts";
 import type { Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
@@ -56,22 +57,24 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
   return unreachable(
     "NotAnnouncedYet",
     `${listOf(running)} can announce ${address}, but no speaker reports that it does.`,
-    "Wait a few seconds. If nothing changes, check the events of the Service.",
+    "A leader election takes less than 10 seconds. If it takes longer, check the Service's " +
+      "events for an address conflict or a missing interface. Then check that these nodes " +
+      "receive traffic on the VIP's network, and read the logs of their speakers.",
     `kubectl describe service ${service}`,
   );
 }
 
 function explainRouter({ info, serving }: ServiceState, cluster: ClusterInfo): Reachability {
-  const { config, nextHops, notReady, speakers } = cluster.parts;
+  const { config, nextHops, speakers } = cluster.parts;
   const pool = poolOfService(info, cluster);
   if (pool === undefined) {
     return unreachable("AddressNotInPool", `No pool contains ${addressesOf(info)}.`, "");
   }
+  const isAnswered = (node: string): boolean =>
+    speakers.ready.has(node) || mayBeProxied(node, cluster.parts);
   const answer = explainNextHops(
     { info, serving, address: addressesOf(info), pool },
-    nextHops.filter(
-      ({ node }) => node !== undefined && (speakers.ready.has(node) || !notReady.has(node)),
-    ),
+    nextHops.filter(({ node }) => node !== undefined && isAnswered(node)),
     config,
   );
   return typeof answer === "string"
@@ -236,7 +239,7 @@ function explainSessions(
     return unreachable(
       "NotAnnouncedYet",
       `${listOf(running)} can announce ${address} over BGP, but no speaker reports that it does.`,
-      "Wait a few seconds. If nothing changes, check the peers of the BGPAdvertisement.",
+      "Check that the peers of the BGPAdvertisement include one with an established session.",
       command,
     );
   }

@@ -3,7 +3,7 @@
  * takes long for thousands.
  */
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { Succession } from "../planning/succession.ts";
+import { ableCandidates, electedNode } from "../planning/succession.ts";
 
 export interface BackupReport {
   /** The node that takes over if the leader stops. Absent if there is none. */
@@ -18,10 +18,10 @@ export function backupOf(service: string, view: ClusterView): BackupReport | und
   const row = view.table.row(view.table.addressesOf(service)[0] ?? "");
   if (leader === undefined) return undefined;
   if (row === undefined) return { others: [] };
-  const succession = new Succession(view);
-  const next = succession.next(row, leader);
+  const next = electedNode(row, view.cluster, leader);
+  const able = ableCandidates(row, view.cluster).map(({ node }) => node);
   return {
     ...(next === undefined ? {} : { next }),
-    others: succession.namesOf(row).filter((node) => node !== leader),
+    others: able.filter((node) => node !== leader),
   };
 }

@@ -1,5 +1,6 @@
-import { countOf } from "../wording.ts";
 /** The state of a cluster in one sentence. */
+
+import { countOf } from "../wording.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** The state of one Service: its addresses, the nodes that announce it, and its problem. */
 import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
-import type { Condition, Service } from "../../kube/objects.ts";
+import type { Condition, CoreEvent, Service } from "../../kube/objects.ts";
 import { describeLeaderReason } from "../../placement/leader-reasons.ts";
-import { addressConflict } from "../checks/network-problems.ts";
+import { unreachableSpeakers } from "../checks/network-problems.ts";
 import {
   type ClusterView,
   type ServiceEntry,
@@ -12,8 +12,8 @@ import {
 import { listPods } from "../cluster/speaker-settings.ts";
 import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 import { splitAdvice, type Explanation } from "../explanation.ts";
-import { explainInterfaces } from "../reachability/blocked-interfaces.ts";
 import type { Proof } from "../reachability/connection-result.ts";
+import { explainLeaderless } from "../reachability/leaderless.ts";
 import { pendingFix } from "../reachability/pending-fix.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
@@ -80,7 +80,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
-    ...stateOf(entry, view),
+    ...stateOf(entry, view, events),
     ...(leader === undefined ? {} : { layer2: layer2Report(leader, history) }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history,
@@ -90,6 +90,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
 function stateOf(
   entry: ServiceEntry,
   view: ClusterView,
+  events: readonly CoreEvent[],
 ): Pick<ServiceReport, "state" | "proof" | "summary" | "problem"> {
   const reachability = reachabilityOf(entry, view.cluster);
   if (reachability !== undefined && reachability.kind !== "unreachable") {
@@ -97,7 +98,8 @@ function stateOf(
   }
   const explanation =
     reachability?.reason === "NotAnnouncedYet"
-      ? (explainInterfaces(entry, view) ?? addressConflict(entry, view))
+      ? (explainLeaderless(entry.info, view.cluster, events, view.snapshot.at) ??
+        withUnreachableSpeaker(reachability, view))
       : undefined;
   const { reason, message, nextStep, command } =
     explanation ?? reachability ?? explainPending(entry.object, view);
@@ -105,6 +107,17 @@ function stateOf(
   if (reachability === undefined) return { state: "pending", summary: message, problem };
   const state = isStarting(reason, entry, view) ? "starting" : "unreachable";
   return { state, summary: message, problem };
+}
+
+/** Speakers that can't reach each other are the first thing to fix if a VIP has no leader. */
+function withUnreachableSpeaker(explanation: Explanation, view: ClusterView): Explanation {
+  const [problem] = unreachableSpeakers(view);
+  if (problem === undefined) return explanation;
+  return {
+    ...explanation,
+    message: `${explanation.message} ${problem.message}`,
+    nextStep: `${problem.nextStep} ${explanation.nextStep}`,
+  };
 }
 
 function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: ClusterView): boolean {
@@ -128,7 +141,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
   return {
     reason: "NotAssignedYet",
     message: "Herald hasn't processed this Service yet.",
-    nextStep: "Wait a few seconds. If nothing changes, check the controller pods.",
+    nextStep: "If this takes more than 10 seconds, check the controller pods.",
     command: listPods(cluster.parts.namespace, "controller"),
   };
 }

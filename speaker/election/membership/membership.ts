@@ -1,221 +1,175 @@
-import type { Instant } from "../../machine.ts";
 /**
- * The other nodes, known from the API server's list of speaker pods and from the messages of
- * speakers. Says which speakers run, and which nodes count for a majority.
+ * Membership in the style of SWIM (Das, Gupta, and Motivala, 2002) and HashiCorp's memberlist: the
+ * state of each other speaker, and how a rumor changes it.
  *
- * | State of a node |                                                                                         |
- * | --------------- | --------------------------------------------------------------------------------------- |
- * | alive           | its speaker sends messages                                                              |
- * | away            | its speaker has stopped, or sent nothing for long. The kernel may still forward traffic |
- * | dead            | its kernel doesn't answer either                                                        |
+ * - `alive`: it acknowledges probes.
+ * - `suspect`: a direct and an indirect probe have failed. It still holds its VIPs.
+ * - `left`: it has announced that it doesn't serve, because it has stopped or is still starting. It
+ *   still holds its VIPs.
+ * - `dead`: the failure detector has given up on it, or it was never seen. It holds no VIP.
+ *
+ * Only a member itself increases its incarnation, which refutes all that was said about it before
+ * (SWIM §4.2). Only this node's own failure detector makes a member suspect or dead.
  */
-import type { PeerState } from "../claims/claims-protocol.ts";
-import type { WatchedPeer } from "../failure-detector/failure-detector-protocol.ts";
-import { MAX_PEERS, type Message } from "./message.ts";
 
-/** A node from the API server's list of speaker pods. */
-export interface ListedPeer {
+import type { ListedPeer } from "../election-protocol.ts";
+import { MAX_PEERS, type MemberState, type Rumor } from "../messages/message.ts";
+import { ObserverRing } from "./observers.ts";
+
+export interface Member {
   readonly node: string;
-  /** Canonical text. */
+  /** From the API server. Messages never go to the source of a datagram, which can be forged. */
   readonly address: string;
+  readonly state: MemberState;
+  /** 0 if it was never seen. */
+  readonly incarnation: number;
+  /** It's dead, and its kernel doesn't answer either. */
+  readonly isDown: boolean;
 }
 
-/** After this time without a listed pod and without a message, a node is forgotten. */
-const FORGET_AFTER_MS = 360_000;
-/** All nodes without a running speaker are asked in this number of turns. */
-const ASK_IN_TURNS = 4;
+type Entry = { -readonly [Field in keyof Member]: Member[Field] } & { isListed: boolean };
 
-interface Known {
-  readonly node: string;
-  address: string;
-  isListed: boolean;
-  state: PeerState;
-  /** Its speaker said that it stops. */
-  hasLeft: boolean;
-  /** The highest boot id in its messages. */
-  boot: number;
-  /** When its state last changed, or its pod was last listed. */
-  since: Instant;
-  /**
-   * The first question to this node since it's dead. Only an answer to this one or a later one
-   * shows that it's alive.
-   */
-  provenBy: number;
+/** What the caller must do after `merge`. */
+export type MergeResult =
+  /** Nothing. */
+  | "done"
+  /** Probe the member: the rumor and this node disagree on whether it's dead. */
+  | "verify"
+  /** Tell all members that this node is alive. */
+  | "refuted";
+
+export interface MembershipEvents {
+  /** The member's state or incarnation has changed. */
+  changed(member: Member, before: MemberState): void;
+  /** The member is dead, and has no pod any more. */
+  forgotten(node: string): void;
 }
-
-/**
- * What a message says about its sender. `old`: a newer process runs there. `unproven`: it may be
- * from before the node's death.
- */
-export type Sign = "alive" | "old" | "unproven" | "stranger";
 
 export class Membership {
-  readonly #node: string;
-  readonly #known = new Map<string, Known>();
-  #hasList = false;
-  /** Number of the last question to a node without a running speaker. */
-  #question = 0;
+  readonly node: string;
+  readonly #events: MembershipEvents;
+  readonly #members = new Map<string, Entry>();
+  #incarnation: number;
+  #state: "alive" | "left" = "left";
+  #isListed = false;
+  #ring: ObserverRing | undefined;
 
-  /** @param node name of this node */
-  constructor(node: string) {
-    this.#node = node;
+  constructor(node: string, incarnation: number, events: MembershipEvents) {
+    this.node = node;
+    this.#incarnation = incarnation;
+    this.#events = events;
   }
 
-  /** The speaker pods that the API server lists. Replaces the previous list. */
-  setListed(peers: readonly ListedPeer[], now: Instant): void {
-    this.#hasList = true;
-    const listed = new Map(peers.map(({ node, address }) => [node, address]));
-    listed.delete(this.#node);
-    for (const known of this.#known.values()) {
-      if (known.isListed) known.since = now;
-      known.isListed = listed.has(known.node);
+  /** The API server's list of speakers has arrived. */
+  get isListed(): boolean {
+    return this.#isListed;
+  }
+
+  /** Number of other members, in any state. */
+  get size(): number {
+    return this.#members.size;
+  }
+
+  /** All members and this node, in the order of the probe schedule. */
+  get ring(): ObserverRing {
+    this.#ring ??= new ObserverRing([this.node, ...this.#members.keys()]);
+    return this.#ring;
+  }
+
+  get(node: string): Member | undefined {
+    return this.#members.get(node);
+  }
+
+  all(): MapIterator<Member> {
+    return this.#members.values();
+  }
+
+  /** What this node knows about a member or itself. */
+  rumorAbout(node: string): Rumor | undefined {
+    if (node === this.node) {
+      return { node, incarnation: this.#incarnation, state: this.#state, isDown: false };
     }
-    for (const [node, address] of listed) {
-      const known = this.#known.get(node) ?? this.#add(node, address, now);
-      // A running speaker knows its address best.
-      if (known !== undefined && known.state !== "alive") known.address = address;
-      if (known !== undefined) known.isListed = true;
+    const member = this.#members.get(node);
+    if (member === undefined) return undefined;
+    return { node, incarnation: member.incarnation, state: member.state, isDown: member.isDown };
+  }
+
+  /** Takes the API server's list. A member without a pod stays until it's dead. */
+  setListed(peers: readonly ListedPeer[]): void {
+    this.#isListed = true;
+    for (const member of this.#members.values()) member.isListed = false;
+    for (const { node, address } of peers) {
+      const member = this.#members.get(node) ?? this.#add(node, address);
+      if (member === undefined) continue;
+      member.address = address;
+      member.isListed = true;
     }
+    for (const member of this.#members.values()) this.#forgetIfGone(member);
   }
 
-  /** Forgets nodes that were removed from the cluster. Returns true if there were any. */
-  forgetGone(now: Instant): boolean {
-    const gone = [...this.#known.values()].filter(
-      ({ isListed, state, since }) =>
-        !isListed && state !== "alive" && now - since > FORGET_AFTER_MS,
-    );
-    for (const { node } of gone) this.#known.delete(node);
-    return gone.length > 0;
+  /** This speaker begins to serve, or stops. */
+  announce(state: "alive" | "left"): void {
+    this.#state = state;
+    this.#incarnation += 1;
   }
 
-  /** A message arrived from this address. */
-  heard({ sender, boot, body }: Message, address: string, now: Instant): Sign {
-    const known = this.#known.get(sender) ?? this.#add(sender, address, now);
-    if (known === undefined || sender === this.#node) return "stranger";
-    if (boot < known.boot) return "old";
-    const isProven =
-      known.state !== "dead" ||
-      boot > known.boot ||
-      (body.kind === "heartbeat" && (body.answers ?? 0) >= known.provenBy);
-    if (!isProven) return "unproven";
-    known.boot = boot;
-    known.address = address;
-    known.hasLeft = false;
-    this.#set(known, "alive", now);
-    return "alive";
-  }
-
-  /** The speaker of this process stops. Messages that it sent before can still arrive. */
-  left(node: string, boot: number, now: Instant): void {
-    const known = this.#known.get(node);
-    if (known === undefined || boot < known.boot) return;
-    known.boot = boot + 1;
-    known.hasLeft = true;
-    this.#set(known, "away", now);
-  }
-
-  /** The node's speaker has sent nothing for long, but its kernel answers. */
-  wentAway(node: string, now: Instant): void {
-    const known = this.#known.get(node);
-    if (known?.state === "alive") this.#set(known, "away", now);
-  }
-
-  died(node: string, now: Instant): void {
-    const known = this.#known.get(node);
-    if (known === undefined) return;
-    known.provenBy = this.#question + 1;
-    this.#set(known, "dead", now);
-  }
-
-  /**
-   * Some of the nodes without a running speaker, in turn. So nodes find each other again soon after
-   * a split, however many they are.
-   */
-  nextAbsent(): string[] {
-    const absent = [...this.#known.values()].filter(({ state }) => state !== "alive");
-    const next = absent.slice(0, Math.ceil(absent.length / ASK_IN_TURNS));
-    for (const known of next) {
-      this.#known.delete(known.node);
-      this.#known.set(known.node, known);
+  /** Takes what another member says. */
+  merge(rumor: Rumor): MergeResult {
+    if (rumor.node === this.node) return this.#refute(rumor);
+    const member = this.#members.get(rumor.node);
+    if (member === undefined || rumor.incarnation < member.incarnation) return "done";
+    if (rumor.state === "dead" || rumor.incarnation === member.incarnation) {
+      return (rumor.state === "dead") === (member.state === "dead") ? "done" : "verify";
     }
-    return next.map(({ node }) => node);
+    member.incarnation = rumor.incarnation;
+    this.declare(member, rumor.state === "left" ? "left" : "alive");
+    return "done";
   }
 
-  /** The number of a new question. */
-  askAgain(): number {
-    this.#question += 1;
-    return this.#question;
+  /** Sets the state of a member. */
+  declare({ node }: Member, state: MemberState, isDown = false): void {
+    const member = this.#members.get(node);
+    if (member === undefined) return;
+    const before = member.state;
+    member.state = state;
+    member.isDown = isDown;
+    this.#events.changed(member, before);
+    this.#forgetIfGone(member);
   }
 
-  /** There are nodes without a running speaker. */
-  get hasAbsent(): boolean {
-    for (const { state } of this.#known.values()) if (state !== "alive") return true;
-    return false;
+  #refute({ incarnation, state }: Rumor): MergeResult {
+    // A higher incarnation is that of an earlier process, whose clock was ahead.
+    const isNewer = incarnation > this.#incarnation;
+    const isAccused = this.#state === "alive" && state !== "alive";
+    if (!isNewer && !(isAccused && incarnation === this.#incarnation)) return "done";
+    this.#incarnation = incarnation + 1;
+    // Only the observers know of a suspicion, and the next acknowledgement reaches them.
+    return state === "suspect" ? "done" : "refuted";
   }
 
-  addressOf(node: string): string | undefined {
-    return this.#known.get(node)?.address;
-  }
-
-  latestBoot(node: string): number {
-    return this.#known.get(node)?.boot ?? 0;
-  }
-
-  stateOf(node: string): PeerState | undefined {
-    return this.#known.get(node)?.state;
-  }
-
-  /** The nodes whose speakers run. */
-  alive(): string[] {
-    return this.members().flatMap(({ node, state }) => (state === "alive" ? [node] : []));
-  }
-
-  members(): { readonly node: string; readonly state: PeerState }[] {
-    return [...this.#known.values()].map(({ node, state }) => ({ node, state }));
-  }
-
-  /**
-   * The nodes that detection watches. A node without a speaker is included, because its addresses
-   * must move when it dies.
-   */
-  watched(): WatchedPeer[] {
-    return [...this.#known.values()].flatMap(({ node, address, state }) =>
-      state === "dead" ? [] : [{ node, address, isLive: state === "alive" }],
-    );
-  }
-
-  /**
-   * The nodes that count for a majority: this one, and all others except those whose speaker has
-   * stopped. A dead node counts while its pod is listed, or if there is no list. Otherwise, nodes
-   * that are cut off would forget the others and look like a majority.
-   */
-  majorityNodes(): string[] {
-    const counting = [...this.#known.values()].filter(
-      ({ state, isListed, hasLeft }) =>
-        !hasLeft && (isListed || !this.#hasList || state === "alive"),
-    );
-    return [this.#node, ...counting.map(({ node }) => node)];
-  }
-
-  #add(node: string, address: string, now: Instant): Known | undefined {
-    if (node === this.#node || this.#known.size >= MAX_PEERS) return undefined;
-    const known: Known = {
+  #add(node: string, address: string): Entry | undefined {
+    if (node === this.node || this.#members.size >= MAX_PEERS) return undefined;
+    const member: Entry = {
       node,
       address,
-      isListed: false,
-      state: "away",
-      hasLeft: false,
-      boot: 0,
-      since: now,
-      provenBy: 0,
+      state: "dead",
+      incarnation: 0,
+      isDown: false,
+      isListed: true,
     };
-    this.#known.set(node, known);
-    return known;
+    this.#members.set(node, member);
+    this.#ring = undefined;
+    return member;
   }
 
-  #set(known: Known, state: PeerState, now: Instant): void {
-    if (known.state === state) return;
-    known.state = state;
-    known.since = now;
+  #forgetIfGone({ node, state, isListed }: Entry): void {
+    if (isListed || state !== "dead" || !this.#members.delete(node)) return;
+    this.#ring = undefined;
+    this.#events.forgotten(node);
   }
+}
+
+/** The member is alive or suspect, so it can be elected. */
+export function isRunning(member: Member | undefined): boolean {
+  return member?.state === "alive" || member?.state === "suspect";
 }

@@ -1,6 +1,13 @@
-/** Fakes for tests of the packet loop: a scripted elector and in-memory election sockets. */
+/** Fakes for tests of the packet loop: two electors, and in-memory election sockets. */
 
-import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type {
+  ElectionInput,
+  ElectionOutput,
+  Elector,
+  LostReason,
+} from "../../election/election-protocol.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";
 
 /** An elector that answers what the test sets. */
@@ -8,6 +15,10 @@ export class ScriptedElector implements Elector {
   /** The outputs for the next input of a kind. Used once. */
   readonly script = new Map<ElectionInput["kind"], readonly ElectionOutput[]>();
   readonly inputs: ElectionInput[] = [];
+  /** The leaders' MAC addresses, by the address for which this node is the proxy responder. */
+  readonly proxied = new Map<string, string>();
+  isCutOff = false;
+  identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
   deadline: number | undefined;
   readonly #onInput: (kind: ElectionInput["kind"]) => void;
 
@@ -27,6 +38,68 @@ export class ScriptedElector implements Elector {
 
   nextTimeout(): number | undefined {
     return this.deadline;
+  }
+
+  proxyMac(address: string): string | undefined {
+    return this.proxied.get(address);
+  }
+}
+
+/** An elector that leads each VIP at once if its node is the first candidate. */
+export class EagerElector implements Elector {
+  readonly isCutOff = false;
+  readonly identity = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:01" };
+  readonly #node: string;
+  readonly #rows = new Map<string, AddressRow>();
+  readonly #led = new Set<string>();
+  #usable: readonly NetworkInterface[] = [];
+
+  constructor(node: string) {
+    this.#node = node;
+  }
+
+  handle(input: ElectionInput): ElectionOutput[] {
+    switch (input.kind) {
+      case "row":
+        if (input.row.candidates[0]?.node !== this.#node) return [];
+        this.#rows.set(input.row.address, input.row);
+        return this.#lead(input.row);
+      case "removeRow":
+        this.#rows.delete(input.address);
+        return this.#lose(input.address, "Removed");
+      case "interfaces":
+        this.#usable = input.interfaces.filter(({ usable }) => usable);
+        return [...this.#rows.values()].flatMap((row) => this.#lead(row));
+      case "stop": {
+        const lost = [...this.#led].flatMap((address) => this.#lose(address, "Stopping"));
+        return [...lost, { kind: "stopped" }];
+      }
+      default:
+        return [];
+    }
+  }
+
+  nextTimeout(): undefined {
+    return undefined;
+  }
+
+  proxyMac(): undefined {
+    return undefined;
+  }
+
+  #lead({ address, interfaces: wanted }: AddressRow): ElectionOutput[] {
+    const interfaces = this.#usable.filter(({ name }) => wanted === "all" || wanted.includes(name));
+    if (interfaces.length === 0) {
+      return [...this.#lose(address, "NoUsableInterface"), { kind: "blocked", address, wanted }];
+    }
+    const taken = !this.#led.has(address);
+    this.#led.add(address);
+    const reason = taken ? "FirstInRank" : "InterfacesChanged";
+    return [{ kind: "leads", address, reason, interfaces, taken, waitsForDataPlane: false }];
+  }
+
+  #lose(address: string, reason: LostReason): ElectionOutput[] {
+    return this.#led.delete(address) ? [{ kind: "lost", address, reason }] : [];
   }
 }
 

@@ -60,9 +60,9 @@ needsRoot("a datagram arrives with the address of its sender", () => {
 needsRoot("a kernel answers although no program has the port", () => {
   const sockets = socketsOn(ONE);
   expect([
-    ...sockets.perform({ kind: "ask", address: TWO }, 0),
+    ...sockets.perform({ kind: "probeKernel", address: TWO }, 0),
     ...arrives(sockets),
-  ]).toContainEqual({ kind: "answer", address: TWO });
+  ]).toContainEqual({ kind: "kernelAlive", address: TWO });
 });
 
 needsRoot("the error for a port in use names the likely cause", () => {

@@ -116,7 +116,7 @@ export class ElectionSockets implements ElectionIo {
       case "datagram":
         this.#send(output.to, output.bytes);
         return [];
-      case "ask":
+      case "probeKernel":
         return this.#prober.probe(output.address, now);
     }
   }

@@ -6,7 +6,7 @@
  */
 
 import { type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { ElectionInput } from "../../election/election-protocol.ts";
+import type { AddressReply, ElectionInput } from "../../election/election-protocol.ts";
 import { withInterfaceRoles } from "../../layer2/interface-roles.ts";
 import { encodeNeighborRequest, subnetsOf } from "../../layer2/neighbor-frames.ts";
 import {
@@ -31,9 +31,14 @@ import { isInterfaceDown, NetworkFailures } from "./network-failures.ts";
 import type { LoopPart } from "./packet-loop-system.ts";
 import type { FromPacketThread, GatewayRoute } from "./thread-protocol.ts";
 
-export interface InterfaceSocketsSystem extends Omit<Layer2DriverSystem, "send"> {
+export interface InterfaceSocketsSystem extends Omit<
+  Layer2DriverSystem,
+  "send" | "isOwnMac" | "gatewayRole" | "kernelAnswers"
+> {
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
+  /** See `arp-ignore.ts`. */
+  kernelAnswersForAllInterfaces(): boolean;
   /**
    * A socket for ARP, or for NDP.
    *
@@ -59,8 +64,7 @@ export class InterfaceSockets implements LoopPart {
   readonly layer2: Layer2Driver;
   readonly #system: InterfaceSocketsSystem;
   readonly #options: InterfaceSocketsOptions;
-  /** Only with membership. */
-  readonly #watch: NetworkWatch | undefined;
+  readonly #watch = new NetworkWatch();
   /** By interface, one map for ARP and one for NDP. */
   readonly #sockets: Readonly<Record<IpFamily, Map<number, PacketSocket>>> = {
     IPv4: new Map(),
@@ -75,7 +79,6 @@ export class InterfaceSockets implements LoopPart {
   constructor(system: InterfaceSocketsSystem, options: InterfaceSocketsOptions) {
     this.#system = system;
     this.#options = options;
-    this.#watch = options.nodeAddress === undefined ? undefined : new NetworkWatch();
     this.#failures = new NetworkFailures({
       dropped: (reason) => system.counters.dropped(reason),
       warn: (event, fields) => system.warn(event, fields),
@@ -83,8 +86,17 @@ export class InterfaceSockets implements LoopPart {
     this.layer2 = new Layer2Driver({
       ...system,
       send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
+      isOwnMac: (mac) => this.#interfaces.some((each) => each.mac === mac),
+      gatewayRole: (address, mac) => this.#gatewayRole(address, mac),
+      kernelAnswers: (address) =>
+        this.#hasAddress(address) && system.kernelAnswersForAllInterfaces(),
     });
     system.poller.add(system.interfaces.fd);
+  }
+
+  /** All interfaces of this node, usable or not. */
+  get interfaces(): readonly NetworkInterface[] {
+    return this.#interfaces;
   }
 
   uses(fd: number): boolean {
@@ -112,26 +124,20 @@ export class InterfaceSockets implements LoopPart {
       if (length === undefined) break;
       const bytes = this.#buffer.subarray(0, length);
       inputs.push(...this.layer2.frame(at.interfaceIndex, bytes));
-      if (this.#watch?.frame(at.interfaceIndex, bytes, now) === true) {
+      if (this.#watch.frame(at.interfaceIndex, bytes, now)) {
         inputs.push({ kind: "frame" });
       }
     }
     return inputs;
   }
 
-  /** Reads the waiting frames of all interfaces. */
-  readAll(now: Instant): ElectionInput[] {
-    return [...this.#byFd.keys()].flatMap((fd) => this.ready(fd, now));
-  }
-
-  timeout(now: Instant): [] {
-    this.layer2.timeout();
-    if (isDue(this.#watch?.nextTimeout(), now)) this.probeGateway(now);
-    return [];
+  timeout(now: Instant): ElectionInput[] {
+    if (isDue(this.#watch.nextTimeout(), now)) this.probeGateway(now);
+    return this.layer2.timeout();
   }
 
   nextTimeout(): Instant {
-    return Math.min(this.layer2.nextTimeout() ?? Infinity, this.#watch?.nextTimeout() ?? Infinity);
+    return Math.min(this.layer2.nextTimeout() ?? Infinity, this.#watch.nextTimeout() ?? Infinity);
   }
 
   close(): void {
@@ -141,18 +147,19 @@ export class InterfaceSockets implements LoopPart {
 
   /** Probes the default gateway, to find out whether the network works. */
   probeGateway(now: Instant): void {
-    for (const frame of this.#watch?.probeGateway(now) ?? []) this.#send(frame);
+    for (const frame of this.#watch.probeGateway(now)) this.#send(frame);
   }
 
   /** Conflict detection: sends an ARP request or a neighbor solicitation for the address. */
-  whoHas(address: string, interfaces: readonly NetworkInterface[]): void {
+  probe(address: string, interfaces: readonly NetworkInterface[], to?: string): void {
     this.layer2.probed(address);
     for (const { index, mac, addresses = [] } of interfaces) {
       const bytes = encodeNeighborRequest({
         target: parseIpAddress(address),
         mac: parseMacAddress(mac),
         subnets: subnetsOf(addresses),
-        to: undefined,
+        to: to === undefined ? undefined : parseMacAddress(to),
+        token: this.#system.probeToken,
       });
       if (bytes !== undefined) this.#send({ interfaceIndex: index, bytes });
     }
@@ -177,10 +184,21 @@ export class InterfaceSockets implements LoopPart {
     this.#closeAllBut("IPv6", new Set(withIpv6.map(({ index }) => index)));
     if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
     this.#interfaces = current;
-    this.#watch?.setInterfaces(usable);
+    this.#watch.setInterfaces(usable);
     this.#chooseGateway();
     this.#system.post({ kind, interfaces: current });
     return [{ kind: "interfaces", interfaces: current }];
+  }
+
+  #hasAddress(address: string): boolean {
+    return this.#interfaces.some(({ addresses = [] }) =>
+      addresses.some((own) => own.address === address),
+    );
+  }
+
+  #gatewayRole(address: string, mac: string): AddressReply["gateway"] {
+    if (this.#gateways.some((gateway) => gateway.address === address)) return "owner";
+    return mac === this.#watch.gatewayMac ? "proxy" : undefined;
   }
 
   #chooseGateway(): void {
@@ -190,7 +208,7 @@ export class InterfaceSockets implements LoopPart {
       );
       return interfaces.map(({ index }) => ({ interfaceIndex: index, address }));
     });
-    this.#watch?.setGateway(found[0]);
+    this.#watch.setGateway(found[0]);
   }
 
   /** Sends a frame. Returns false and counts it if it wasn't sent. */

@@ -4,9 +4,10 @@
  * hosts send about these VIPs, and about addresses that this node has probed.
  */
 
-import { formatIpAddress, type IpFamily } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import type { ElectionInput } from "../../election/election-protocol.ts";
+import type { IpFamily } from "../../../lib/net/ip-address.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { AddressReply, ElectionInput } from "../../election/election-protocol.ts";
+import { decodeAddressClaim } from "../../layer2/address-claim.ts";
 import {
   Announcer,
   type AnnouncerInput,
@@ -15,24 +16,42 @@ import {
 } from "../../layer2/announcer.ts";
 import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
-import { decodeNeighborReply } from "../../layer2/neighbor-frames.ts";
-import { type Answer, answerArp, type Receiver } from "../../layer2/responder.ts";
+import {
+  decodeLeaderToken,
+  encodeLeaderToken,
+  haveSameNonce,
+  type LeaderIdentity,
+} from "../../layer2/probe-token.ts";
+import { answerArp, type Receiver } from "../../layer2/responder.ts";
 import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 
-/** How long to watch an address after a probe. Longer than the time between two probes. */
-const WATCH_AFTER_PROBE_MS = 10_000;
+/** How long replies count after a probe. Longer than the time between two probes. */
+export const WATCH_AFTER_PROBE_MS = 10_000;
 
 /** What a frame says about an address that this node leads or has probed. */
-type Hint = Extract<ElectionInput, { kind: "holder" | "wanted" }>;
+type ConflictInput = Extract<ElectionInput, { kind: "reply" | "announcement" }>;
+type ForwardingInput = Extract<ElectionInput, { kind: "forwarding" }>;
 
 export interface Layer2DriverSystem {
   readonly counters: PacketCounters;
   /** If undefined, new addresses are announced at once. */
   readonly forwarding?: ForwardingWait | undefined;
+  /** The token in this speaker's probes. */
+  readonly probeToken: Uint8Array;
   now(): Instant;
+  /** What this node's replies to probes say about it. */
+  identity(): LeaderIdentity;
+  /** See `Elector`. */
+  isCutOff(): boolean;
+  /** Whether any interface of this node has the MAC address. */
+  isOwnMac(mac: string): boolean;
+  /** What a default gateway has to do with a reply. */
+  gatewayRole(address: string, mac: string): AddressReply["gateway"];
+  /** Whether this node's kernel has the address, and answers ARP for it. */
+  kernelAnswers(address: string): boolean;
   /** Sends a frame. False if it wasn't sent. */
   send(interfaceIndex: number, bytes: Uint8Array): boolean;
   /**
@@ -101,20 +120,31 @@ export class Layer2Driver {
   /**
    * This node leads the address on exactly these interfaces. Warns once about an address that none
    * of them can carry.
+   *
+   * With `waitsForDataPlane`, either this call or a later one returns `forwarding`, unless the
+   * address is lost first. Without it, a wait that is under way ends.
    */
-  own(address: string, interfaceIndexes: readonly number[]): void {
+  own(
+    address: string,
+    interfaceIndexes: readonly number[],
+    waitsForDataPlane: boolean,
+  ): ForwardingInput[] {
     const family = familyOf(address);
     if (family === "IPv6" && !interfaceIndexes.some((index) => this.#carrying.IPv6.has(index))) {
       this.#warnNoIpv6(address);
     }
     this.#system.counters.watch(address);
     const sample = this.#samples.get(address);
-    if (!this.#announcedOn.has(address) && sample !== undefined) {
+    const owesForwarding = waitsForDataPlane || this.#isWaiting(address);
+    if (!waitsForDataPlane) {
+      this.#system.forwarding?.end(address);
+    } else if (!this.#announcedOn.has(address) && sample !== undefined) {
       this.#system.forwarding?.begin(address, sample, this.#system.now());
     }
     this.#announcedOn.set(address, interfaceIndexes);
     this.#leaving.delete(address);
     this.#gain(address);
+    return owesForwarding && !this.#isWaiting(address) ? [{ kind: "forwarding", address }] : [];
   }
 
   disown(address: string): void {
@@ -138,11 +168,16 @@ export class Layer2Driver {
     this.#gain(address);
   }
 
+  /** Announces an address once, unless it must wait or is being handed over. */
+  refresh(address: string): void {
+    this.#announce(familyOf(address), { kind: "refresh", address });
+  }
+
   /**
    * Reads a frame that an interface received, and answers at once. Returns what the frame says
    * about addresses of interest.
    */
-  frame(interfaceIndex: number, bytes: Uint8Array): Hint[] {
+  frame(interfaceIndex: number, bytes: Uint8Array): ConflictInput[] {
     const { counters } = this.#system;
     const family = isIpv6Frame(bytes) ? "IPv6" : "IPv4";
     const mac = this.#carrying[family].get(interfaceIndex);
@@ -150,6 +185,7 @@ export class Layer2Driver {
     const receiver: Receiver = {
       mac,
       macFor: (address) => this.#macFor(address, interfaceIndex, mac),
+      tokenFor: (address, probe) => this.#tokenFor(address, interfaceIndex, probe),
     };
     const answer = family === "IPv6" ? answerNeighbor(bytes, receiver) : answerArp(bytes, receiver);
     if (answer.address !== undefined) counters.count(answer.address, "requestsReceived");
@@ -158,7 +194,7 @@ export class Layer2Driver {
     } else if (this.#system.send(interfaceIndex, answer.bytes)) {
       counters.count(answer.address, "responsesSent");
     }
-    return this.#hintsIn(answer, family, bytes);
+    return this.#conflictsIn(bytes, { family, interfaceIndex });
   }
 
   /** Records that this node has sent a probe for the address. */
@@ -172,20 +208,32 @@ export class Layer2Driver {
     }
   }
 
-  #hintsIn(answer: Answer, family: IpFamily, bytes: Uint8Array): Hint[] {
-    const target = answer.kind === "dropped" ? answer.target : undefined;
-    const isProbedTarget = target !== undefined && this.#probedAt.has(target);
-    if (isProbedTarget && answer.sender !== undefined) {
-      return [{ kind: "wanted", address: target, mac: answer.sender.mac }];
+  #conflictsIn(bytes: Uint8Array, { family, interfaceIndex }: FamilyInterface): ConflictInput[] {
+    const claim = decodeAddressClaim(bytes, family);
+    if (claim === undefined) return [];
+    const { address, mac } = claim;
+    if (claim.isReply && this.#wasProbed(address)) {
+      const leader = decodeLeaderToken(claim.token, this.#system.probeToken);
+      const gateway = this.#system.gatewayRole(address, mac);
+      const kernelsAnswer = family === "IPv4" && this.#system.kernelAnswers(address);
+      return [{ kind: "reply", address, mac, interfaceIndex, leader, gateway, kernelsAnswer }];
     }
-    const advertised = family === "IPv6" ? decodeNeighborReply(bytes, true) : undefined;
-    const holder =
-      advertised === undefined
-        ? answer.sender
-        : { address: formatIpAddress(advertised.target), mac: advertised.mac };
-    if (holder === undefined) return [];
-    const isWatched = this.#announcedOn.has(holder.address) || this.#probedAt.has(holder.address);
-    return isWatched ? [{ kind: "holder", ...holder }] : [];
+    if (!claim.isAnnouncement || !this.#announcedOn.has(address)) return [];
+    // A second interface in the same network receives this node's own announcements.
+    return this.#system.isOwnMac(mac) ? [] : [{ kind: "announcement", address, mac }];
+  }
+
+  #wasProbed(address: string): boolean {
+    const probedAt = this.#probedAt.get(address) ?? -Infinity;
+    return probedAt > this.#system.now() - WATCH_AFTER_PROBE_MS;
+  }
+
+  #tokenFor(address: string, interfaceIndex: number, probe: Uint8Array): Uint8Array | undefined {
+    const isLeader = this.#announcedOn.get(address)?.includes(interfaceIndex) === true;
+    if (!isLeader && this.#system.proxyMac(address, interfaceIndex) === undefined) return undefined;
+    // This node's own probe can arrive on another interface. It must not find a rival there.
+    if (haveSameNonce(probe, this.#system.probeToken)) return undefined;
+    return encodeLeaderToken(probe, this.#system.identity());
   }
 
   #macFor(
@@ -201,8 +249,8 @@ export class Layer2Driver {
     return leader === undefined ? undefined : parseMacAddress(leader);
   }
 
-  /** Sends the announcements that are due. */
-  timeout(): void {
+  /** Sends the announcements that are due. Returns the addresses whose wait is over. */
+  timeout(): ForwardingInput[] {
     const released = this.#system.forwarding?.timeout(this.#system.now()) ?? [];
     for (const { address, isForwarded } of released) {
       if (!isForwarded) {
@@ -218,6 +266,7 @@ export class Layer2Driver {
     }
     this.#announce("IPv4", { kind: "timeout" });
     this.#announce("IPv6", { kind: "timeout" });
+    return released.map(({ address }) => ({ kind: "forwarding", address }));
   }
 
   nextTimeout(): Instant | undefined {
@@ -258,7 +307,7 @@ export class Layer2Driver {
   #announce(family: IpFamily, input: AnnouncerInput): void {
     const { counters } = this.#system;
     for (const output of this.#announcers[family].handle(input, this.#system.now())) {
-      if (this.#system.send(output.interfaceIndex, output.bytes)) {
+      if (!this.#system.isCutOff() && this.#system.send(output.interfaceIndex, output.bytes)) {
         counters.count(output.address, "gratuitousSent");
       }
     }

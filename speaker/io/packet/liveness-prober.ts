@@ -42,7 +42,7 @@ export const MAX_CONNECTIONS = 64;
 /** Echo replies read per turn. */
 const MAX_REPLIES_PER_TURN = 256;
 
-type Answer = Extract<ElectionInput, { kind: "answer" }>;
+type Answer = Extract<ElectionInput, { kind: "kernelAlive" }>;
 
 interface Connection {
   readonly address: string;
@@ -98,7 +98,7 @@ export class LivenessProber {
       return this.#failed(address, error);
     }
     this.#end(connection);
-    return [{ kind: "answer", address }];
+    return [{ kind: "kernelAlive", address }];
   }
 
   /** Drops connections without an answer. */
@@ -140,7 +140,7 @@ export class LivenessProber {
 
   #failed(address: string, error: unknown): Answer[] {
     if (error instanceof SysError && error.code === "ECONNREFUSED") {
-      return [{ kind: "answer", address }];
+      return [{ kind: "kernelAlive", address }];
     }
     this.#system.failures.record(error, "tcpQuestion");
     return [];
@@ -158,7 +158,7 @@ export class LivenessProber {
       while (answers.length < MAX_REPLIES_PER_TURN) {
         const address = this.#icmp.receive();
         if (address === undefined) break;
-        answers.push({ kind: "answer", address });
+        answers.push({ kind: "kernelAlive", address });
       }
     } catch (error) {
       this.#system.failures.record(error, "icmpReply");

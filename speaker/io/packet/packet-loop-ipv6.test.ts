@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { FirstInRank } from "../../election/first-in-rank.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import {
   decodeNeighborMessage,
   encodeNeighborMessage,
@@ -17,6 +17,7 @@ import {
 import { SysError } from "../../linux/sys-error.ts";
 import { ALL_NODES, multicastMac, solicitedNodeGroup } from "../../wire/ipv6-multicast.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
+import { EagerElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
@@ -62,6 +63,7 @@ function start(link: Link): PacketLoop {
       clock: { now: () => now, wallMs: () => now },
       poller,
       interfaces,
+      random: seededRandom(1),
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket: (_index, family) => {
         if (family === "IPv6" && openError !== undefined) throw openError;
@@ -69,13 +71,14 @@ function start(link: Link): PacketLoop {
         sockets.set(family, socket);
         return socket;
       },
+      openHostCheckSocket: () => network.open(),
       receive: () => messages.shift(),
       post: (message) => posted.push(message),
       sliceTaken: () => {},
       beat: () => {},
       trimHeap: () => {},
       counters: new PacketCounters(),
-      elector: new FirstInRank("node1"),
+      elector: new EagerElector("node1"),
     },
   );
 }

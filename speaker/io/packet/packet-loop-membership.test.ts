@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
 import {
@@ -20,7 +21,7 @@ import {
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
-import { CATCH_UP_BUDGET_MS, PacketLoop, STOP_WITHIN_MS, WOKE_AFTER_MS } from "./packet-loop.ts";
+import { CATCH_UP_BUDGET_MS, PacketLoop, PAUSE_MS, STOP_WITHIN_MS } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
@@ -53,6 +54,7 @@ const led: ElectionOutput = {
   reason: "FirstInRank",
   interfaces: [eth0],
   taken: true,
+  waitsForDataPlane: false,
 };
 const lost: ElectionOutput = { kind: "lost", address: VIP, reason: "HandedOver" };
 
@@ -116,12 +118,14 @@ beforeEach(() => {
       clock: { now: () => now, wallMs: () => 1_700_000_000_000 + now },
       poller,
       interfaces,
+      random: seededRandom(1),
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket() {
         const socket = network.open();
         sockets.push(socket);
         return socket;
       },
+      openHostCheckSocket: () => network.open(),
       receive: () => messages.shift(),
       post(message) {
         posted.push(message);
@@ -199,10 +203,10 @@ describe("loop with membership", () => {
     sendRequest();
     electionIo.waiting.push(datagram());
     elector.deadline = now;
-    messages.push({ kind: "fresh", fresh: true });
+    messages.push({ kind: "synced", isSynced: true });
     loop.turn();
     // The client's own frame, received for the first time.
-    expect(story).toEqual(["datagram", "timeout", "frame", "fresh"]);
+    expect(story).toEqual(["datagram", "timeout", "frame", "synced"]);
     expect(sentFrames()).toEqual(["answer 192.0.2.80"]);
   });
 
@@ -216,18 +220,18 @@ describe("loop with membership", () => {
   });
 
   test("an input that the sockets give back at once goes to the elector in the same turn", () => {
-    electionIo.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    electionIo.replies.set("probeKernel", [{ kind: "kernelAlive", address: PEER.address }]);
     conclude(
-      { kind: "ask", address: PEER.address },
+      { kind: "probeKernel", address: PEER.address },
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(2) },
     );
-    expect(electionIo.performed).toEqual(["ask", "datagram"]);
-    expect(story).toEqual(["datagram", "answer"]);
+    expect(electionIo.performed).toEqual(["probeKernel", "datagram"]);
+    expect(story).toEqual(["datagram", "kernelAlive"]);
   });
 
   test("an endless loop between the sockets and the elector ends the thread", () => {
-    elector.handle = () => [{ kind: "ask", address: PEER.address }];
-    electionIo.replies.set("ask", [{ kind: "answer", address: PEER.address }]);
+    elector.handle = () => [{ kind: "probeKernel", address: PEER.address }];
+    electionIo.replies.set("probeKernel", [{ kind: "kernelAlive", address: PEER.address }]);
     electionIo.waiting.push(datagram());
     expect(() => loop.turn()).toThrow("endless loop");
   });
@@ -235,12 +239,12 @@ describe("loop with membership", () => {
   test("the elector receives the list of peers and the freshness of the informers", () => {
     messages.push(
       { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
-      { kind: "fresh", fresh: true },
+      { kind: "synced", isSynced: true },
     );
     loop.turn();
     expect(elector.inputs).toEqual([
       { kind: "peers", peers: [{ node: "node2", address: PEER.address }] },
-      { kind: "fresh", fresh: true },
+      { kind: "synced", isSynced: true },
     ]);
   });
 
@@ -256,14 +260,14 @@ describe("loop with membership", () => {
     conclude(
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDead", node: "node2", silentForMs: 210 },
-      { kind: "dropped", reason: "oldMessage" },
-      { kind: "dropped", reason: "oldMessage" },
+      { kind: "dropped", reason: "notAMember" },
+      { kind: "dropped", reason: "notAMember" },
     );
     expect(posted).toEqual([
       { kind: "member", node: "node2", state: "alive", before: undefined },
       { kind: "nodeDead", node: "node2", silentForMs: 210 },
     ]);
-    expect(dropped()).toEqual({ oldMessage: 2 });
+    expect(dropped()).toEqual({ notAMember: 2 });
   });
 
   test("a probe of a node goes to the sockets, and the gateway is probed too", () => {
@@ -275,9 +279,12 @@ describe("loop with membership", () => {
     loop.turn();
     now += MIN_GATEWAY_INTERVAL_MS;
     sentFrames();
-    conclude({ kind: "ask", address: PEER.address }, { kind: "ask", address: "192.0.2.3" });
+    conclude(
+      { kind: "probeKernel", address: PEER.address },
+      { kind: "probeKernel", address: "192.0.2.3" },
+    );
     expect(sentFrames()).toEqual(["probe 192.0.2.254"]);
-    expect(electionIo.performed).toEqual(["ask", "ask"]);
+    expect(electionIo.performed).toEqual(["probeKernel", "probeKernel"]);
   });
 
   test("while handing over it answers, and announces nothing more", () => {
@@ -345,32 +352,30 @@ test("the gateway is probed on its interface, and the elector learns of the repl
 });
 
 describe("after the process was paused", () => {
-  test("the elector learns for how long before it gets the waiting messages", () => {
-    electionIo.waiting.push(datagram(), datagram());
+  test("the elector gets the messages that arrived meanwhile before its timeout", () => {
+    electionIo.flood = datagram();
+    electionIo.costMs = CATCH_UP_BUDGET_MS / 2;
     elector.deadline = now + 10;
     sleepMs = 1_500;
     loop.turn();
-    expect(story).toEqual(["woke", "datagram", "datagram", "timeout"]);
-    expect(elector.inputs[0]).toEqual({ kind: "woke", lagMs: 1_500 });
-    expect(dropped()).toEqual({ woke: 1 });
+    expect(story).toEqual(["datagram", "datagram", "timeout"]);
   });
 
   test("a small delay doesn't count as a pause", () => {
-    sleepMs = WOKE_AFTER_MS - 1;
+    electionIo.flood = datagram();
+    electionIo.costMs = 5;
+    sleepMs = PAUSE_MS - 1;
     loop.turn();
     expect(story).toEqual([]);
   });
 
-  test("a flood while it catches up does not look like another sleep", () => {
+  test("a flood while it catches up does not look like another pause", () => {
     electionIo.flood = datagram();
     electionIo.costMs = 5;
     sleepMs = 2_000;
     loop.turn();
-    expect(story.filter((kind) => kind === "datagram")).toHaveLength(
-      CATCH_UP_BUDGET_MS / electionIo.costMs,
-    );
     loop.turn();
-    expect(story.filter((kind) => kind === "woke")).toHaveLength(1);
+    expect(story).toHaveLength(CATCH_UP_BUDGET_MS / electionIo.costMs);
   });
 
   test("after a pause within a turn, it reads what it missed before it answers", () => {
@@ -389,9 +394,8 @@ describe("after the process was paused", () => {
     loop.turn();
     expect(sentFrames().filter((what) => what.startsWith("answer"))).toEqual([]);
     story = [];
-    elector.script.set("woke", [lost]);
-    loop.turn();
-    expect(story.slice(0, 2)).toEqual(["woke", "reported lost"]);
+    conclude(lost);
+    expect(story.slice(0, 2)).toEqual(["datagram", "reported lost"]);
     expect(sentFrames().filter((what) => what.startsWith("answer"))).toEqual([]);
   });
 });
@@ -424,11 +428,11 @@ describe("stopping", () => {
     elector.script.set("datagram", [
       { kind: "stopped" },
       { kind: "datagram", to: PEER.address, bytes: Uint8Array.of(1) },
-      { kind: "ask", address: PEER.address },
+      { kind: "probeKernel", address: PEER.address },
     ]);
     now += 2_000;
     expect(loop.turn()).toBe(false);
-    expect(electionIo.performed).toEqual(["datagram", "ask"]);
+    expect(electionIo.performed).toEqual(["datagram", "probeKernel"]);
     expect(posted.filter(({ kind }) => kind === "stopped")).toHaveLength(1);
   });
 

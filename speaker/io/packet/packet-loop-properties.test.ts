@@ -6,6 +6,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import type { ElectionOutput } from "../../election/election-protocol.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../../layer2/ndp-packet.ts";
@@ -28,7 +29,7 @@ const ADDRESSES = ["192.0.2.80", "192.0.2.81", "fd00::80", "fd00:1::80"];
 
 /** The decisions of the elector. */
 type Conclusion = {
-  readonly kind: "own" | "lose" | "handOver" | "announceAgain";
+  readonly kind: "own" | "lose" | "handOver" | "announceAgain" | "refresh";
   readonly address: string;
 };
 /** A decision, a request from the network, or time that passes. */
@@ -39,7 +40,7 @@ type Step =
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({
-    kind: fc.constantFrom("own", "lose", "handOver", "announceAgain"),
+    kind: fc.constantFrom("own", "lose", "handOver", "announceAgain", "refresh"),
     address: fc.constantFrom(...ADDRESSES),
   }),
   fc.record({ kind: fc.constant("ask"), address: fc.constantFrom(...ADDRESSES) }),
@@ -85,12 +86,14 @@ class Scene {
             addresses: [{ address: "fe80::a", prefixLength: 64 }],
           },
         ]),
+        random: seededRandom(1),
         wake: { fd: -800, drain: () => {} },
         openSocket: (_index, family) => {
           const socket = this.#network.open(family);
           this.#sockets.push(socket);
           return socket;
         },
+        openHostCheckSocket: () => this.#network.open(),
         receive: () => undefined,
         post: () => {},
         sliceTaken: () => {},
@@ -143,8 +146,10 @@ class Scene {
         reason: "FirstInRank",
         interfaces: [{ name: "eth0", index: 2, mac: MAC, usable: true }],
         taken: isNew,
+        waitsForDataPlane: false,
       };
     }
+    if (taken.kind === "refresh") return { kind: "refresh", address };
     if (!this.led.has(address)) return undefined;
     if (taken.kind === "lose") {
       this.led.delete(address);

@@ -6,8 +6,8 @@ import type { ElectionInput, ElectionOutput, Elector } from "../../election/elec
 import type { EventFd } from "../../linux/event-fd.ts";
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
 import type { Poller } from "../../linux/poll.ts";
-import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
-import type { Instant } from "../../machine.ts";
+import type { HostCheckPorts, PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import type { Instant, Random } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import type { BfdSockets } from "./bfd-sockets.ts";
 import type { PacketCounters } from "./packet-counters.ts";
@@ -43,6 +43,7 @@ export type BfdIo = LoopPart & Pick<BfdSockets, "replace" | "counters">;
 /** What the loop uses. Tests pass fakes. */
 export interface PacketLoopSystem {
   readonly clock: Pick<Clock, "now" | "wallMs">;
+  readonly random: Random;
   readonly poller: Poller;
   readonly interfaces: InterfaceMonitor;
   /** Readable when messages wait. */
@@ -53,6 +54,12 @@ export interface PacketLoopSystem {
    * @throws SysError
    */
   openSocket(interfaceIndex: number, family: IpFamily): PacketSocket;
+  /**
+   * A socket for the answers to host checks.
+   *
+   * @throws SysError
+   */
+  openHostCheckSocket(index: number, family: IpFamily, ports: HostCheckPorts): PacketSocket;
   /** The next message from the main thread, if there is one. */
   receive(): PacketThreadMessage | undefined;
   post(message: FromPacketThread): void;
@@ -66,10 +73,12 @@ export interface PacketLoopSystem {
   readonly elector: Elector;
   /** If undefined, new addresses are announced at once. */
   readonly forwarding?: ForwardingWait | undefined;
+  /** See `arp-ignore.ts`. If undefined, it doesn't. */
+  readonly kernelAnswersForAllInterfaces?: () => boolean;
   readonly bfd?: BfdIo | undefined;
   /** Only with membership. */
   readonly electionIo?: ElectionIo | undefined;
 }
 
 /** The outputs that the sockets perform. The loop performs the others. */
-export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "ask" }>;
+export type ElectionIoOutput = Extract<ElectionOutput, { kind: "datagram" | "probeKernel" }>;

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
-import { FirstInRank } from "../../election/first-in-rank.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
 import {
   ArpOperation,
@@ -18,6 +18,7 @@ import {
 } from "../../linux/sockets/packet-socket-fake.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import { EagerElector } from "./election-fake.ts";
 import { MAX_FRAMES_PER_SOCKET } from "./interface-sockets.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { PacketLoop, MAX_WAIT_MS, TRIM_AFTER_MS } from "./packet-loop.ts";
@@ -75,6 +76,7 @@ function start(): PacketLoop {
       },
       poller,
       interfaces,
+      random: seededRandom(1),
       wake: { fd: WAKE_FD, drain: () => {} },
       openSocket: (index) => {
         if (openError !== undefined) throw openError;
@@ -82,6 +84,7 @@ function start(): PacketLoop {
         opened.set(index, socket);
         return socket;
       },
+      openHostCheckSocket: () => network.open(),
       receive: () => messages.shift(),
       post: (message) => posted.push(message),
       sliceTaken: () => {
@@ -94,7 +97,7 @@ function start(): PacketLoop {
         trims += 1;
       },
       counters: new PacketCounters(),
-      elector: new FirstInRank("node1"),
+      elector: new EagerElector("node1"),
     },
   );
 }
@@ -334,7 +337,6 @@ describe("loop", () => {
     interfaces.set([eth0]);
     loop.turn();
     expect(kinds()).toEqual(["interfaces", "leads"]);
-    expect(posted[1]).toMatchObject({ reason: "InterfacesChanged" });
     expect(received()).toHaveLength(1);
   });
 

@@ -9,10 +9,13 @@
  */
 
 import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
+import { createProbeToken } from "../../layer2/probe-token.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
+import { HostChecker } from "./host-checker.ts";
 import { InterfaceSockets, type InterfaceSocketsOptions } from "./interface-sockets.ts";
-import type { Layer2Driver } from "./layer2-driver.ts";
+import type { Layer2Driver, Layer2DriverSystem } from "./layer2-driver.ts";
+import { NetworkFailures } from "./network-failures.ts";
 import type { PacketCounters } from "./packet-counters.ts";
 import type { LoopPart, PacketLoopSystem } from "./packet-loop-system.ts";
 import type { PacketThreadMessage, TableSlice } from "./table-queue.ts";
@@ -23,20 +26,20 @@ export const MAX_WAIT_MS = 500;
 const TABLE_BUDGET_MS = 1;
 /** How long after the last change of the table a burst counts as over. Then its memory is freed. */
 export const TRIM_AFTER_MS = 10_000;
+/** If a turn starts this much too late, the process was paused. */
+export const PAUSE_MS = 100;
 /**
- * If a turn starts this much too late, the process was paused. The state machines must know,
- * because their measured times include the pause.
- */
-export const WOKE_AFTER_MS = 100;
-/**
- * Time for reading what peers sent during a pause. Less than WOKE_AFTER_MS, so that reading a flood
+ * Time for reading what peers sent during a pause. Less than PAUSE_MS, so that reading a flood
  * doesn't count as another pause.
  */
 export const CATCH_UP_BUDGET_MS = 50;
 /** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
 export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
-/** Most inputs that can follow from one input. More means an endless loop. */
-const MAX_FOLLOW_UPS = 10_000;
+/**
+ * The longest chain of inputs in which each one follows from the one before. A longer one is an
+ * endless loop. How many inputs there are doesn't matter, so no flood reaches this limit.
+ */
+const MAX_CHAIN_LENGTH = 100;
 
 /** A slice of the table, and how many of its changes have been applied. */
 interface SliceCursor {
@@ -49,6 +52,7 @@ export class PacketLoop {
   readonly #elector: Elector;
   readonly #interfaces: InterfaceSockets;
   readonly #layer2: Layer2Driver;
+  readonly #hostChecker: HostChecker;
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
   readonly #sinceUnixMs = new Map<string, number>();
@@ -71,26 +75,39 @@ export class PacketLoop {
     this.#system = system;
     this.#elector = system.elector;
     this.#counters = system.counters;
+    const warn: Layer2DriverSystem["warn"] = (event, fields) =>
+      system.post({ kind: "warning", event, fields });
     this.#interfaces = new InterfaceSockets(
       {
         poller: system.poller,
         interfaces: system.interfaces,
         counters: system.counters,
         forwarding: system.forwarding,
+        probeToken: createProbeToken(system.random),
         now: () => system.clock.now(),
+        identity: () => this.#elector.identity,
+        kernelAnswersForAllInterfaces: () => system.kernelAnswersForAllInterfaces?.() === true,
+        isCutOff: () => this.#elector.isCutOff,
         openSocket: (interfaceIndex, family) => system.openSocket(interfaceIndex, family),
-        proxyMac: (address, interfaceIndex) => this.#elector.proxyMac?.(address, interfaceIndex),
+        proxyMac: (address, interfaceIndex) => this.#elector.proxyMac(address, interfaceIndex),
         post: (message) => system.post(message),
-        warn: (event, fields) => system.post({ kind: "warning", event, fields }),
+        warn,
       },
       options,
     );
     this.#layer2 = this.#interfaces.layer2;
-    this.#parts = [system.bfd, system.electionIo, this.#interfaces].filter(
+    this.#hostChecker = new HostChecker({
+      poller: system.poller,
+      random: system.random,
+      failures: new NetworkFailures({ dropped: (reason) => system.counters.dropped(reason), warn }),
+      interfaces: () => this.#interfaces.interfaces,
+      openHostCheckSocket: (...args) => system.openHostCheckSocket(...args),
+    });
+    this.#parts = [system.bfd, system.electionIo, this.#hostChecker, this.#interfaces].filter(
       (part) => part !== undefined,
     );
     system.poller.add(system.wake.fd);
-    this.#elect(...this.#interfaces.apply("started"));
+    this.#elect(this.#interfaces.apply("started"));
   }
 
   /**
@@ -116,9 +133,10 @@ export class PacketLoop {
     const oversleptMs = begin - before - waitMs;
     this.#catchUp(Math.max(oversleptMs, this.#lastTurnMs), begin);
     this.#serve(electionIo, ready);
-    if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect({ kind: "timeout" });
+    this.#serve(this.#hostChecker, ready);
+    if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect([{ kind: "timeout" }]);
     // If this process was paused during this turn, frames wait for the next one.
-    if (clock.now() - begin < WOKE_AFTER_MS) this.#serve(this.#interfaces, ready);
+    if (clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
     this.#takeMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -148,9 +166,9 @@ export class PacketLoop {
     if (part === undefined) return;
     const { clock } = this.#system;
     for (const fd of ready) {
-      if (part.uses(fd)) this.#elect(...part.ready(fd, clock.now()));
+      if (part.uses(fd)) this.#elect(part.ready(fd, clock.now()));
     }
-    if (isDue(part.nextTimeout(), clock.now())) this.#elect(...part.timeout(clock.now()));
+    if (isDue(part.nextTimeout(), clock.now())) this.#elect(part.timeout(clock.now()));
   }
 
   /**
@@ -158,14 +176,12 @@ export class PacketLoop {
    * conclusions from silence.
    */
   #catchUp(lagMs: number, now: Instant): void {
-    if (lagMs < WOKE_AFTER_MS) return;
-    this.#counters.dropped("woke");
-    this.#elect({ kind: "woke", lagMs });
+    if (lagMs < PAUSE_MS) return;
     const { electionIo, clock } = this.#system;
     do {
       const inputs = electionIo?.drain() ?? [];
       if (inputs.length === 0) return;
-      this.#elect(...inputs);
+      this.#elect(inputs);
     } while (clock.now() - now < CATCH_UP_BUDGET_MS);
   }
 
@@ -198,9 +214,10 @@ export class PacketLoop {
         this.#slice = { slice: message, position: 0 };
         return;
       case "peers":
-      case "fresh":
+      case "synced":
       case "notReady":
-        this.#elect(message);
+      case "metalLbNodes":
+        this.#elect([message]);
         return;
       case "bfdPeers":
         this.#system.bfd?.replace(message.peers, this.#system.clock.now());
@@ -213,7 +230,7 @@ export class PacketLoop {
         return;
       case "stop":
         this.#stopBy = this.#system.clock.now() + STOP_WITHIN_MS;
-        this.#elect(message);
+        this.#elect([message]);
         return;
     }
   }
@@ -225,32 +242,36 @@ export class PacketLoop {
     const removed = remove[at];
     const row = upsert[at - remove.length];
     if (removed !== undefined) {
-      this.#elect({ kind: "removeRow", address: removed });
+      this.#elect([{ kind: "removeRow", address: removed }]);
       this.#layer2.forget(removed);
     } else if (row !== undefined) {
       this.#layer2.setRow(row);
-      this.#elect({ kind: "row", row });
+      this.#elect([{ kind: "row", row }]);
     }
     if (current.position < remove.length + upsert.length) return;
     this.#slice = undefined;
     this.#system.sliceTaken();
     if (!isLast) return;
-    if (!this.#isReady) this.#elect({ kind: "ready" });
+    if (!this.#isReady) this.#elect([{ kind: "ready" }]);
     this.#isReady = true;
     this.#trimAt = this.#system.clock.now() + TRIM_AFTER_MS;
     this.#system.post({ kind: "tableApplied" });
   }
 
-  /** Passes inputs to the elector, and performs everything that follows. */
-  #elect(...inputs: ElectionInput[]): void {
-    // The list grows during the loop: a connection that is refused at once is another input.
-    for (const input of inputs) {
-      if (inputs.length > MAX_FOLLOW_UPS) {
+  /**
+   * Passes inputs to the elector, and performs its outputs. Some outputs cause further inputs, such
+   * as a connection that is refused at once.
+   */
+  #elect(first: readonly ElectionInput[]): void {
+    let inputs = first;
+    for (let length = 0; inputs.length > 0; length++) {
+      if (length >= MAX_CHAIN_LENGTH) {
         throw new Error("endless loop between the election and its sockets");
       }
-      for (const output of this.#elector.handle(input, this.#system.clock.now())) {
-        inputs.push(...this.#perform(output));
-      }
+      inputs = inputs.flatMap((input) => {
+        const outputs = this.#elector.handle(input, this.#system.clock.now());
+        return outputs.flatMap((output) => this.#perform(output));
+      });
     }
   }
 
@@ -258,8 +279,7 @@ export class PacketLoop {
     const { clock, electionIo, post } = this.#system;
     switch (output.kind) {
       case "leads":
-        this.#own(output);
-        return [];
+        return this.#own(output);
       case "lost":
         this.#sinceUnixMs.delete(output.address);
         this.#layer2.disown(output.address);
@@ -272,11 +292,15 @@ export class PacketLoop {
         this.#layer2.handOver(output.address);
         post(output);
         return [];
-      case "whoHas":
-        this.#interfaces.whoHas(output.address, output.interfaces);
+      case "refresh":
+        this.#layer2.refresh(output.address);
         return [];
-      case "readFrames":
-        return this.#interfaces.readAll(clock.now());
+      case "probe":
+        this.#interfaces.probe(output.address, output.interfaces, output.to);
+        return [];
+      case "checkHost":
+        this.#hostChecker.check(output);
+        return [];
       case "inUse":
       case "member":
       case "blocked":
@@ -292,7 +316,7 @@ export class PacketLoop {
         // The sockets stay open for the rest of this turn.
         this.#stopped = true;
         return [];
-      case "ask":
+      case "probeKernel":
         this.#interfaces.probeGateway(clock.now());
         return electionIo?.perform(output, clock.now()) ?? [];
       case "datagram":
@@ -300,13 +324,15 @@ export class PacketLoop {
     }
   }
 
-  #own({ address, reason, interfaces, taken }: Extract<ElectionOutput, { kind: "leads" }>): void {
+  #own(output: Extract<ElectionOutput, { kind: "leads" }>): ElectionInput[] {
+    const { address, reason, interfaces, taken, waitsForDataPlane } = output;
     const { clock, post } = this.#system;
     const earlier = taken ? undefined : this.#sinceUnixMs.get(address);
     const sinceUnixMs = earlier ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);
     const indexes = interfaces.map(({ index }) => index);
-    this.#layer2.own(address, indexes);
+    const inputs = this.#layer2.own(address, indexes, waitsForDataPlane);
     post({ kind: "leads", address, sinceUnixMs, reason, interfaces });
+    return inputs;
   }
 }

@@ -10,9 +10,9 @@
  */
 
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { GroupMembership, MulticastGroups } from "../../linux/sockets/multicast-groups.ts";
 import { SysError } from "../../linux/sys-error.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { MAX_ROWS_PER_SLICE, MAX_SLICES_IN_FLIGHT, TableQueue } from "./table-queue.ts";
 
 function row(address: string, score = 0): AddressRow {

@@ -4,7 +4,7 @@
  * address waits.
  */
 
-import type { AddressRow } from "../../election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { ToPacketThread } from "./thread-protocol.ts";
 
 type TableChange = Extract<ToPacketThread, { readonly kind: "table" }>;

@@ -35,7 +35,7 @@ export type PacketThreadOutput = FromPacketThread | { readonly kind: "sliceTaken
 export interface PacketThreadOptions {
   /** Name of this node, as in the candidates. */
   readonly node: string;
-  /** If undefined there is no membership, and every candidate counts as alive. */
+  /** If undefined, the election exchanges no messages, and relies on ARP probes alone. */
   readonly membership?: MembershipSettings | undefined;
   /** Regular expressions for interfaces that never announce. */
   readonly excludeInterfaces: readonly string[];

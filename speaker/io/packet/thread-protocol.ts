@@ -3,9 +3,13 @@
  * Kubernetes. It receives a table (each VIP with its candidates and interfaces), and reports
  * results, such as that this node became the leader of a VIP.
  */
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { BfdCounters, BfdPeer, BfdReport } from "../../bfd/bfd-peer.ts";
-import type { AddressRow, LeadReason } from "../../election/claims/claims-protocol.ts";
-import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
+import type {
+  ElectionInput,
+  ElectionOutput,
+  LeadReason,
+} from "../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 
 /** A default gateway, and the interface that leads to it. */
@@ -36,7 +40,7 @@ export type ToPacketThread =
    * Data for the election. Each message replaces the previous one. With `stop`, the thread ends,
    * and answers `stopped`.
    */
-  | Extract<ElectionInput, { kind: "peers" | "fresh" | "notReady" | "stop" }>
+  | Extract<ElectionInput, { kind: "peers" | "synced" | "notReady" | "metalLbNodes" | "stop" }>
   /** The default gateways of this node, best first. They show whether the network works. */
   | { readonly kind: "gateways"; readonly gateways: readonly GatewayRoute[] }
   /** All routers to watch with BFD from now on. */

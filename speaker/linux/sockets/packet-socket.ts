@@ -3,7 +3,7 @@
  * `packet-socket-fake.ts`. `packet-socket.test.ts` runs the same tests on both.
  */
 
-import type { IpAddress } from "../../../lib/net/ip-address.ts";
+import type { IpAddress, IpFamily } from "../../../lib/net/ip-address.ts";
 import {
   attachFilter,
   bindPacket,
@@ -121,10 +121,13 @@ export function openNdpSocket(
   return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_IPV6, filter });
 }
 
-/** Where a frame has its protocol, and the last 32 bits of its sender's address. */
+/**
+ * Where a frame has its protocol, the last 32 bits of its sender's address, and the payload of an
+ * IP packet without options. Also the protocol number of ICMP.
+ */
 const IP_OFFSETS = {
-  IPv4: { protocol: 23, sender: 26, icmp: 1 },
-  IPv6: { protocol: 20, sender: 34, icmp: 58 },
+  IPv4: { protocol: 23, sender: 26, payload: 34, icmp: 1 },
+  IPv6: { protocol: 20, sender: 34, payload: 54, icmp: 58 },
 } as const;
 
 /**
@@ -146,6 +149,44 @@ export function openReplySocket(
       { code: JUMP_IF_EQUAL, jt: 2, jf: 0, k: Number(value & 0xffff_ffffn) },
       { code: LOAD_BYTE, jt: 0, jf: 0, k: protocol },
       { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: icmp },
+      { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
+      { code: RETURN, jt: 0, jf: 0, k: 0 },
+    ],
+  });
+}
+
+const TCP = 6;
+const ECHO_IDENTIFIER_OFFSET = 4;
+
+/** The TCP ports of host checks. The local one is also the identifier of their echo requests. */
+export interface HostCheckPorts {
+  readonly local: number;
+  readonly remote: number;
+}
+
+/**
+ * Opens a packet socket for the answers to host checks: TCP between these ports, and ICMP with the
+ * identifier. Needs CAP_NET_RAW.
+ *
+ * @throws SysError as `openArpSocket`
+ */
+export function openHostCheckSocket(
+  interfaceIndex: number,
+  family: IpFamily,
+  { local, remote }: HostCheckPorts,
+): PacketSocket {
+  const { protocol, payload, icmp } = IP_OFFSETS[family];
+  return openPacketSocket({
+    interfaceIndex,
+    etherType: family === "IPv4" ? ETHER_TYPE_IPV4 : ETHER_TYPE_IPV6,
+    filter: [
+      { code: LOAD_BYTE, jt: 0, jf: 0, k: protocol },
+      { code: JUMP_IF_EQUAL, jt: 0, jf: 2, k: TCP },
+      { code: LOAD_WORD, jt: 0, jf: 0, k: payload },
+      { code: JUMP_IF_EQUAL, jt: 3, jf: 4, k: remote * 2 ** 16 + local },
+      { code: JUMP_IF_EQUAL, jt: 0, jf: 3, k: icmp },
+      { code: LOAD_HALF, jt: 0, jf: 0, k: payload + ECHO_IDENTIFIER_OFFSET },
+      { code: JUMP_IF_EQUAL, jt: 0, jf: 1, k: local },
       { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
       { code: RETURN, jt: 0, jf: 0, k: 0 },
     ],

@@ -36,7 +36,7 @@ export interface UdpSocket {
 }
 
 /**
- * Size of the receive buffer in the kernel. It has room for the heartbeats of some hundred peers in
+ * Size of the receive buffer in the kernel. It has room for the probes of some hundred peers in
  * one second, while the thread or the machine is busy.
  */
 const RECEIVE_BUFFER_BYTES = 1024 * 1024;

@@ -3,6 +3,7 @@ import { ipAddressToBytes, parseIpAddress } from "../../../lib/net/ip-address.ts
 import { seededRandom } from "../../../lib/runtime/random.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
 import { subnetOf } from "../../layer2/neighbor-frames.ts";
+import { encodeLeaderToken } from "../../layer2/probe-token.ts";
 import { answerArp } from "../../layer2/responder.ts";
 import { macAddressToBytes, parseMacAddress } from "../../wire/mac-address.ts";
 import { ConnectionTest } from "./connection-test.ts";
@@ -25,6 +26,8 @@ interface Host {
   readonly expired?: true;
   /** Number of frames for it that get lost. */
   readonly loses?: number;
+  /** It's a leader, and this is the MAC address in its token. */
+  readonly identity?: string;
 }
 
 const IPV4 = {
@@ -74,13 +77,17 @@ function run(
   const tcp = 14 + ipHeader;
   let resets = 0;
   const deliver = (frame: Uint8Array, now: number): void => {
-    for (const { mac, says, expired, loses = 0 } of hosts) {
+    for (const { mac, says, expired, loses = 0, identity } of hosts) {
       const own = parseMacAddress(mac);
-      const isQuestion = frame.length <= 42 || frame[20] === 58;
+      const isQuestion = frame[13] === 0x06 || frame[20] === 58;
       if (isQuestion) {
         const reply = (isIpv6 ? answerNeighbor : answerArp)(frame, {
           mac: own,
           macFor: (address) => (address === (mac === ROUTER ? router : target) ? own : undefined),
+          tokenFor: (address, probe) =>
+            identity === undefined || address !== target
+              ? undefined
+              : encodeLeaderToken(probe, { isSynced: true, hasQuorum: true, mac: identity }),
         });
         if (reply.kind === "frame") waiting.push({ at: now + 1, bytes: reply.bytes });
         continue;
@@ -156,6 +163,19 @@ describe.each([
       [
         { mac: LEADER, says: SYN_ACK },
         { mac: OTHER_HOST, says: RST },
+      ],
+      { result: "OtherHost", mac: OTHER_HOST },
+    ],
+    [
+      "the network rewrites the MAC address of the leader",
+      [{ mac: OTHER_HOST, says: SYN_ACK, identity: LEADER }],
+      { result: "Connected", durationMs: 1 },
+    ],
+    [
+      "a leader of another cluster answers too",
+      [
+        { mac: LEADER, says: SYN_ACK, identity: LEADER },
+        { mac: OTHER_HOST, says: SYN_ACK, identity: OTHER_HOST },
       ],
       { result: "OtherHost", mac: OTHER_HOST },
     ],

@@ -11,18 +11,20 @@
  */
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import {
-  CONTROL_ADDRESS,
   decodeNeighborReply,
   encodeNeighborRequest,
+  type NeighborReply,
   ownAddressFor,
   type Subnet,
 } from "../../layer2/neighbor-frames.ts";
+import { createProbeToken, decodeLeaderToken } from "../../layer2/probe-token.ts";
 import type { Instant, Machine, Random } from "../../machine.ts";
 import type { MacAddress } from "../../wire/mac-address.ts";
 import {
   type Attempt,
   decodeTcpAnswer,
   encodeTcpFrame,
+  randomSourcePort,
   RST,
   SYN,
   type TcpAnswer,
@@ -33,7 +35,10 @@ export interface TestedAddress {
   readonly port: number;
   /** Undefined if the target is on-link. Otherwise the router, or "none" if there isn't one. */
   readonly router: IpAddress | "none" | undefined;
-  /** The MAC address that should answer for the target. Undefined if any is right. */
+  /**
+   * The MAC address that should answer for the target. Undefined if any is right. A reply with a
+   * leader's token is right too, because a bond or a Wi-Fi bridge can rewrite MAC addresses.
+   */
   readonly leader: string | undefined;
   /** See `Attempt`. By default, as many as clients allow. */
   readonly hops?: number;
@@ -97,8 +102,11 @@ const ATTEMPTS_AT_MS: readonly number[] = [0, 1_000, 2_000];
 const SILENCE_AFTER_MS = 3_300;
 /** Most machines to connect to. */
 const MAX_HOSTS = 4;
-/** Most kernels give other ports to their own connections. */
-const PORTS = { first: 61_000, count: 4_000 } as const;
+/**
+ * No machine has this address (RFC 2544 reserves it for benchmarks). A router that answers for it
+ * answers for everything (proxy ARP), so its other answers say nothing either.
+ */
+const CONTROL_ADDRESS = "198.18.77.77";
 
 interface Host {
   readonly mac: MacAddress;
@@ -123,6 +131,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   readonly #hosts = new Map<MacAddress, Host>();
   /** Routers that answer for every address (proxy ARP). */
   readonly #proxies = new Set<MacAddress>();
+  readonly #token: Uint8Array;
+  /** For each MAC address that replied with a leader's token: the leader's own MAC address. */
+  readonly #leaders = new Map<MacAddress, string>();
   /** The leader answers for the target on this network. */
   #isLeaderHere = false;
   readonly #attempts = new Map<number, Attempt>();
@@ -135,7 +146,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     this.#address = address;
     this.#via = via;
     this.#random = random;
-    this.#port = PORTS.first + Math.floor(random.next() * PORTS.count);
+    this.#port = randomSourcePort(random);
+    this.#token = createProbeToken(random);
   }
 
   handle(input: TestInput, now: Instant): Uint8Array[] {
@@ -179,8 +191,10 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const wanted = [target];
     if (typeof router === "object") wanted.push(router);
     if (target.family === "IPv4") wanted.push(parseIpAddress(CONTROL_ADDRESS));
+    const token = this.#token;
     return wanted.flatMap(
-      (address) => encodeNeighborRequest({ target: address, mac, subnets, to: undefined }) ?? [],
+      (address) =>
+        encodeNeighborRequest({ target: address, mac, subnets, to: undefined, token }) ?? [],
     );
   }
 
@@ -226,9 +240,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (found === undefined || found.ethernetDestination !== this.#via.mac) return;
     const address = formatIpAddress(found.target);
     if (address === CONTROL_ADDRESS) this.#proxies.add(found.mac);
-    if (address === formatIpAddress(target) && found.mac === this.#address.leader) {
-      this.#isLeaderHere = true;
-    }
+    if (address === formatIpAddress(target)) this.#noteLeader(found);
     if (router === "none" || address !== formatIpAddress(router ?? target)) return;
     if (this.#hosts.has(found.mac) || this.#hosts.size >= MAX_HOSTS) return;
     this.#hosts.set(found.mac, {
@@ -240,14 +252,28 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     });
   }
 
+  #noteLeader({ mac, token }: NeighborReply): void {
+    const identity = decodeLeaderToken(token, this.#token);
+    if (identity !== undefined && this.#leaders.size < MAX_HOSTS) {
+      this.#leaders.set(mac, identity.mac);
+    }
+    if (identity !== undefined || mac === this.#address.leader) this.#isLeaderHere = true;
+  }
+
+  /** If two different leaders reply, only the expected MAC address tells which one is right. */
+  #isLeader(mac: MacAddress): boolean {
+    const hasOneLeader = new Set(this.#leaders.values()).size === 1;
+    return mac === this.#address.leader || (hasOneLeader && this.#leaders.has(mac));
+  }
+
   #conclude(): TestOutcome {
     const { leader, router, target } = this.#address;
     const isDirect = router === undefined;
     const hosts = [...this.#hosts.values()].filter(
-      ({ mac }) => !isDirect || mac === leader || !this.#proxies.has(mac),
+      ({ mac }) => !isDirect || this.#isLeader(mac) || !this.#proxies.has(mac),
     );
     const otherHost = isDirect
-      ? hosts.find(({ mac }) => leader !== undefined && mac !== leader)
+      ? hosts.find(({ mac }) => leader !== undefined && !this.#isLeader(mac))
       : undefined;
     if (otherHost !== undefined) return { result: "OtherHost", mac: otherHost.mac };
     const [host] = hosts;

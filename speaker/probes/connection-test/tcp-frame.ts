@@ -10,6 +10,7 @@ import {
   ipAddressFromBytes,
   ipAddressToBytes,
 } from "../../../lib/net/ip-address.ts";
+import type { Random } from "../../machine.ts";
 import { ByteReader } from "../../wire/byte-reader.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import { DecodeError } from "../../wire/decode-error.ts";
@@ -37,6 +38,18 @@ export type TcpAnswer = { readonly sourcePort: number } & (
   | { readonly kind: "unreachable" | "expired"; readonly from: string }
 );
 
+/** The MAC addresses of a frame. */
+export interface Link {
+  readonly from: MacAddress;
+  readonly to: MacAddress;
+}
+
+/** An IP packet to send. */
+interface OutgoingPacket extends Pick<Attempt, "source" | "target" | "hops"> {
+  readonly protocol: number;
+  readonly payload: Uint8Array;
+}
+
 export const SYN = 0x02;
 export const RST = 0x04;
 const ACK = 0x10;
@@ -55,12 +68,19 @@ const TCP_HEADER_LENGTH = 20;
 /** Enough for IPv6. */
 const MAX_FRAME_BYTES = 74;
 const HOPS = 64;
+/** Most kernels give other ports to their own connections. */
+const PORTS = { first: 61_000, count: 4_000 } as const;
+
+/** A port for raw frames. The next few hundred ports are suitable too. */
+export function randomSourcePort(random: Random): number {
+  return PORTS.first + Math.floor(random.next() * PORTS.count);
+}
 
 /** A packet without data. `flags`: SYN to connect, RST to end a connection. */
 export function encodeTcpFrame(
-  { source, target, sourcePort, port, sequence, hops = HOPS }: Attempt,
+  { source, target, sourcePort, port, sequence, hops }: Attempt,
   flags: number,
-  link: { readonly from: MacAddress; readonly to: MacAddress },
+  link: Link,
 ): Uint8Array {
   const addresses = [ipAddressToBytes(source), ipAddressToBytes(target)] as const;
   const tcp = new ByteWriter(TCP_HEADER_LENGTH)
@@ -74,44 +94,60 @@ export function encodeTcpFrame(
     .u32(0)
     .finish();
   setChecksum(tcp, 16, internetChecksum(TCP_HEADER_LENGTH + PROTOCOL.tcp, ...addresses, tcp));
+  return encodeIpFrame({ source, target, hops, protocol: PROTOCOL.tcp, payload: tcp }, link);
+}
+
+/** A frame with an IP packet. Shape: the payload has at most 20 bytes. */
+export function encodeIpFrame(packet: OutgoingPacket, link: Link): Uint8Array {
+  const { family } = packet.target;
   return new ByteWriter(MAX_FRAME_BYTES)
     .bytes(macAddressToBytes(link.to))
     .bytes(macAddressToBytes(link.from))
-    .u16(ETHER_TYPE[target.family])
-    .bytes(
-      target.family === "IPv4" ? ipv4Header(hops, ...addresses) : ipv6Header(hops, ...addresses),
-    )
-    .bytes(tcp)
+    .u16(ETHER_TYPE[family])
+    .bytes(family === "IPv4" ? ipv4Header(packet) : ipv6Header(packet))
+    .bytes(packet.payload)
     .finish();
 }
 
-function ipv4Header(hops: number, source: Uint8Array, target: Uint8Array): Uint8Array {
+function ipv4Header({
+  source,
+  target,
+  hops = HOPS,
+  protocol,
+  payload,
+}: OutgoingPacket): Uint8Array {
   const header = new ByteWriter(IPV4_HEADER_LENGTH)
     .u16(0x4500)
-    .u16(IPV4_HEADER_LENGTH + TCP_HEADER_LENGTH)
+    .u16(IPV4_HEADER_LENGTH + payload.length)
     .u32(0)
     .u8(hops)
-    .u8(PROTOCOL.tcp)
+    .u8(protocol)
     .u16(0)
-    .bytes(source)
-    .bytes(target)
+    .bytes(ipAddressToBytes(source))
+    .bytes(ipAddressToBytes(target))
     .finish();
   setChecksum(header, 10, internetChecksum(0, header));
   return header;
 }
 
-function ipv6Header(hops: number, source: Uint8Array, target: Uint8Array): Uint8Array {
+function ipv6Header({
+  source,
+  target,
+  hops = HOPS,
+  protocol,
+  payload,
+}: OutgoingPacket): Uint8Array {
   return new ByteWriter(40)
     .u32(0x6000_0000)
-    .u16(TCP_HEADER_LENGTH)
-    .u8(PROTOCOL.tcp)
+    .u16(payload.length)
+    .u8(protocol)
     .u8(hops)
-    .bytes(source)
-    .bytes(target)
+    .bytes(ipAddressToBytes(source))
+    .bytes(ipAddressToBytes(target))
     .finish();
 }
 
-function setChecksum(bytes: Uint8Array, at: number, checksum: number): void {
+export function setChecksum(bytes: Uint8Array, at: number, checksum: number): void {
   bytes.set([checksum >> 8, checksum & 0xff], at);
 }
 
@@ -124,9 +160,7 @@ export function decodeTcpAnswer(
   attempts: ReadonlyMap<number, Attempt>,
 ): TcpAnswer | undefined {
   try {
-    const packet = readIpHeader(
-      new ByteReader(frame.subarray(ETHERNET_HEADER_LENGTH), { clause: "RFC 9293 3.1" }),
-    );
+    const packet = decodeIpFrame(frame);
     return packet.protocol === PROTOCOL.tcp
       ? readTcp(packet, attempts)
       : readIcmpError(packet, attempts);
@@ -141,6 +175,12 @@ interface IpPacket {
   readonly source: string;
   readonly target: string;
   readonly rest: ByteReader;
+}
+
+/** @throws DecodeError if the frame doesn't begin with an IP header */
+export function decodeIpFrame(frame: Uint8Array): IpPacket {
+  const packet = frame.subarray(ETHERNET_HEADER_LENGTH);
+  return readIpHeader(new ByteReader(packet, { clause: "RFC 9293 3.1" }));
 }
 
 function readIpHeader(reader: ByteReader): IpPacket {

@@ -1,10 +1,11 @@
-import assert from "node:assert/strict";
-import { afterAll, beforeAll, describe, test } from "vitest";
-import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 /**
  * Speakers announce Services to real routers, with the configurations of the guide "Configure BGP".
  * The dashboard and the live page are tested here too, because they also show routers.
  */
+
+import assert from "node:assert/strict";
+import { afterAll, beforeAll, describe, test } from "vitest";
+import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
 import { withSkipReason } from "../../skip-reason.ts";
 import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";

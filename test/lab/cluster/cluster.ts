@@ -66,11 +66,12 @@ export class Cluster {
   static async create(
     name: string,
     nodeCount: number,
-    options: { readonly stays: boolean },
+    options: { readonly stays: boolean; readonly nodeGraceSeconds?: number | undefined },
   ): Promise<Cluster> {
     const folder = await Cluster.makeWay(name, nodeCount);
     const owner = ownIdentity();
-    const cluster = new Cluster(folder, { name, nodeCount, owner });
+    const { nodeGraceSeconds } = options;
+    const cluster = new Cluster(folder, { name, nodeCount, nodeGraceSeconds, owner });
     writeState(folder, cluster.state);
     try {
       await buildNetwork(name, hostsOf(nodeCount));
@@ -96,6 +97,7 @@ export class Cluster {
     writeState(folder, {
       name,
       nodeCount,
+      nodeGraceSeconds,
       ...(options.stays ? {} : { owner }),
       readyAt: new Date().toISOString(),
     });
@@ -184,11 +186,27 @@ export class Cluster {
   async powerOff(node: string): Promise<void> {
     this.#expectNode(node);
     await setCable(this.state.name, node, "down");
+    await this.killAll(node);
+  }
+
+  /**
+   * Does what `k3s-killall.sh` does: kills all processes of a node, and deletes its netfilter
+   * rules. Its kernel stays on the network.
+   */
+  async killAll(node: string): Promise<void> {
+    this.#expectNode(node);
     await this.#order({ kind: "power", node, on: false });
     for (const host of [node, podsHost(node)]) {
       await killNamespace(namespaceOf(this.state.name, host));
       await forgetState(this.state.name, host);
     }
+  }
+
+  /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
+  async stopAgent(node: string): Promise<void> {
+    this.#expectNode(node);
+    await this.#order({ kind: "reach", node, on: false });
+    await this.processes.stop(`kube-proxy-${node}`, 0);
   }
 
   /** SIGKILL to the speaker of a node, which restarts as in Kubernetes. */

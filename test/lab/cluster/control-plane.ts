@@ -44,7 +44,11 @@ export function startControllerManager(
 ): void {
   const namespace = namespaceOf(state.name, CONTROL_HOST);
   if (!processes.isRunning("controller-manager")) {
-    processes.start({ name: "controller-manager", namespace, argv: controllerManagerArgv(folder) });
+    processes.start({
+      name: "controller-manager",
+      namespace,
+      argv: controllerManagerArgv(folder, state),
+    });
   }
 }
 
@@ -177,7 +181,7 @@ function apiServerArgv(folder: LabFolder): string[] {
   ];
 }
 
-function controllerManagerArgv(folder: LabFolder): string[] {
+function controllerManagerArgv(folder: LabFolder, state: LabState): string[] {
   return [
     programPath("kube-controller-manager"),
     `--kubeconfig=${folder.kubeconfig}`,
@@ -186,7 +190,7 @@ function controllerManagerArgv(folder: LabFolder): string[] {
     "--controllers=*,-nodeipam",
     `--service-account-private-key-file=${join(folder.path, "service-accounts.key")}`,
     `--root-ca-file=${folder.certificate}`,
-    `--node-monitor-grace-period=${NODE_GRACE_SECONDS}s`,
+    `--node-monitor-grace-period=${state.nodeGraceSeconds ?? NODE_GRACE_SECONDS}s`,
     "--node-monitor-period=1s",
     // Updates endpoints at once, because tests often wait for them.
     "--endpointslice-updates-batch-period=0s",

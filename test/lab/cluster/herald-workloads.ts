@@ -3,15 +3,19 @@ import { join } from "node:path";
 import {
   COMPONENT_LABEL,
   HERALD_NAMESPACE,
+  HOSTNAME_LABEL,
   OVERRIDES_ANNOTATION,
   type ProgramOverride,
 } from "../kubelet/pods.ts";
 import { CHECKOUT, LabUnavailable } from "../programs.ts";
+import { BACKEND_HOST } from "./hosts.ts";
 
 /** Changes to how Herald is started in a lab. */
 export interface HeraldOptions {
   /** Controllers; 2 when left out. */
   readonly controllers?: number;
+  /** Runs the controllers on the host `backend`, where no fault hits them, and no speaker there. */
+  readonly controllersOnBackend?: boolean;
   /** More flags for every controller, such as `--log-level=debug`. */
   readonly controllerArgs?: readonly string[];
   /** More flags for every speaker. */
@@ -114,14 +118,22 @@ function workload(
           // On a clean stop, other nodes take over the addresses first, which takes up to a second
           // and a half.
           terminationGracePeriodSeconds: isSpeaker ? 4 : 10,
-          // On a lost node, the lab deletes a controller late, as a cluster does. A speaker stays.
-          tolerations: isSpeaker ? [{ operator: "Exists" }] : [],
+          ...placement(isSpeaker, options),
           containers: [{ name: component, image: "herald:lab", args, env, ...mounts }],
           ...volumes,
         },
       },
     },
   };
+}
+
+function placement(isSpeaker: boolean, options: HeraldOptions): object {
+  if (options.controllersOnBackend === true) {
+    // Without a toleration, the taint of that host keeps the speaker away.
+    return isSpeaker ? {} : { nodeSelector: { [HOSTNAME_LABEL]: BACKEND_HOST } };
+  }
+  // On a lost node, the lab deletes a controller late, as a cluster does. A speaker stays.
+  return { tolerations: isSpeaker ? [{ operator: "Exists" }] : [] };
 }
 
 /** The speaker's settings for the membership protocol, as in the chart. */

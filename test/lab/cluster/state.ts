@@ -8,6 +8,8 @@ import type { ProcessIdentity } from "./processes.ts";
 export interface LabState {
   readonly name: string;
   readonly nodeCount: number;
+  /** Time until a silent Node becomes NotReady. The default is `NODE_GRACE_SECONDS`. */
+  readonly nodeGraceSeconds?: number | undefined;
   /**
    * The process that the lab belongs to: first the one that starts it, and then the test. Missing
    * if the lab stays until a user stops it.

@@ -204,7 +204,7 @@ describeOnLab(
         { ...WITHIN, what: "all reasons in kubectl herald status" },
       );
       console.log(`status names all reasons after ${Date.now() - since} ms`);
-      for (const { name, reason, event = reason } of CLIENTS_FAIL) {
+      for (const { name, reason } of CLIENTS_FAIL) {
         await eventually(
           async () => {
             const said = [
@@ -214,7 +214,7 @@ describeOnLab(
                 .map((condition) => condition.reason),
             ];
             assert.ok(
-              said.some((text) => text.startsWith(event)),
+              said.some((text) => text.startsWith(reason)),
               `${name}: ${said.join("\n")}`,
             );
           },

@@ -206,12 +206,11 @@ export const FAULTS: readonly Fault[] = [
 
 /**
  * Services with an address that clients can't use. The test also gives 172.20.250.41 to another
- * machine, and drops the answers for .42. `event`: the reason on the Service, if it's another one.
+ * machine, and drops the answers for .42.
  */
 export const CLIENTS_FAIL: readonly {
   readonly name: string;
   readonly reason: string;
-  readonly event?: string;
   readonly cause: readonly string[];
 }[] = [
   {
@@ -237,7 +236,6 @@ export const CLIENTS_FAIL: readonly {
   {
     name: "unplugged",
     reason: "NoUsableInterface",
-    event: "announceFailed",
     cause: [
       ...announced("unplugged", ["172.20.249.0/30"], {
         interfaces: ["eth9"],

@@ -1,4 +1,6 @@
 import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { setPriority } from "node:os";
 import { promisify } from "node:util";
 import { API_SERVER_ADDRESS, type Host, namespaceOf } from "../cluster/hosts.ts";
 import {
@@ -106,6 +108,7 @@ export class PodProgram {
         onExit: () => this.#ended(record),
       });
       this.#record = record;
+      grantCpuRequest(record.pid);
     } catch (error) {
       console.log(`${this.#name}: ${String(error)}`);
       this.#scheduleLaunch();
@@ -138,7 +141,7 @@ export class PodProgram {
 
   async #probeOnce(): Promise<void> {
     const record = this.#record;
-    const url = `http://127.0.0.1:${this.#healthPort()}/readyz`;
+    const url = this.#readinessUrl();
     const curl = [programPath("curl"), "-sf", "-o", "/dev/null", "--max-time", "2", url];
     const ready = await run(
       "nsenter",
@@ -156,6 +159,12 @@ export class PodProgram {
     if (this.ready === ready) return;
     this.ready = ready;
     this.#options.changed();
+  }
+
+  #readinessUrl(): string {
+    const probe = this.#options.pod.spec.containers[0]?.readinessProbe?.httpGet;
+    if (probe === undefined) return `http://127.0.0.1:${this.#healthPort()}/readyz`;
+    return `http://${this.#options.host.ipv4}:${probe.port}${probe.path}`;
   }
 
   #healthPort(): number {
@@ -204,5 +213,20 @@ export class PodProgram {
       }
     }
     return value;
+  }
+}
+
+/**
+ * Stands in for a pod's CPU request. Otherwise, a speaker that restarts beside other labs on the
+ * same cores needs longer than its hold. With autogroups, only the second setting counts
+ * (sched(7)).
+ */
+function grantCpuRequest(pid: number): void {
+  const nice = -10;
+  try {
+    setPriority(pid, nice);
+    writeFileSync(`/proc/${pid}/autogroup`, String(nice));
+  } catch {
+    // The process has ended, or this kernel doesn't allow it.
   }
 }

@@ -53,6 +53,7 @@ export interface PodContainer {
   readonly ports?: readonly { readonly containerPort: number; readonly protocol?: string }[];
   /** How long the container continues to run after its pod was deleted. */
   readonly lifecycle?: { readonly preStop?: { readonly sleep?: { readonly seconds: number } } };
+  readonly readinessProbe?: { readonly httpGet?: { readonly port: number; readonly path: string } };
   readonly volumeMounts?: readonly { readonly name: string; readonly mountPath: string }[];
 }
 

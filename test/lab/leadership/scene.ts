@@ -62,7 +62,7 @@ export async function expectMembers(
 export async function membersOf(
   lab: Lab,
   node: string,
-  state: "alive" | "suspect" | "dead" | "left",
+  state: "alive" | "away" | "dead",
 ): Promise<number | undefined> {
   return metricOf(lab, { node, program: "speaker" }, "herald_members", { state });
 }
@@ -130,10 +130,8 @@ export interface Move {
 }
 
 /**
- * Two nodes that claim the same address both answer until one receives the other's claim. It
- * arrives at once, or with the next heartbeat. After a split brain, they must find each other
- * first, for which the simulation proves one second (docs/contributing/leadership.md). The longest
- * measured time is 25 ms.
+ * In a handover, the old leader answers until it receives the claim of its successor. A lost claim
+ * is repaired after the next probe, which takes less than this time.
  */
 const CONTEST_LIMIT_MS = 1000;
 
@@ -163,8 +161,8 @@ export async function expectOneMove(
 }
 
 /**
- * The same node answered all the time, without a long gap. Another speaker notices a missed
- * heartbeat after a third of a second, and answers then.
+ * The same node answered all the time, without a long gap. A proxy responder answers as soon as
+ * the failure detector suspects the speaker.
  */
 export async function expectNoMove(
   lab: Lab,

@@ -35,6 +35,8 @@ export interface CaptureOptions {
   readonly folder: string;
   /** eth0 when left out. */
   readonly card?: string;
+  /** Bytes to keep of each frame. With a small value, tcpdump's buffer holds a long burst. */
+  readonly snapLength?: number;
 }
 
 let captures = 0;
@@ -58,6 +60,7 @@ export async function startCapture(options: CaptureOptions): Promise<Capture> {
     "-Z",
     "root",
     "--immediate-mode",
+    `--snapshot-length=${options.snapLength ?? 0}`,
     "-w",
     path,
     options.filter,

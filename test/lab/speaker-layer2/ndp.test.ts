@@ -99,6 +99,7 @@ describeOnLab(
         what: `all nodes join ${group}`,
       });
       const leader = await settledLeader(lab(), "web");
+      // The proxy responder answers for 4 s. Then the VIP would move.
       signalProgram(lab(), "speaker", leader, "SIGSTOP");
       try {
         await expectNeighbor(lab(), address, leader);

@@ -1,26 +1,12 @@
 /**
- * Without membership, Herald assumes that every node runs a speaker, and the first one in rank
- * announces an address. So an address moves back to a returning node, and isn't announced while its
- * node has failed. All other tests use membership.
+ * Speakers that were started without --ml-bindaddr and --ml-labels exchange no messages, and elect
+ * leaders by ARP probes alone. All other tests use membership.
  */
-import assert from "node:assert/strict";
-import { afterEach, onTestFailed, test } from "vitest";
+import { afterEach, test } from "vitest";
 import { signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { leaderOtherThan } from "../observers/leaders.ts";
-import {
-  WITHIN,
-  answeringLeader,
-  expectAddress,
-  expectLeader,
-  l2StatusesOf,
-  setNetworkUnavailable,
-  settledLeader,
-  untilAnswerFrom,
-  untilCaptured,
-} from "../observers/observe.ts";
+import { answererOtherThan, expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
+import { answeringLeader, expectAddress } from "../observers/observe.ts";
 import { advertisement, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 
@@ -37,57 +23,27 @@ describeOnLab(
       await lab().kubectl(["label", "nodes", ...lab().nodes, `${EXCLUDE_LABEL}-`]);
     });
 
-    test("an excluded or NetworkUnavailable node releases its VIP, and takes it back", async () => {
+    test("an excluded node releases its VIP, and doesn't take it back", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");
-      const first = await settledLeader(lab(), "web");
+      const first = await answeringLeader(lab(), "web", address);
       await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
-      const second = await leaderOtherThan(lab(), "web", [first]);
-      await setNetworkUnavailable(lab(), second, "True");
-      onTestFailed(() => setNetworkUnavailable(lab(), second, "False"));
-      await expectLeader(
-        lab(),
-        "web",
-        address,
-        await leaderOtherThan(lab(), "web", [first, second]),
-      );
+      const second = await answererOtherThan(lab(), "web", address, [first]);
       await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}-`]);
-      await expectLeader(lab(), "web", address, first);
-      await setNetworkUnavailable(lab(), second, "False");
-      await expectLeader(lab(), "web", address, first);
+      await expectStays(lab(), { name: "web", address, node: second });
     });
 
-    test("a killed speaker's VIP is silent until it restarts, and keeps its status", async () => {
+    test("a hung speaker's VIP fails over, and has one leader when it continues", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");
-      const leader = await answeringLeader(lab(), "web", address);
-      const before = await objectsByService(lab());
-      const capture = await lab().capture(CLIENT, `arp and host ${address}`);
-      signalProgram(lab(), "speaker", leader, "SIGKILL");
-      const killedAt = Date.now();
-      const mac = await lab().nodeMac(leader);
-      const gratuitous = (line: string): boolean =>
-        Number(line.split(" ")[0]) * 1000 > killedAt &&
-        line.includes(`${mac} > ff:ff:ff:ff:ff:ff`) &&
-        line.includes(`tell ${address}`);
-      await untilAnswerFrom(lab(), address, leader);
-      await untilCaptured(capture, gratuitous, 1, "it says so to everybody");
-      await capture.stop();
-      await expectLeader(lab(), "web", address, leader);
-      await eventually(async () => assert.deepEqual(await objectsByService(lab()), before), {
-        ...WITHIN,
-        what: "the status that it had",
-      });
+      const first = await answeringLeader(lab(), "web", address);
+      signalProgram(lab(), "speaker", first, "SIGSTOP");
+      try {
+        await answererOtherThan(lab(), "web", address, [first]);
+      } finally {
+        signalProgram(lab(), "speaker", first, "SIGCONT");
+      }
+      await expectAnswersMatchStatus(lab(), ["web"]);
     });
   },
 );
-
-/** "object node" of every ServiceL2Status, by its Service. */
-async function objectsByService(lab: Lab): Promise<Map<string, string[]>> {
-  const found = new Map<string, string[]>();
-  for (const { metadata, status } of await l2StatusesOf(lab)) {
-    const name = status?.serviceName ?? "";
-    found.set(name, [...(found.get(name) ?? []), `${metadata.name} ${status?.node}`]);
-  }
-  return found;
-}

@@ -1,13 +1,14 @@
+/**
+ * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover,
+ * an outage of the API server, and clean-up. Each step builds on those before it.
+ */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { onTestFailed, test } from "vitest";
 import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
-/**
- * The walkthrough, step by step: a pool and an advertisement, three Services, ARP, curl, failover,
- * an outage of the API server, and clean-up. Each step builds on those before it.
- */
 import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { CLIENT, type Lab } from "../lab.ts";
 import { answererOtherThan, expectStays } from "../observers/leaders.ts";

@@ -1,28 +1,31 @@
 /** Every rule, new for each run. */
 
-import { Deaf } from "./deaf.ts";
+import { CutOff } from "./cut-off.ts";
 import { Flap } from "./flap.ts";
 import { Growth } from "./growth.ts";
 import { OneLeader } from "./one-leader.ts";
 import { Overlap } from "./overlap.ts";
+import { Served } from "./served.ts";
 import { Sticky } from "./sticky.ts";
 
 export interface AllCheckers {
+  readonly served: Served;
   readonly oneLeader: OneLeader;
   readonly overlap: Overlap;
   readonly growth: Growth;
   readonly sticky: Sticky;
-  readonly deaf: Deaf;
+  readonly cutOff: CutOff;
   readonly flap: Flap;
 }
 
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
   return {
+    served: new Served(),
     oneLeader: new OneLeader(),
     overlap: new Overlap(),
     growth: new Growth(keys),
     sticky: new Sticky(),
-    deaf: new Deaf(),
+    cutOff: new CutOff(),
     flap: new Flap(),
   };
 }

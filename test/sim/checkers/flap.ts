@@ -13,7 +13,7 @@ export class Flap implements Checker {
   #flapper: NodeId | undefined;
   #leader = new Map<string, NodeId>();
   #beganAt = Number.NEGATIVE_INFINITY;
-  #isSpoilt = false;
+  #hasOtherFault = false;
   #lastActiveAt = Number.NEGATIVE_INFINITY;
 
   tick(world: World): void {
@@ -28,43 +28,33 @@ export class Flap implements Checker {
     if (this.#flapper === undefined) {
       const [node, another] = cutOff;
       // With two nodes, the flap affects both, because neither can know whose link it was.
-      if (
-        node === undefined ||
-        another !== undefined ||
-        !isQuiet ||
-        world.now - this.#lastActiveAt < AFTER_MS
-      ) {
-        return;
-      }
-      this.#begin(world, node);
+      if (node === undefined || another !== undefined) return;
+      const hasRested = world.now - this.#lastActiveAt >= AFTER_MS;
+      if (isQuiet && hasRested) this.#begin(world, node);
       return;
     }
-    if (!isQuiet || cutOff.some((node) => node !== this.#flapper)) this.#isSpoilt = true;
+    if (!isQuiet || cutOff.some((node) => node !== this.#flapper)) this.#hasOtherFault = true;
     if (cutOff.includes(this.#flapper)) this.#lastActiveAt = world.now;
     if (world.now - this.#lastActiveAt < AFTER_MS) return;
-    if (!this.#isSpoilt) this.applied += 1;
+    if (!this.#hasOtherFault) this.applied += 1;
     this.#flapper = undefined;
   }
 
   event(event: SimEvent, world: World): void {
-    if (
-      this.#flapper === undefined ||
-      this.#isSpoilt ||
-      event.kind !== "lost" ||
-      event.node === this.#flapper
-    ) {
-      return;
-    }
+    if (this.#flapper === undefined || this.#hasOtherFault) return;
+    if (event.kind !== "lost" || event.node === this.#flapper) return;
     if (event.reason === "Removed" || this.#leader.get(event.address) !== event.node) return;
+    const afterMs = (world.now - this.#beganAt).toFixed(0);
     world.fail(
       this.rule,
-      `${nodeName(event.node)} lost ${event.address} (${event.reason}) ${(world.now - this.#beganAt).toFixed(0)} ms after ${nodeName(this.#flapper)}'s link flapped`,
+      `${nodeName(event.node)} lost ${event.address} (${event.reason}) ` +
+        `${afterMs} ms after ${nodeName(this.#flapper)}'s link flapped`,
     );
   }
 
   #begin(world: World, node: NodeId): void {
     this.#flapper = node;
-    this.#isSpoilt = false;
+    this.#hasOtherFault = false;
     this.#beganAt = world.now;
     this.#lastActiveAt = world.now;
     this.#leader = new Map();

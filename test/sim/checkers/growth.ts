@@ -1,6 +1,6 @@
 /**
- * Terms only grow. A leader's terms of an address grow unless its clock was set back. The term of a
- * new claim is higher than all known ones, unless a network failure hid them.
+ * Terms only grow. The terms that one process gives an address grow unless its clock was set back.
+ * The term of a new claim is higher than all known ones, unless a network failure hid them.
  */
 
 import type { SimNode } from "../node.ts";
@@ -54,11 +54,11 @@ export class Growth implements Checker {
   }
 
   sent(node: SimNode, bytes: Uint8Array, world: World): void {
-    for (const { entry, version, boot } of this.#wiretap.claimsIn(node.name, bytes)) {
-      const list = `${node.name} ${boot}`;
+    for (const { entry, version } of this.#wiretap.claimsIn(node.name, bytes)) {
+      const list = `${node.name} ${node.bootUnixMs}`;
       if (version < (this.#version.get(list) ?? 0)) continue;
       this.#version.set(list, version);
-      if (entry.state === "claim") this.#claimed(node, entry.address, entry.term, world);
+      if (entry.state === "leader") this.#claimed(node, entry.address, entry.term, world);
     }
   }
 
@@ -68,7 +68,11 @@ export class Growth implements Checker {
     const before = leaders.get(node.name);
     if (before !== undefined && before.term === term) return;
     const { wallOffsetMs } = node.clock;
-    if (before !== undefined && term < before.term && wallOffsetMs >= before.wallOffsetMs) {
+    if (
+      before?.boot === node.bootUnixMs &&
+      term < before.term &&
+      wallOffsetMs >= before.wallOffsetMs
+    ) {
       world.fail(
         this.rule,
         `${node.name} claims ${address} with term ${term} after ${before.term}`,
@@ -91,9 +95,11 @@ export class Growth implements Checker {
       const isRemembered = other.leader.hasProcess && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;
       if (term <= other.term) {
+        const ageMs = (world.now - other.madeAt).toFixed(0);
         world.fail(
           this.rule,
-          `${node.name} claims ${address} with term ${term}; ${other.leader.name} had ${other.term} ${(world.now - other.madeAt).toFixed(0)} ms ago`,
+          `${node.name} claims ${address} with term ${term}; ` +
+            `${other.leader.name} had ${other.term} ${ageMs} ms ago`,
         );
       }
     }

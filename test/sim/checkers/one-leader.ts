@@ -4,7 +4,7 @@
  * node. This must be true some time after the last failure, and stay true.
  */
 
-import type { AddressRow } from "../../../speaker/election/claims/claims-protocol.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { type NodeId, nodeIdOf, nodeName } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
@@ -29,25 +29,26 @@ export class OneLeader implements Checker {
     if (world.now - Math.max(quietSince, this.#unsettledAt) < SETTLE_MS) return;
     const groups = new Map<string, AddressRow[]>();
     for (const row of world.rows()) groups.set(row.group, [...(groups.get(row.group) ?? []), row]);
-    for (const [group, rows] of groups) this.#look(world, group, rows);
+    for (const [group, rows] of groups) this.#checkGroup(world, group, rows);
   }
 
-  #look(world: World, group: string, rows: readonly AddressRow[]): void {
+  #checkGroup(world: World, group: string, rows: readonly AddressRow[]): void {
     this.applied += 1;
     const leaders = new Set<NodeId>();
     for (const { address, candidates } of rows) {
-      const told = [...world.told(address)];
-      const names = told.map(nodeName);
+      const answers = [...world.answers(address)];
+      const names = answers.map(nodeName);
       const able = candidates.filter(
         ({ node }) => world.nodes[nodeIdOf(node)]?.state === "running",
       );
-      if (told.length > 1 || (told.length === 0 && able.length > 0)) {
+      if (answers.length > 1 || (answers.length === 0 && able.length > 0)) {
         world.fail(
           this.rule,
-          `clients get ${told.length} nodes for ${address} of group ${group} (${names.join(", ")}); ${able.length} speakers can have it`,
+          `clients get ${answers.length} nodes for ${address} of group ${group} ` +
+            `(${names.join(", ")}); ${able.length} speakers can have it`,
         );
       }
-      for (const node of told) {
+      for (const node of answers) {
         // Without any candidate that can answer, clients remember the last node for a while.
         if (able.length > 0 && !candidates.some((candidate) => candidate.node === nodeName(node))) {
           world.fail(this.rule, `${nodeName(node)} leads ${address}, but isn't a candidate`);
@@ -59,10 +60,8 @@ export class OneLeader implements Checker {
       }
     }
     if (leaders.size > 1) {
-      world.fail(
-        this.rule,
-        `the addresses of group ${group} have different leaders: ${[...leaders].map(nodeName).join(", ")}`,
-      );
+      const names = [...leaders].map(nodeName).join(", ");
+      world.fail(this.rule, `the VIPs of group ${group} have different leaders: ${names}`);
     }
   }
 }

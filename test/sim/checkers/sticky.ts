@@ -8,10 +8,17 @@ import type { Checker, FaultKind, World } from "../world.ts";
 
 /** Longest pause of a machine that moves nothing, with the default profile. */
 export const SHORT_MACHINE_PAUSE_MS = 900;
-/** Longest time without a speaker that moves nothing. */
-const LONGEST_ABSENCE_MS = 299_000;
+/** Longest time without a speaker that moves nothing, with the default profile. */
+const LONGEST_ABSENCE_MS = 3_500;
 /** Kinds of failures in which no node dies. */
-const HARMLESS: readonly FaultKind[] = ["pause", "machinePause", "kill", "update", "blackout"];
+const HARMLESS: readonly FaultKind[] = [
+  "pause",
+  "machinePause",
+  "kill",
+  "update",
+  "blackout",
+  "replay",
+];
 /** Time for the cluster to become stable after other failures. */
 const REST_MS = 5000;
 

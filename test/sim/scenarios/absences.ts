@@ -4,12 +4,14 @@
  */
 
 import { strict as assert } from "node:assert";
+import type { Instant } from "../../../speaker/machine.ts";
 import type { NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
+import type { SimNode } from "../node.ts";
 import { START_UP_MS } from "../schedule.ts";
 import { describeMove, type Scenario, Stage } from "./stage.ts";
 
-/** Longest time without an answer after a speaker has ended: two heartbeat intervals. */
+/** Longest time without an answer after a speaker has ended: two probe intervals. */
 const UNANSWERED_MS = 600;
 
 /** Lets time pass in which clients always get the original node of each address. */
@@ -17,14 +19,16 @@ function expectSteady(stage: Stage, before: ReadonlyMap<string, NodeId>, ms: num
   let unansweredMs = 0;
   for (let passed = 0; passed < ms; passed += 10) {
     stage.run(10);
-    const told = stage.addresses().map((address) => ({ address, nodes: stage.leaders(address) }));
-    for (const { address, nodes } of told) {
+    const answers = stage
+      .addresses()
+      .map((address) => ({ address, nodes: stage.leaders(address) }));
+    for (const { address, nodes } of answers) {
       assert.ok(
         nodes.every((node) => node === before.get(address)),
         `clients get ${nodes.join(", ")} for ${address}`,
       );
     }
-    unansweredMs = told.some(({ nodes }) => nodes.length === 0) ? unansweredMs + 10 : 0;
+    unansweredMs = answers.some(({ nodes }) => nodes.length === 0) ? unansweredMs + 10 : 0;
     assert.ok(
       unansweredMs <= UNANSWERED_MS,
       `there was no answer for some address for ${unansweredMs} ms`,
@@ -32,31 +36,61 @@ function expectSteady(stage: Stage, before: ReadonlyMap<string, NodeId>, ms: num
   }
 }
 
-const killed: Scenario = {
-  name: "a speaker that is killed and does not come back keeps its addresses, because its node forwards traffic",
-  seeds: [1, 2],
+const HOLDS = [
+  { how: "is killed", holdMs: 4_000, end: (node: SimNode, now: Instant) => node.kill(now) },
+  { how: "hangs", holdMs: 4_000, end: (node: SimNode, now: Instant) => node.pause(now) },
+  {
+    how: "announces a restart",
+    holdMs: 20_000,
+    end: (node: SimNode, now: Instant) => node.stop(now, false),
+  },
+];
+
+const holds = HOLDS.map(({ how, holdMs, end }): Scenario => ({
+  name: `a speaker that ${how} and doesn't return holds its VIPs for ${holdMs / 1000} s`,
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, ...(machine && { machine }) });
-    const [before, begin] = [stage.map(), stage.cluster.now];
-    const node = stage.aLeader();
-    faults.killForGood(stage.cluster, node);
-    expectSteady(stage, before, 60_000);
-    stage.run(400_000);
-    assert.deepEqual(stage.map(), before);
-    stage.expectNoMoves(begin);
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const before = stage.map();
+    const begin = stage.cluster.now;
+    const node = stage.cluster.node(stage.aLeader());
+    stage.cluster.fault("stop", how);
+    end(node, begin);
+    expectSteady(stage, before, holdMs - 500);
+    stage.run(700);
+    for (const leader of stage.map().values()) assert.notEqual(leader, node.id);
+  },
+}));
+
+const startsWithoutApi: Scenario = {
+  name: "a speaker in a crash loop that never gets ready holds its VIPs for 20 s in all",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const { cluster } = stage;
+    const before = stage.map();
+    const node = cluster.node(stage.aLeader());
+    cluster.fault("stop", "a crash loop");
+    for (let second = 0; second < 21; second++) {
+      node.kill(cluster.now);
+      cluster.boot(node.id);
+      if (second < 19) expectSteady(stage, before, 1000);
+      else stage.run(1000);
+    }
+    for (const leader of stage.map().values()) assert.notEqual(leader, node.id);
   },
 };
 
 const rollout: Scenario = {
-  name: "a rolling update of all speakers moves nothing, and clients get the same nodes all the time",
+  name: "a rolling update of all speakers moves nothing, and clients always get the same nodes",
   run(seed, machine) {
     const stage = new Stage({
       seed,
       nodes: 2 + (seed % 4),
       groups: 20,
-      ...(machine && { machine }),
+      machine,
     });
-    const [before, begin] = [stage.map(), stage.cluster.now];
+    const before = stage.map();
+    const begin = stage.cluster.now;
     for (const node of stage.cluster.nodes) {
       faults.restart(stage.cluster, node.id, 1500, "update");
       // The next speaker is stopped as soon as this one is ready, as in a rolling update.
@@ -73,9 +107,11 @@ const rollout: Scenario = {
 const quickCrashes: Scenario = {
   name: "a speaker that crashes again and again, sooner or later after its start, moves nothing",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 4, ...(machine && { machine }) });
-    const [before, begin] = [stage.map(), stage.cluster.now];
+    const stage = new Stage({ seed, nodes: 4, machine });
+    const before = stage.map();
+    const begin = stage.cluster.now;
     const node = stage.cluster.node(stage.aLeader());
+    stage.cluster.fault("kill", "a crash loop");
     for (let round = 0; round < 12; round++) {
       node.kill(stage.cluster.now);
       expectSteady(stage, before, 20 + 500 * stage.cluster.random.next());
@@ -87,10 +123,11 @@ const quickCrashes: Scenario = {
 };
 
 const severalAtOnce: Scenario = {
-  name: "several speakers that restart at the same time take their own addresses back as long as one was there all along",
+  name: "speakers that restart together take their VIPs back if one speaker stayed up",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
-    const [before, begin] = [stage.map(), stage.cluster.now];
+    const stage = new Stage({ seed, nodes: 5, groups: 20, machine });
+    const before = stage.map();
+    const begin = stage.cluster.now;
     for (const { id } of stage.cluster.nodes.slice(1)) {
       faults.restart(stage.cluster, id, 300 + 900 * stage.cluster.random.next());
     }
@@ -100,9 +137,9 @@ const severalAtOnce: Scenario = {
 };
 
 const powerCutMeanwhile: Scenario = {
-  name: "a node that loses power while its speaker is replaced is found dead as soon as any other",
+  name: "a power failure while the node's speaker is down is detected as fast as any other",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 4, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 4, machine });
     const node = stage.aLeader();
     faults.killForGood(stage.cluster, node);
     stage.run(2000 + 6000 * stage.cluster.random.next());
@@ -114,9 +151,9 @@ const powerCutMeanwhile: Scenario = {
 };
 
 const notAllowedMeanwhile: Scenario = {
-  name: "a node that may no longer announce while its speaker is away loses its addresses within two seconds",
+  name: "a node that becomes ineligible while its speaker is down loses its VIPs within 2 s",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 4, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 4, machine });
     const node = stage.cluster.node(stage.aLeader());
     const mine = stage.led(node.id);
     const begin = stage.cluster.now;
@@ -146,35 +183,36 @@ const notAllowedMeanwhile: Scenario = {
   },
 };
 
-const standInDies: Scenario = {
-  name: "when the node that answers for another dies, a third one answers",
+const proxyDies: Scenario = {
+  name: "when the node of a proxy responder dies, a third node answers",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 5, groups: 20, machine });
     const before = stage.map();
     const node = stage.aLeader();
     faults.killForGood(stage.cluster, node);
     stage.run(1000);
     const mine = [...before].flatMap(([address, leader]) => (leader === node ? [address] : []));
-    const proxyMac = stage.cluster.nodes.find(
-      ({ state, names }) => state === "running" && mine.some((address) => names(address) === node),
+    const proxy = stage.cluster.nodes.find(
+      ({ state, answerFor }) =>
+        state === "running" && mine.some((address) => answerFor(address) === node),
     );
-    assert.ok(proxyMac !== undefined, "an answer for it");
-    faults.powerOffForGood(stage.cluster, proxyMac.id);
+    assert.ok(proxy !== undefined, "an answer for it");
+    faults.powerOffForGood(stage.cluster, proxy.id);
     stage.run(UNANSWERED_MS);
     for (const address of mine) assert.deepEqual(stage.leaders(address), [node]);
-    stage.run(3000);
+    stage.run(1800);
     const moves = stage.movesSince(START_UP_MS).filter(({ from }) => from !== undefined);
     assert.deepEqual(
-      moves.filter(({ address }) => before.get(address) !== proxyMac.id).map(describeMove),
+      moves.filter(({ address }) => before.get(address) !== proxy.id).map(describeMove),
       [],
     );
   },
 };
 
-const splitMeanwhile: Scenario = {
-  name: "a split while a speaker is away leaves one leader when it ends",
+const partitionMeanwhile: Scenario = {
+  name: "a partition while a speaker is away leaves one leader when it ends",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 5, groups: 20, machine });
     const { client, gateway } = stage.cluster;
     const node = stage.cluster.node(0);
     faults.killForGood(stage.cluster, node.id);
@@ -192,12 +230,13 @@ const splitMeanwhile: Scenario = {
 };
 
 export const absenceScenarios: readonly Scenario[] = [
-  killed,
+  ...holds,
+  startsWithoutApi,
   rollout,
   quickCrashes,
   severalAtOnce,
   powerCutMeanwhile,
   notAllowedMeanwhile,
-  standInDies,
-  splitMeanwhile,
+  proxyDies,
+  partitionMeanwhile,
 ];

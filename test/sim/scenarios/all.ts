@@ -1,13 +1,14 @@
 /** Every scenario. */
 
 import { absenceScenarios } from "./absences.ts";
+import { conflictScenarios } from "./conflicts.ts";
 import { deathScenarios } from "./deaths.ts";
+import { edgeScenarios } from "./edges.ts";
 import { realNetworkScenarios } from "./real-networks.ts";
 import { spreadScenarios } from "./spread.ts";
 import type { Scenario } from "./stage.ts";
 import { termScenarios } from "./terms.ts";
 import { viewScenarios } from "./views.ts";
-import { wireScenarios } from "./wire.ts";
 
 /** Seeds of a scenario without its own. */
 export const SEEDS: readonly number[] = [1, 2, 3];
@@ -18,6 +19,7 @@ export const scenarios: readonly Scenario[] = [
   ...deathScenarios,
   ...viewScenarios,
   ...spreadScenarios,
-  ...wireScenarios,
+  ...conflictScenarios,
   ...realNetworkScenarios,
+  ...edgeScenarios,
 ];

@@ -1,53 +1,206 @@
-/** Networks and nodes as people have them: routers with ARP caches, bonds, and busy CPUs. */
+/**
+ * Networks and nodes as people have them. Each ordinary event happens on each kind of network, and
+ * only what clients see counts.
+ */
 import { strict as assert } from "node:assert";
+import { REFRESH_MS, RESTART_HOLD_MS } from "../../../speaker/election/timing.ts";
+import type { Cluster } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
-import { macOf } from "../events.ts";
+import { macOf, type NodeId } from "../events.ts";
 import * as faults from "../faults.ts";
 import { type Scenario, Stage } from "./stage.ts";
 
-const healedPartition: Scenario = {
-  name: "after a partition heals, the router's ARP cache has the leader of each VIP",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 4, groups: 8, ...(machine && { machine }) });
+const NETWORKS: Readonly<Record<string, (cluster: Cluster) => void>> = {
+  "a plain switch": () => {},
+  "ARP suppression": ({ network }) => {
+    network.quirks.suppressesArp = true;
+  },
+  "proxy ARP on the gateway": ({ network, gateway }) => network.quirks.proxies.add(gateway),
+  "proxy ARP on another router": ({ network, client }) => network.quirks.proxies.add(client),
+  "an anti-spoofing filter": ({ network }) => {
+    network.quirks.filtersSpoofing = true;
+  },
+  "kernels that answer for VIPs": ({ network, nodes }) => {
+    for (const { id } of nodes) network.quirks.kernelsAnswer.add(id);
+  },
+  "kernels that answer for VIPs, also on a Node without a speaker": ({
+    network,
+    nodes,
+    client,
+  }) => {
+    for (const id of [client, ...nodes.keys()]) network.quirks.kernelsAnswer.add(id);
+  },
+  "rewritten MAC addresses": ({ network, nodes }) => {
+    for (const { id } of nodes) network.quirks.rewrittenMacs.set(id, `02:aa:00:00:ff:0${9 - id}`);
+  },
+};
+
+/** Each gets a stage with four nodes, and the leader of a VIP. */
+const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> = {
+  "a new Service": (stage) => stage.add(500),
+  "a pod that moves to another node": (stage, leader) => {
+    const rows = stage.cluster.rows();
+    for (const { address } of rows) stage.cluster.api.remove(address, stage.cluster.now);
+    stage.run(2_000);
+    const candidates = stage.everyoneBut(leader).slice(0, 1);
+    for (const row of rows) stage.cluster.api.upsert({ ...row, candidates }, stage.cluster.now);
+  },
+  "a power failure": ({ cluster }, leader) => faults.powerOffForGood(cluster, leader),
+  "a power failure while datagrams are replayed": ({ cluster }, leader) => {
+    faults.replay(cluster, leader);
+    faults.powerOffForGood(cluster, leader);
+  },
+  "a power failure while the others stall": ({ cluster }, leader) => {
+    const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
+    faults.busy(cluster, others, { stallMs: 400, readDelayMs: 50 });
+    faults.powerOffForGood(cluster, leader);
+  },
+  "k3s-killall.sh on the leader, without an API server": ({ cluster }, leader) => {
+    const all = cluster.nodes.map(({ id }) => id);
+    faults.loseApi(cluster, all, 60_000, "away");
+    faults.killAll(cluster, leader);
+  },
+  "an upgrade that is stuck": (stage, leader) => {
+    stage.cluster.fault("stop", "the next speaker never starts");
+    stage.cluster.node(leader).stop(stage.cluster.now, false);
+    stage.run(RESTART_HOLD_MS - 4_000);
+  },
+  "a leader that receives nothing": ({ cluster }, leader) => faults.dropInbound(cluster, leader),
+  "a leader that answers ARP but drops IP": ({ cluster }, leader) => {
+    cluster.fault("partition", "a wrong firewall rule");
+    cluster.network.ipLost.add(leader);
+  },
+  "a partition that heals, and a power failure on its small side": (stage, leader) => {
     const { cluster } = stage;
-    const heal = faults.partition(cluster, [0, cluster.gateway, cluster.client], [1, 2, 3]);
-    stage.run(8_000);
+    const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
+    const heal = faults.partition(cluster, [leader, cluster.gateway, cluster.client], others);
+    stage.run(40_000);
     heal();
-    stage.run(6_000);
-    for (const address of stage.addresses()) {
-      assert.equal(
-        cluster.network.cachedMac(cluster.gateway, address),
-        macOf(stage.leader(address)),
-        address,
-      );
+    stage.run(3_000);
+    faults.powerOffForGood(cluster, leader);
+  },
+};
+
+const matrix = Object.entries(NETWORKS).flatMap(([network, prepare]) =>
+  Object.entries(EVENTS).map(([event, happen]): Scenario => ({
+    name: `with ${network}, clients are served 6 s after ${event}`,
+    seeds: [1],
+    run(seed, machine) {
+      const stage = new Stage({ seed, nodes: 4, groups: 8, machine, prepare });
+      stage.expectServed(0, 0);
+      happen(stage, stage.aLeader());
+      stage.expectServed();
+    },
+  })),
+);
+
+const takenOnce: Scenario = {
+  name: "when a node with 100 VIPs dies, each is taken once, also by busy nodes",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 300, machine });
+    const { cluster } = stage;
+    const led = stage.led(0);
+    const begin = cluster.now;
+    faults.busy(cluster, [1, 2], { stallMs: 400, readDelayMs: 80 });
+    faults.powerOffForGood(cluster, 0);
+    stage.expectServed();
+    const taken = stage.events.filter((event) => event.kind === "leads" && event.at >= begin);
+    assert.ok(led.length >= 80);
+    assert.equal(taken.length, led.length);
+  },
+};
+
+const slowColdStart: Scenario = {
+  name: "slow speakers that start with a closed port don't yield to each other in circles",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 4, groups: 40, startUpMs: 0, machine });
+    const { cluster } = stage;
+    const all = cluster.nodes.map(({ id }) => id);
+    faults.busy(cluster, all, { stallMs: 300, readDelayMs: 150 });
+    for (const id of all) cluster.network.firewalled.add(id);
+    const open = cluster.fault("partition", "all ports are closed");
+    stage.run(8_000);
+    cluster.network.firewalled.clear();
+    open();
+    stage.expectServed();
+    const losses = stage.events.flatMap((event) => (event.kind === "lost" ? [event] : []));
+    const distinct = new Set(losses.map(({ node, address }) => `${node} ${address}`));
+    assert.ok(losses.length <= distinct.size + 4, `${losses.length - distinct.size} second losses`);
+  },
+};
+
+const staleCache: Scenario = {
+  name: "a router's wrong ARP entry heals within a minute, whatever caused it",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
+    const { cluster } = stage;
+    const [address = ""] = stage.addresses();
+    stage.run(40_000);
+    cluster.fault("oneWay", "only the router sees a wrong announcement");
+    for (let round = 0; round < 3; round++) {
+      const mend = faults.cut(cluster, [cluster.client], [0, 1, 2]);
+      cluster.perform({ kind: "announce", from: cluster.client, address });
+      mend();
+      stage.run(1);
+      assert.equal(cluster.network.cachedMac(cluster.gateway, address), macOf(cluster.client));
+      stage.expectServed(REFRESH_MS, 0);
     }
   },
 };
 
-const stallingSurvivors: Scenario = {
-  name: "a dead node is replaced although the other speakers stall every second",
+const notReady: Scenario = {
+  name: "a leader whose Node is NotReady hands over, with or without the API server",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, ...(machine && { machine }) });
-    const { cluster } = stage;
-    const dead = stage.aLeader();
-    const survivors = cluster.nodes.filter(({ id }) => id !== dead);
-    const stalls = cluster.fault("pause", "the CPUs are busy");
-    faults.powerOffForGood(cluster, dead);
-    for (let second = 0; second < 6; second++) {
-      stage.run(600);
-      for (const { id } of survivors) faults.pauseProcess(cluster, id, 400);
-      stage.run(400);
+    for (const hasApi of [true, false]) {
+      const stage = new Stage({ seed, nodes: 3, machine });
+      const { cluster } = stage;
+      const node = cluster.node(stage.aLeader());
+      cluster.fault("rows", "kubelet and kube-proxy have stopped");
+      if (!hasApi) cluster.api.goAway(node.id, cluster.now);
+      node.hasDataPlane = false;
+      cluster.api.broadcast({ kind: "notReady", nodes: [node.name] }, cluster.now);
+      stage.expectServed(100);
     }
-    stage.run(50);
-    for (const address of stage.addresses()) assert.notEqual(stage.leader(address), dead);
-    stalls();
+  },
+};
+
+const allNotReady: Scenario = {
+  name: "nothing moves when all Nodes are NotReady",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const { api, nodes, now } = stage.cluster;
+    api.broadcast({ kind: "notReady", nodes: nodes.map(({ name }) => name) }, now);
+    stage.expectServed(0);
+    stage.expectNoMoves(now);
+  },
+};
+
+const slowDataPlane: Scenario = {
+  name: "a handover waits for the successor's data plane without a gap; a failover doesn't wait",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
+    const { cluster } = stage;
+    const [address = ""] = stage.addresses();
+    const first = stage.leader(address);
+    for (const node of cluster.nodes) node.dataPlaneDelayMs = 2_000;
+    const changed = cluster.fault("rows", "the leader isn't a candidate any more");
+    stage.setCandidates(stage.everyoneBut(first));
+    for (let ms = 0; ms < 2_000; ms += 10) {
+      stage.run(10);
+      assert.deepEqual(stage.leaders(address), [first]);
+    }
+    stage.expectServed(50);
+    changed();
+    faults.powerOffForGood(cluster, stage.leader(address));
+    stage.expectServed(1_300);
   },
 };
 
 const balanceAlb: Scenario = {
-  name: "a leader keeps a new VIP when its bond sends the gratuitous ARP with the MAC address of another port",
+  name: "a leader keeps a new VIP when its bond sends gratuitous ARP with another port's MAC",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 0, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
     const { cluster } = stage;
     const node = cluster.node(0);
     const portMac = "02:00:00:01:00:00";
@@ -56,7 +209,7 @@ const balanceAlb: Scenario = {
     assert.ok(row !== undefined);
     cluster.api.upsert(row, cluster.now);
     stage.untilLed(3_000);
-    node.receive({ kind: "holder", address: row.address, mac: portMac }, cluster.now);
+    node.receive({ kind: "announcement", address: row.address, mac: portMac }, cluster.now);
     stage.run(1_000);
     assert.deepEqual(
       stage.events.filter(({ kind }) => kind === "lost" || kind === "inUse"),
@@ -66,9 +219,9 @@ const balanceAlb: Scenario = {
 };
 
 const lateAnnouncement: Scenario = {
-  name: "a node that took over from a dead leader keeps the VIP when a rival's gratuitous ARP arrives late",
+  name: "after a failover, the leader keeps the VIP when a rival's gratuitous ARP arrives late",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 1, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
     const { cluster } = stage;
     const [address = ""] = stage.addresses();
     const dead = stage.leader(address);
@@ -78,7 +231,7 @@ const lateAnnouncement: Scenario = {
     const leader = stage.leader(address);
     const rival = cluster.nodes.find(({ id }) => id !== dead && id !== leader);
     assert.ok(rival !== undefined);
-    cluster.perform({ kind: "broadcast", from: rival.id, address, mac: macOf(rival.id) });
+    cluster.perform({ kind: "announce", from: rival.id, address });
     stage.run(1_000);
     assert.deepEqual(
       stage.events.filter((event) => event.kind === "lost" && event.node === leader),
@@ -90,7 +243,7 @@ const lateAnnouncement: Scenario = {
 const manyAddresses: Scenario = {
   name: "a node with 70 IP addresses on one interface can hand its VIPs over",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 3, machine });
     const { cluster } = stage;
     const node = cluster.node(stage.aLeader());
     node.addAddresses(
@@ -106,8 +259,13 @@ const manyAddresses: Scenario = {
 };
 
 export const realNetworkScenarios: readonly Scenario[] = [
-  healedPartition,
-  stallingSurvivors,
+  ...matrix,
+  takenOnce,
+  slowColdStart,
+  staleCache,
+  notReady,
+  allNotReady,
+  slowDataPlane,
   balanceAlb,
   lateAnnouncement,
   manyAddresses,

@@ -35,7 +35,7 @@ function thousandOf(nodes: number): Scenario {
     name: `a thousand claims are known to all of ${nodes} nodes within 200 ms`,
     seeds: [1],
     run(seed, machine) {
-      const stage = new Stage({ seed, nodes, groups: 0, ...(machine && { machine }) });
+      const stage = new Stage({ seed, nodes, groups: 0, machine });
       const [leader] = stage.cluster.nodes;
       assert.ok(leader !== undefined);
       giveTo(stage, leader.id, 1000);
@@ -52,7 +52,7 @@ const bytes: Scenario = {
   name: "a newcomer learns of five thousand claims in less than 120 kB",
   seeds: [1],
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, groups: 0, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
     const [leader, newcomer] = stage.cluster.nodes;
     assert.ok(leader !== undefined && newcomer !== undefined);
     giveTo(stage, leader.id, 5000);

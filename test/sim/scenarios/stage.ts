@@ -4,11 +4,12 @@
  */
 
 import { strict as assert } from "node:assert";
-import type { AddressRow, LeadReason } from "../../../speaker/election/claims/claims-protocol.ts";
-import type { DetectionProfile } from "../../../speaker/election/failure-detector/failure-detector-protocol.ts";
-import { PROFILES } from "../../../speaker/election/failure-detector/profiles.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { LeadReason } from "../../../speaker/election/election-protocol.ts";
+import { type Profile, PROFILES } from "../../../speaker/election/timing.ts";
 import type { Instant } from "../../../speaker/machine.ts";
 import { allCheckers } from "../checkers/all.ts";
+import { SERVED_WITHIN_MS, whyUnreachable } from "../checkers/served.ts";
 import { Cluster, type ClusterOptions, type MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
@@ -34,8 +35,10 @@ export interface StageOptions extends Partial<
   readonly nodes: number;
   /** Groups with one address each. Every node is a candidate for all of them. */
   readonly groups?: number;
-  readonly profile?: DetectionProfile["name"];
-  readonly machine?: MachineFactory;
+  readonly profile?: Profile["name"];
+  readonly machine?: MachineFactory | undefined;
+  /** Changes the network before the cluster starts. */
+  readonly prepare?: (cluster: Cluster) => void;
   /** By default, the cluster starts by itself. Scenarios about starting set this to false. */
   readonly startUpMs?: number;
 }
@@ -44,15 +47,16 @@ export class Stage {
   readonly cluster: Cluster;
   readonly moves: Move[] = [];
   readonly events: SimEvent[] = [];
-  readonly #lastOwner = new Map<string, NodeId>();
+  readonly #lastLeader = new Map<string, NodeId>();
 
   constructor({
     seed,
     nodes,
     groups = 12,
     profile = "default",
-    machine = machines["agreement"],
+    machine = machines["election"],
     startUpMs = START_UP_MS,
+    prepare,
     ...others
   }: StageOptions) {
     assert.ok(machine !== undefined);
@@ -64,6 +68,7 @@ export class Stage {
       checkers: Object.values(allCheckers(others.keys)),
       ...others,
     });
+    prepare?.(this.cluster);
     this.cluster.onEvent = (event) => this.#note(event);
     for (let index = 0; index < groups; index++) {
       for (const row of groupRows(index, this.everyone())) this.cluster.api.upsert(row, 0);
@@ -88,15 +93,16 @@ export class Stage {
 
   /** The nodes that clients get for the address, if they forward traffic. */
   leaders(address: string): NodeId[] {
-    return [...this.cluster.told(address)].filter((node) => this.cluster.node(node).forwards);
+    return [...this.cluster.answers(address)].filter((node) => this.cluster.node(node).forwards);
   }
 
   /** The only node that clients get. */
   leader(address: string): NodeId {
-    const [leader, ...more] = this.leaders(address);
+    const leaders = this.leaders(address);
+    const [leader] = leaders;
     assert.ok(
-      leader !== undefined && more.length === 0,
-      `${address} has leaders [${[leader, ...more].join(", ")}] at ${this.cluster.now.toFixed(0)} ms`,
+      leader !== undefined && leaders.length === 1,
+      `${address} has leaders [${leaders.join(", ")}] at ${this.cluster.now.toFixed(0)} ms`,
     );
     return leader;
   }
@@ -132,29 +138,64 @@ export class Stage {
    */
   untilLed(mostMs: number): number {
     const begin = this.cluster.now;
-    while (!this.addresses().every((address) => this.leaders(address).length === 1)) {
+    const unsettled = (): string[] =>
+      this.addresses().filter((address) => this.leaders(address).length !== 1);
+    while (unsettled().length > 0) {
       assert.ok(
         this.cluster.now - begin < mostMs,
-        `not every address has one leader after ${mostMs} ms: ${this.addresses()
-          .filter((address) => this.leaders(address).length !== 1)
-          .join(", ")}`,
+        `not every VIP has one leader after ${mostMs} ms: ${unsettled().join(", ")}`,
       );
       this.cluster.run(5);
     }
     return this.cluster.now - begin;
   }
 
+  /** Clients reach every VIP within this time, and continue to. */
+  expectServed(withinMs = SERVED_WITHIN_MS, forMs = 4_000): void {
+    this.run(withinMs);
+    for (let passed = 0; passed <= forMs; passed += 50) {
+      for (const row of this.cluster.rows()) {
+        const problem = whyUnreachable(this.cluster, row);
+        assert.equal(
+          problem,
+          undefined,
+          `${row.address} after ${withinMs + passed} ms: ${problem}`,
+        );
+      }
+      this.run(50);
+    }
+  }
+
+  /** Gives all VIPs these candidates. */
+  setCandidates(candidates: AddressRow["candidates"]): void {
+    const { api, now } = this.cluster;
+    for (const row of api.rows()) api.upsert({ ...row, candidates }, now);
+  }
+
+  /** Adds a VIP, and returns its address. */
+  add(index: number, candidates = this.everyone()): string {
+    const [row] = groupRows(index, candidates);
+    assert.ok(row !== undefined);
+    this.cluster.api.upsert(row, this.cluster.now);
+    return row.address;
+  }
+
+  /** The candidates without these nodes. */
+  everyoneBut(...nodes: NodeId[]): AddressRow["candidates"] {
+    return this.everyone().filter((_, id) => !nodes.includes(id));
+  }
+
   #note(event: SimEvent): void {
     this.events.push(event);
-    if (event.kind === "lost" && event.node === this.#lastOwner.get(event.address)) {
+    if (event.kind === "lost" && event.node === this.#lastLeader.get(event.address)) {
       // If two nodes announced the address, it stays with the other one, even if that one began
       // first.
       const [other] = this.cluster.leaders(event.address);
-      if (other !== undefined) this.#lastOwner.set(event.address, other);
+      if (other !== undefined) this.#lastLeader.set(event.address, other);
     }
     if (event.kind !== "leads" || !event.taken) return;
-    const from = this.#lastOwner.get(event.address);
-    this.#lastOwner.set(event.address, event.node);
+    const from = this.#lastLeader.get(event.address);
+    this.#lastLeader.set(event.address, event.node);
     if (from !== event.node) {
       this.moves.push({
         at: event.at,
@@ -168,7 +209,8 @@ export class Stage {
 }
 
 export function describeMove({ at, address, from, to, reason }: Move): string {
-  return `${at.toFixed(0)} ms: ${address} ${from === undefined ? "nobody" : nodeName(from)} -> ${nodeName(to)} (${reason})`;
+  const source = from === undefined ? "nobody" : nodeName(from);
+  return `${at.toFixed(0)} ms: ${address} ${source} -> ${nodeName(to)} (${reason})`;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Terms, splits, and flapping links: which claim wins when two sides are connected again? */
+/** Terms, partitions, and flapping links: which claim wins when two sides are connected again? */
 
 import { strict as assert } from "node:assert";
 import * as faults from "../faults.ts";
@@ -7,7 +7,7 @@ import { describeMove, type Scenario, Stage } from "./stage.ts";
 const fullRestart: Scenario = {
   name: "terms continue after a full restart, and a forgotten survivor takes nothing",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 5, machine });
     const survivor = stage.aLeader();
     const end = faults.unplug(stage.cluster, survivor, { uplink: true, kind: "partition" });
     stage.run(3000);
@@ -30,17 +30,17 @@ const fullRestart: Scenario = {
   },
 };
 
-const split: Scenario = {
-  name: "the two sides of a long split agree within two seconds of its end, not a minute",
+const partition: Scenario = {
+  name: "the two sides of a long partition converge within 2 s of its end, not a minute",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 10, groups: 20, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 10, groups: 20, machine });
     const { client, gateway } = stage.cluster;
     const end = faults.partition(stage.cluster, [0, 1, 2, 3, 4, gateway], [5, 6, 7, 8, 9, client]);
     // Longer than memberlist sends gossip to failed members.
     stage.run(40_000);
     assert.ok(
       stage.addresses().every((address) => stage.leaders(address).length === 2),
-      "each side serves its own segment",
+      "each side serves its own network",
     );
     end();
     stage.untilLed(2000);
@@ -51,10 +51,10 @@ const split: Scenario = {
 };
 
 const flap: Scenario = {
-  name: "a link that flaps moves its own node's addresses once, and no others when it works again",
+  name: "a flapping link moves its own node's VIPs once, and no others when it recovers",
   run(seed, machine) {
     for (const carrier of [true, false]) {
-      const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
+      const stage = new Stage({ seed, nodes: 5, groups: 20, machine });
       const node = stage.aLeader();
       const mine = new Set(stage.led(node));
       const begin = stage.cluster.now;
@@ -74,9 +74,9 @@ const flap: Scenario = {
 };
 
 export const cutOff: Scenario = {
-  name: "a node that loses the others but not its gateway serves its side, and gives way when it is back",
+  name: "a partitioned node that reaches its gateway serves its side, and yields afterwards",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 5, groups: 20, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 5, groups: 20, machine });
     const node = stage.aLeader();
     const before = stage.map();
     const end = faults.unplug(stage.cluster, node, { uplink: true });
@@ -94,16 +94,16 @@ export const cutOff: Scenario = {
 };
 
 const daysApart: Scenario = {
-  name: "a node whose clock is days wrong has one leader for each address as the others do, and so it stays when its clock is set",
+  name: "each VIP has one leader while a node's clock is days off, and after it's corrected",
   run(seed, machine) {
     for (const days of [-3, 3]) {
-      const stage = new Stage({ seed, nodes: 4, startUpMs: 0, ...(machine && { machine }) });
-      const [odd, mortal] = stage.cluster.nodes;
-      assert.ok(odd !== undefined && mortal !== undefined);
+      const stage = new Stage({ seed, nodes: 4, startUpMs: 0, machine });
+      const [odd, victim] = stage.cluster.nodes;
+      assert.ok(odd !== undefined && victim !== undefined);
       faults.stepClock(stage.cluster, odd.id, days * 86_400_000);
       stage.run(7000);
       stage.untilLed(1);
-      faults.restart(stage.cluster, mortal.id, 4000);
+      faults.restart(stage.cluster, victim.id, 4000);
       stage.run(3000);
       stage.untilLed(1);
       faults.stepClock(stage.cluster, odd.id, -days * 86_400_000);
@@ -115,9 +115,9 @@ const daysApart: Scenario = {
 };
 
 const twoMembers: Scenario = {
-  name: "if one of two members is cut off, the other one has all addresses afterwards",
+  name: "if one of two members is cut off, the other one has all VIPs afterwards",
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, ...(machine && { machine }) });
+    const stage = new Stage({ seed, nodes: 2, machine });
     const { client, gateway } = stage.cluster;
     const loser = stage.aLeader();
     const winner = 1 - loser;
@@ -131,7 +131,7 @@ const twoMembers: Scenario = {
 
 export const termScenarios: readonly Scenario[] = [
   fullRestart,
-  split,
+  partition,
   flap,
   cutOff,
   daysApart,

@@ -84,7 +84,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            {{- if and .Values.speaker.enabled .Values.speaker.memberlist.enabled }}
+            {{- if .Values.speaker.enabled }}
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "herald.secretName" . }}
             - name: METALLB_DEPLOYMENT

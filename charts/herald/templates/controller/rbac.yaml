@@ -1,7 +1,6 @@
 {{- if and .Values.rbac.create .Values.controller.enabled }}
 {{- $name := include "herald.controller.name" . }}
 {{- $role := printf "%s:%s" .Release.Namespace $name }}
-{{- $membership := and .Values.speaker.enabled .Values.speaker.memberlist.enabled }}
 {{- $webhooks := include "herald.webhooks" . }}
 {{- $subject := dict "kind" "ServiceAccount" "name" (include "herald.controller.serviceAccountName" .) "namespace" .Release.Namespace }}
 apiVersion: rbac.authorization.k8s.io/v1
@@ -114,13 +113,13 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
-  {{- if or $membership $webhooks }}
+  {{- if or .Values.speaker.enabled $webhooks }}
   # The key for the traffic between speakers, and the webhooks' certificate. Creating can't be limited to a name.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [create]
   {{- end }}
-  {{- if $membership }}
+  {{- if .Values.speaker.enabled }}
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ include "herald.secretName" . }}]

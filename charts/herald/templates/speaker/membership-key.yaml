@@ -3,7 +3,7 @@ The membership protocol's key, so that speakers start at once. Where no cluster 
 on it) it is left out, lest each rendering made another one: the controller makes it, as it does when it is missing for any
 other reason. One that is there stays as it is, and is left out too when another than this release has made it.
 */}}
-{{- if and .Values.controller.enabled .Values.speaker.enabled .Values.speaker.memberlist.enabled (lookup "v1" "Namespace" "" "kube-system") }}
+{{- if and .Values.controller.enabled .Values.speaker.enabled (lookup "v1" "Namespace" "" "kube-system") }}
 {{- $name := include "herald.secretName" . }}
 {{- $present := lookup "v1" "Secret" .Release.Namespace $name }}
 {{- if or (not $present) (include "herald.isOwn" (dict "root" . "object" $present)) }}

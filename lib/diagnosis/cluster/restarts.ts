@@ -1,0 +1,23 @@
+/**
+ * A ServiceL2Status outlives its speaker, because a proxy responder answers for the VIP while the
+ * speaker restarts. If no node takes over afterwards, the status is stale. Only the controller sees
+ * how long a speaker has been away, so it decides when that is.
+ */
+import type { Pod, Service } from "../../kube/objects.ts";
+import type { ClusterParts } from "./cluster-info.ts";
+import { isReady, podsOf } from "./speaker-settings.ts";
+
+type Nodes = Pick<ClusterParts, "speakers" | "notReady">;
+
+/** The node is up without a ready speaker, and another speaker can be its proxy responder. */
+export function mayBeProxied(node: string, { speakers, notReady }: Nodes): boolean {
+  return !speakers.ready.has(node) && !notReady.has(node) && speakers.ready.size > 0;
+}
+
+/** Whether a controller runs, and hasn't reported the Service as down. */
+export function isVouchedFor(service: Service, pods: readonly Pod[]): boolean {
+  const isDown = service.status?.conditions?.some(
+    ({ type, status }) => type === "metallb.io/Announced" && status === "False",
+  );
+  return isDown !== true && podsOf(pods, "controller").some(isReady);
+}

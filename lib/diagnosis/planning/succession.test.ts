@@ -1,0 +1,22 @@
+import { expect, it } from "vitest";
+import { rank } from "../../placement/rank.ts";
+import { viewOf } from "../cluster/cluster-view.ts";
+import { node, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { electedNode } from "./succession.ts";
+
+const NAMES = ["node1", "node2", "node3"];
+const ROW = { group: "10.0.0.1", candidates: NAMES.map((name) => ({ node: name, score: 0 })) };
+const [first = "", second = "", third = ""] = rank(ROW.group, ROW.candidates);
+
+it.each([
+  ["the first in rank", [], undefined, first],
+  ["the second in rank if the first one fails", [], first, second],
+  ["a Ready node before a NotReady one", [second], first, third],
+  ["a NotReady node if there is no other", [second, third], first, second],
+])("an election chooses %s", (_, notReady: string[], failed, expected) => {
+  const nodes = NAMES.map((name) =>
+    node(name, {}, { Ready: notReady.includes(name) ? "False" : "True" }),
+  );
+  const { cluster } = viewOf(snapshotWith({ nodes }));
+  expect(electedNode(ROW, cluster, failed)).toBe(expected);
+});

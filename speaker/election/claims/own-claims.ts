@@ -1,0 +1,98 @@
+/** This node's claims. It collects changes, and publishes them as one new version. */
+
+import { type Claim, type ListUpdate, MAX_CLAIMS, type NodeInfo } from "../messages/message.ts";
+
+export class OwnClaims {
+  readonly #node: string;
+  readonly #claims = new Map<string, Claim>();
+  readonly #changed = new Set<string>();
+  #info: NodeInfo = {
+    isSynced: false,
+    hasQuorum: false,
+    isStopping: false,
+    interfaces: [],
+    macs: [],
+  };
+  #hasNewInfo = false;
+  /** 0 until `publishFrom`. */
+  #version = 0;
+
+  constructor(node: string) {
+    this.#node = node;
+  }
+
+  get info(): NodeInfo {
+    return this.#info;
+  }
+
+  get version(): number {
+    return this.#version;
+  }
+
+  /** There is something for `takeChanges`. */
+  get hasChanges(): boolean {
+    return this.#version > 0 && (this.#hasNewInfo || this.#changed.size > 0);
+  }
+
+  get size(): number {
+    return this.#claims.size;
+  }
+
+  get(address: string): Claim | undefined {
+    return this.#claims.get(address);
+  }
+
+  set(claim: Claim): void {
+    if (isSame(this.#claims.get(claim.address), claim)) return;
+    this.#claims.set(claim.address, claim);
+    this.#changed.add(claim.address);
+  }
+
+  remove(address: string): void {
+    if (this.#claims.delete(address)) this.#changed.add(address);
+  }
+
+  /** Returns true if something changed. */
+  setInfo(change: Partial<NodeInfo>): boolean {
+    const info = { ...this.#info, ...change };
+    if (isSame(this.#info, info)) return false;
+    this.#info = info;
+    this.#hasNewInfo = true;
+    return true;
+  }
+
+  /** Jumps to this version. Returns all claims, because no member has the version before it. */
+  publishFrom(version: number): ListUpdate {
+    this.#version = version;
+    this.#changed.clear();
+    this.#hasNewInfo = false;
+    return this.whole();
+  }
+
+  whole(): ListUpdate {
+    const claims = [...this.#claims.values()].slice(0, MAX_CLAIMS);
+    const version = this.#version;
+    return { publisher: this.#node, base: 0, version, info: this.#info, claims, removed: [] };
+  }
+
+  /** The next version. Changes above the limit of a message stay for the next call. */
+  takeChanges(): ListUpdate {
+    const changed = [...this.#changed].slice(0, MAX_CLAIMS);
+    for (const address of changed) this.#changed.delete(address);
+    const info = this.#hasNewInfo ? this.#info : undefined;
+    this.#hasNewInfo = false;
+    this.#version += 1;
+    return {
+      publisher: this.#node,
+      base: this.#version - 1,
+      version: this.#version,
+      info,
+      claims: changed.flatMap((address) => this.#claims.get(address) ?? []),
+      removed: changed.filter((address) => !this.#claims.has(address)),
+    };
+  }
+}
+
+function isSame(a: unknown, b: unknown): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
+}

@@ -1,0 +1,132 @@
+/**
+ * Copies of the claims that the other nodes have published, indexed by address. A copy stays while
+ * its node has no speaker, and is emptied when the member is dead.
+ */
+
+import { type Claim, type ListUpdate, MAX_CLAIMS, type NodeInfo } from "../messages/message.ts";
+
+/** Most MAC addresses that are remembered. The oldest is forgotten first. */
+const MAX_KNOWN_MACS = 50_000;
+
+export interface PeerClaimsEvents {
+  /** A claim on the address has changed. `claim` is undefined if it's gone. */
+  claimChanged(address: string, claim: Claim | undefined): void;
+  infoChanged(node: string): void;
+}
+
+interface Copy {
+  readonly version: number;
+  readonly info: NodeInfo;
+  readonly claims: Map<string, Claim>;
+  /** The claims were dropped when the member died, so only a whole list can update the copy. */
+  isVoid: boolean;
+}
+
+export class PeerClaims {
+  readonly #events: PeerClaimsEvents;
+  readonly #copies = new Map<string, Copy>();
+  /** By address, and then by node. */
+  readonly #index = new Map<string, Map<string, Claim>>();
+  /** Also of former members, because a switch may still answer in their name. */
+  readonly #nodeOfMac = new Map<string, string>();
+
+  constructor(events: PeerClaimsEvents) {
+    this.#events = events;
+  }
+
+  /** Undefined if the node has never published anything. */
+  infoOf(node: string): NodeInfo | undefined {
+    return this.#copies.get(node)?.info;
+  }
+
+  /** The version that this node can pass on, or 0. */
+  versionOf(node: string): number {
+    const copy = this.#copies.get(node);
+    return copy === undefined || copy.isVoid ? 0 : copy.version;
+  }
+
+  /** The claims on an address, by node. */
+  on(address: string): ReadonlyMap<string, Claim> | undefined {
+    return this.#index.get(address);
+  }
+
+  addressesOf(node: string): Iterable<string> {
+    return this.#copies.get(node)?.claims.keys() ?? [];
+  }
+
+  nodeOfMac(mac: string): string | undefined {
+    return this.#nodeOfMac.get(mac);
+  }
+
+  /**
+   * Whether this version would improve the copy. The claims of a member that was dead count again
+   * only if it serves again.
+   */
+  lacks(node: string, version: number, isServing: boolean): boolean {
+    const copy = this.#copies.get(node);
+    return version > (isServing ? this.versionOf(node) : (copy?.version ?? 0));
+  }
+
+  /** Applies an update that the copy lacks. Returns false if the copy isn't its base. */
+  apply({ publisher, base, version, info, claims, removed }: ListUpdate): boolean {
+    const before = this.#copies.get(publisher);
+    const newInfo = info ?? before?.info;
+    if (newInfo === undefined || (base !== 0 && base !== this.versionOf(publisher))) return false;
+    const copy = { version, info: newInfo, claims: before?.claims ?? new Map(), isVoid: false };
+    this.#copies.set(publisher, copy);
+    const kept = new Set(claims.map(({ address }) => address));
+    const gone = base === 0 ? [...copy.claims.keys()].filter((each) => !kept.has(each)) : removed;
+    for (const address of gone) this.#remove(publisher, copy, address);
+    for (const claim of claims) this.#set(publisher, copy, claim);
+    if (info !== undefined) {
+      for (const mac of info.macs) this.#rememberMac(mac, publisher);
+      this.#events.infoChanged(publisher);
+    }
+    return true;
+  }
+
+  /** All claims of the node, for a member that lacks them. */
+  whole(publisher: string): ListUpdate | undefined {
+    const copy = this.#copies.get(publisher);
+    if (copy === undefined || copy.isVoid) return undefined;
+    const { version, info, claims } = copy;
+    return { publisher, base: 0, version, info, claims: [...claims.values()], removed: [] };
+  }
+
+  /** The member is dead. */
+  empty(node: string): void {
+    const copy = this.#copies.get(node);
+    if (copy === undefined) return;
+    copy.isVoid = true;
+    for (const address of copy.claims.keys()) this.#remove(node, copy, address);
+  }
+
+  forget(node: string): void {
+    this.empty(node);
+    this.#copies.delete(node);
+  }
+
+  #set(node: string, { claims }: Copy, claim: Claim): void {
+    const { address } = claim;
+    if (!claims.has(address) && claims.size >= MAX_CLAIMS) return;
+    claims.set(address, claim);
+    const byNode = this.#index.get(address) ?? new Map<string, Claim>();
+    this.#index.set(address, byNode.set(node, claim));
+    this.#events.claimChanged(address, claim);
+  }
+
+  #remove(node: string, { claims }: Copy, address: string): void {
+    if (!claims.delete(address)) return;
+    const byNode = this.#index.get(address);
+    byNode?.delete(node);
+    if (byNode?.size === 0) this.#index.delete(address);
+    this.#events.claimChanged(address, undefined);
+  }
+
+  #rememberMac(mac: string, node: string): void {
+    this.#nodeOfMac.delete(mac);
+    this.#nodeOfMac.set(mac, node);
+    const [oldest = ""] = this.#nodeOfMac.keys();
+    if (this.#nodeOfMac.size > MAX_KNOWN_MACS) this.#nodeOfMac.delete(oldest);
+  }
+}

@@ -1,0 +1,31 @@
+/** Ends a split brain: decides which of two leaders keeps a VIP. They never both yield. */
+
+import type { LeaderIdentity } from "../../layer2/probe-token.ts";
+import type { Claim } from "../messages/message.ts";
+
+/** A claim, and the node that makes it. */
+export interface NodeClaim extends Pick<Claim, "state" | "term" | "successor"> {
+  readonly node: string;
+  readonly hasQuorum: boolean;
+}
+
+/**
+ * Between members, which see each other's claims: a leader beats one that is releasing. Then the
+ * quorum wins, then the higher term, and then the lower name.
+ */
+export function beats(a: NodeClaim, b: NodeClaim): boolean {
+  const isReleasing = a.state === "releasing";
+  if (isReleasing !== (b.state === "releasing")) return !isReleasing;
+  if (a.hasQuorum !== b.hasQuorum) return a.hasQuorum;
+  if (a.term !== b.term) return a.term > b.term;
+  return a.node < b.node;
+}
+
+/**
+ * Between leaders that know each other only from ARP: one with a quorum defends its VIP. Otherwise,
+ * one that reaches the API server stays, and then the lower MAC address.
+ */
+export function yieldsTo(own: LeaderIdentity, rival: LeaderIdentity): boolean {
+  if (own.hasQuorum || rival.hasQuorum) return !own.hasQuorum;
+  return own.isSynced === rival.isSynced ? rival.mac < own.mac : rival.isSynced;
+}

@@ -1,0 +1,250 @@
+/**
+ * Spreads the state of members and claims, in three ways:
+ *
+ * - **Broadcast.** A change that moves VIPs goes directly to every member.
+ * - **Gossip.** Each member passes recent changes on with its next probes (SWIM §4.1).
+ * - **Push-pull.** Acknowledgements carry a digest. Two members whose digests differ exchange all
+ *   their records, which repairs what was lost.
+ *
+ * A record has only the version of a node's claims. A member that lacks this version pulls the
+ * claims from the sender. So two nodes that can't reach each other learn them from a third.
+ */
+
+import { crc32 } from "node:zlib";
+import type { Instant } from "../machine.ts";
+import type { OwnClaims } from "./claims/own-claims.ts";
+import type { PeerClaims } from "./claims/peer-claims.ts";
+import type { ElectionOutput } from "./election-protocol.ts";
+import { isRunning, type Member, type Membership } from "./membership/membership.ts";
+import type { Envelopes } from "./messages/envelope.ts";
+import type { Body, ListUpdate, MemberRecord, Rumor } from "./messages/message.ts";
+import type { Profile } from "./timing.ts";
+
+/** Most rumors in one probe, so that it fits into one datagram. */
+const MAX_RUMORS = 4;
+/** A member passes a rumor on this many times the logarithm of the cluster's size. SWIM's λ. */
+const RETRANSMIT_FACTOR = 3;
+/** Most records in one message of a push-pull, so that reading it is a short step. */
+const MAX_RECORDS = 100;
+/** Most lists that are sent in one step. The packet thread answers ARP in between. */
+const MAX_LISTS_PER_STEP = 16;
+/** Time between two push-pulls, per member. They are rarer in a large cluster, being longer. */
+const PUSH_PULL_MS_PER_MEMBER = 2;
+
+export interface GossipOptions {
+  readonly membership: Membership;
+  readonly own: OwnClaims;
+  readonly peers: PeerClaims;
+  readonly envelopes: Envelopes;
+  readonly profile: Profile;
+  emit(output: ElectionOutput): void;
+  /** The rumor and this node disagree on whether the member is dead. */
+  verify(member: Member, rumor: Rumor, now: Instant): void;
+}
+
+export class Gossip {
+  readonly #options: GossipOptions;
+  /** The members with recent changes, and how often each is still passed on. */
+  readonly #rumors = new Map<string, number>();
+  readonly #pulledAt = new Map<string, Instant>();
+  /** The lists that others have pulled, by requester. */
+  readonly #outbox = new Map<string, Set<string>>();
+  #former: ListUpdate | undefined;
+  #digest = 0;
+  #pushPullAt: Instant = -Infinity;
+
+  constructor(options: GossipOptions) {
+    this.#options = options;
+  }
+
+  /** A hash of all that this node knew at the last `updateDigest`. */
+  get digest(): number {
+    return this.#digest;
+  }
+
+  /** The claims of the previous speaker on this node, if another member remembers them. */
+  get former(): ListUpdate | undefined {
+    return this.#former;
+  }
+
+  /** `flush` has something to do. */
+  get hasWork(): boolean {
+    return this.#outbox.size > 0 || this.#options.own.hasChanges;
+  }
+
+  /** Passes the member's new state on. */
+  spread(node: string): void {
+    const transmissions = RETRANSMIT_FACTOR * Math.log2(this.#options.membership.size + 1);
+    this.#rumors.set(node, Math.ceil(transmissions));
+  }
+
+  forget(node: string): void {
+    this.#rumors.delete(node);
+    this.#pulledAt.delete(node);
+    this.#outbox.delete(node);
+  }
+
+  /**
+   * Sends a probe or an acknowledgement, with recent rumors. A receiver that is accused learns it
+   * at once, so that it can refute (Lifeguard's buddy system).
+   */
+  send(to: Member, body: Body, passOn: readonly MemberRecord[] = []): void {
+    const accused = to.state === "alive" ? [] : [to.node];
+    const nodes = [this.#options.membership.node, ...accused, ...this.#takeRumors()];
+    this.#post([to], body, [...this.#recordsOf(new Set(nodes)), ...passOn]);
+  }
+
+  /** What this node knows about a member, for a relay to pass on. */
+  recordsAbout(node: string): MemberRecord[] {
+    return this.#recordsOf([node]);
+  }
+
+  /** Tells every member the state of this node or of another one. */
+  broadcast(node: string): void {
+    const body = { kind: "gossip", wantsReply: false } as const;
+    this.#post(this.#options.membership.all(), body, this.#recordsOf([node]));
+  }
+
+  /** Sends all claims of this node to every member, with a version above this one. */
+  publishAbove(version: number): void {
+    const { membership, own } = this.#options;
+    // Take the record before the version grows. Otherwise, receivers would pull this same update.
+    const records = this.#recordsOf([membership.node]);
+    const update = own.publishFrom(version + 1);
+    this.#post(membership.all(), { kind: "update", update }, records);
+  }
+
+  /** Sends this node's changes, and some of the lists that others have pulled. */
+  flush(): void {
+    const { membership, own, peers } = this.#options;
+    // Also to dead members: a machine that was only paused finds the message when it wakes up.
+    if (own.hasChanges) this.#post(membership.all(), { kind: "update", update: own.takeChanges() });
+    let left = MAX_LISTS_PER_STEP;
+    for (const [requester, publishers] of this.#outbox) {
+      const to = membership.get(requester);
+      for (const publisher of publishers) {
+        if (left === 0) return;
+        left -= 1;
+        publishers.delete(publisher);
+        const update = publisher === membership.node ? own.whole() : peers.whole(publisher);
+        if (to !== undefined && update !== undefined) this.#post([to], { kind: "update", update });
+      }
+      this.#outbox.delete(requester);
+    }
+  }
+
+  /** Takes the records of a message, and pulls the claims that this node lacks. */
+  merge(from: Member, records: readonly MemberRecord[], now: Instant): void {
+    const { membership, own, verify } = this.#options;
+    for (const record of records) {
+      const result = membership.merge(record);
+      const member = membership.get(record.node);
+      if (result === "refuted") this.broadcast(membership.node);
+      if (result === "verify" && member !== undefined) verify(member, record, now);
+      const isOvertaken = record.node === membership.node && record.version > own.version;
+      // An earlier process had a clock that was ahead, and this one learned that too late.
+      if (isOvertaken && own.version > 0) this.publishAbove(record.version);
+    }
+    const lacking = records.filter(({ node, version }) => this.#lacks(node, version));
+    const publishers = lacking.map(({ node }) => node);
+    this.#pull(from, publishers, now);
+  }
+
+  /** Takes claims. If earlier changes are missing, pulls them all. */
+  update(from: Member, update: ListUpdate, now: Instant): void {
+    const { membership, peers } = this.#options;
+    if (!this.#lacks(update.publisher, update.version)) return;
+    if (update.publisher === membership.node) this.#former = update;
+    else if (!peers.apply(update)) this.#pull(from, [update.publisher], now);
+  }
+
+  /** Another member wants all claims of these nodes. */
+  pulled(from: Member, publishers: readonly string[]): void {
+    const wanted = this.#outbox.get(from.node) ?? new Set();
+    for (const node of publishers) if (this.#versionOf(node) > 0) wanted.add(node);
+    this.#outbox.set(from.node, wanted);
+  }
+
+  /** Begins a push-pull if the member knows something else than this node. */
+  compare(member: Member, digest: number, now: Instant): void {
+    const { membership, profile } = this.#options;
+    if (digest === this.#digest || member.state !== "alive" || now < this.#pushPullAt) return;
+    const intervalMs = Math.max(profile.probeIntervalMs, PUSH_PULL_MS_PER_MEMBER * membership.size);
+    this.#pushPullAt = now + intervalMs - profile.retryIntervalMs;
+    this.push(member, true);
+  }
+
+  /** Sends all records. */
+  push(to: Member, wantsReply: boolean): void {
+    const records = this.#allRecords();
+    for (let start = 0; start < records.length; start += MAX_RECORDS) {
+      const body = { kind: "gossip", wantsReply: wantsReply && start === 0 } as const;
+      this.#post([to], body, records.slice(start, start + MAX_RECORDS));
+    }
+  }
+
+  /** Dead members don't count, because some nodes have forgotten them. */
+  updateDigest(): void {
+    this.#digest = 0;
+    for (const { node, incarnation, state, version } of this.#allRecords()) {
+      if (state === "dead") continue;
+      this.#digest = (this.#digest ^ crc32(`${node} ${incarnation} ${version}`)) >>> 0;
+    }
+  }
+
+  #lacks(node: string, version: number): boolean {
+    const { membership, own, peers } = this.#options;
+    if (node === membership.node) {
+      return own.version === 0 && version > (this.#former?.version ?? 0);
+    }
+    const member = membership.get(node);
+    if (member === undefined || member.state === "dead") return false;
+    return peers.lacks(node, version, isRunning(member));
+  }
+
+  #pull(from: Member, nodes: readonly string[], now: Instant): void {
+    const repeatBefore = now - this.#options.profile.retryIntervalMs;
+    const due = nodes.filter((node) => (this.#pulledAt.get(node) ?? -Infinity) <= repeatBefore);
+    if (due.length === 0) return;
+    for (const node of due) this.#pulledAt.set(node, now);
+    this.#post([from], { kind: "pull", publishers: due });
+  }
+
+  /** The rumors that have waited longest. */
+  #takeRumors(): string[] {
+    const taken = this.#rumors.entries().take(MAX_RUMORS).toArray();
+    for (const [node, transmissions] of taken) {
+      this.#rumors.delete(node);
+      if (transmissions > 1) this.#rumors.set(node, transmissions - 1);
+    }
+    return taken.map(([node]) => node);
+  }
+
+  #versionOf(node: string): number {
+    const { membership, own, peers } = this.#options;
+    return node === membership.node ? own.version : peers.versionOf(node);
+  }
+
+  #allRecords(): MemberRecord[] {
+    const { membership } = this.#options;
+    return this.#recordsOf([membership.node, ...membership.all().map(({ node }) => node)]);
+  }
+
+  #recordsOf(nodes: Iterable<string>): MemberRecord[] {
+    const records: MemberRecord[] = [];
+    for (const node of nodes) {
+      const rumor = this.#options.membership.rumorAbout(node);
+      if (rumor === undefined || rumor.incarnation === 0) continue;
+      records.push({ ...rumor, version: this.#versionOf(node) });
+    }
+    return records;
+  }
+
+  #post(members: Iterable<Member>, body: Body, records: readonly MemberRecord[] = []): void {
+    const { membership, envelopes, emit } = this.#options;
+    const datagrams = envelopes.pack({ sender: membership.node, records, body });
+    for (const { address } of members) {
+      for (const bytes of datagrams) emit({ kind: "datagram", to: address, bytes });
+    }
+  }
+}

@@ -1,0 +1,280 @@
+/**
+ * The failure detector: SWIM's direct and indirect probes (§3.1) and its suspicion (§4.2), plus a
+ * probe of the node's kernel, which tells a dead node from a speaker that only restarts.
+ *
+ * Only an acknowledgement of a new sequence number proves life. So a member that sends but doesn't
+ * receive is dead, and a replayed datagram proves nothing. When a probe fails, the detector retries
+ * in rounds: directly, through other members, and at the kernel. The member is
+ *
+ * - suspect after one round;
+ * - dead and down when its kernel has missed the rounds of the profile's `outageMs`;
+ * - dead when its speaker has been silent for `holdMs`, or for RESTART_HOLD_MS if it has left.
+ *
+ * For the kernel, the detector counts rounds and not time. That is Lifeguard's local health
+ * (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as one round, so it delays a
+ * verdict by its own length at most. A node that receives nothing declares nobody dead.
+ */
+
+import type { Instant, Random } from "../../machine.ts";
+import type { Rumor } from "../messages/message.ts";
+import { type Profile, RESTART_HOLD_MS } from "../timing.ts";
+import { isRunning, type Member, type Membership } from "./membership.ts";
+
+/** Number of members that relay an indirect probe. SWIM's k. */
+const RELAYS = 3;
+/** Most dead members that are probed in one interval. The others follow in turn. */
+const MAX_DEAD_PROBES = 32;
+/** Most rumors of a death that are verified at the same time. Push-pull repeats the others. */
+const MAX_VERIFICATIONS = 64;
+/** A speaker whose kernel answers must miss this number of rounds, however much time has passed. */
+const MIN_SPEAKER_ROUNDS = 3;
+/** A node that has received nothing for this number of probe intervals is cut off. */
+const CUT_OFF_INTERVALS = 1.5;
+
+export interface FailureDetectorOptions {
+  readonly membership: Membership;
+  readonly profile: Profile;
+  readonly random: Random;
+  ping(target: Member, sequence: number): void;
+  pingReq(relay: Member, target: Member, sequence: number): void;
+  probeKernel(target: Member): void;
+  /** Called before the member is declared dead. */
+  failed(member: Member, verdict: { isDown: boolean; silentForMs: number }): void;
+}
+
+/** A probe without an acknowledgement. */
+interface Probe {
+  sentAt: Instant;
+  nextAt: Instant;
+  /** Number of rounds without an answer of the speaker, and of the kernel. */
+  speakerRounds: number;
+  kernelRounds: number;
+  /** The rounds began again once, because this node was cut off. */
+  hasRestarted: boolean;
+}
+
+export class FailureDetector {
+  readonly #options: FailureDetectorOptions;
+  readonly #probes = new Map<string, Probe>();
+  /** The highest acknowledged sequence number of each member. */
+  readonly #acknowledged = new Map<string, number>();
+  /** Dead members that another member takes for alive. */
+  readonly #rumoredAlive = new Set<string>();
+  #observed: ReadonlySet<string> = new Set();
+  /** Random, so that an acknowledgement for another speaker or process can't be replayed here. */
+  readonly #firstSequence: number;
+  #sequence: number;
+  #deadTurn = 0;
+  #nextInterval: Instant = -Infinity;
+  #receivedAt: Instant = -Infinity;
+
+  constructor(options: FailureDetectorOptions) {
+    this.#options = options;
+    this.#firstSequence = Math.floor(options.random.next() * 2 ** 46);
+    this.#sequence = this.#firstSequence;
+  }
+
+  /** The members that this node probes in each interval. */
+  get observed(): ReadonlySet<string> {
+    return this.#observed;
+  }
+
+  /** False if this node may be cut off. Then the silence of others proves nothing. */
+  isReceiving(now: Instant): boolean {
+    const { membership, profile } = this.#options;
+    const cutOffAt = this.#receivedAt + CUT_OFF_INTERVALS * profile.probeIntervalMs;
+    return membership.size === 0 || now <= cutOffAt;
+  }
+
+  /** Something arrived from another host. Returns true if this node was cut off until now. */
+  received(now: Instant): boolean {
+    const wasCutOff = !this.isReceiving(now);
+    this.#receivedAt = now;
+    if (wasCutOff) for (const probe of this.#probes.values()) this.#restart(probe, now);
+    return wasCutOff;
+  }
+
+  /** This process didn't run for this time, so it couldn't receive anything. */
+  stalled(lagMs: number): void {
+    this.#receivedAt += lagMs;
+  }
+
+  /** The member acknowledged a probe, directly or through a relay. It may be late. */
+  acknowledged(member: Member, sequence: number): void {
+    const last = this.#acknowledged.get(member.node) ?? this.#firstSequence;
+    if (sequence <= last || sequence > this.#sequence) return;
+    this.#acknowledged.set(member.node, sequence);
+    // A starting speaker proves only that its kernel is alive. It must serve within its hold time.
+    if (member.state === "left") {
+      this.kernelAnswered(member.address);
+      return;
+    }
+    this.#probes.delete(member.node);
+    if (member.state === "suspect") this.#options.membership.declare(member, "alive");
+  }
+
+  kernelAnswered(address: string): void {
+    for (const [node, probe] of this.#probes) {
+      if (this.#options.membership.get(node)?.address === address) probe.kernelRounds = 0;
+    }
+  }
+
+  /** The member has a new incarnation and serves, or it's gone. Ends its running probe. */
+  clear(node: string): void {
+    this.#probes.delete(node);
+  }
+
+  forget(node: string): void {
+    this.#probes.delete(node);
+    this.#acknowledged.delete(node);
+  }
+
+  /** Another member disagrees on whether this one is dead. This node's own probes decide. */
+  verify(member: Member, { isDown }: Rumor, now: Instant): void {
+    if (member.state === "dead") {
+      this.#rumoredAlive.add(member.node);
+      return;
+    }
+    const isKnownBetter = this.#observed.has(member.node) || this.#probes.has(member.node);
+    if (isKnownBetter || this.#probes.size >= MAX_VERIFICATIONS) return;
+    const silentForMs = isDown ? this.#options.profile.outageMs : this.#holdOf(member);
+    const probe = this.#begin(member, now - silentForMs, now);
+    if (isDown) probe.kernelRounds = this.#kernelLimit - 1;
+  }
+
+  /** Probes the observed members at the next timeout, because they have changed. */
+  probeNow(): void {
+    this.#nextInterval = -Infinity;
+  }
+
+  nextTimeout(): Instant {
+    let next = this.#nextInterval;
+    for (const { nextAt } of this.#probes.values()) next = Math.min(next, nextAt);
+    return next;
+  }
+
+  /** Does what is due. Returns true if a new probe interval has begun. */
+  timeout(now: Instant): boolean {
+    for (const [node, probe] of this.#probes) {
+      const member = this.#options.membership.get(node);
+      if (member !== undefined && probe.nextAt <= now) this.#retry(member, probe, now);
+    }
+    if (now < this.#nextInterval) return false;
+    this.#nextInterval = nextBeat(this.#nextInterval, this.#options.profile.probeIntervalMs, now);
+    this.#probeObserved(now);
+    return true;
+  }
+
+  #probeObserved(now: Instant): void {
+    const { membership, profile, ping } = this.#options;
+    const nodes = membership.ring.observedBy(membership.node, (node) => {
+      return isRunning(membership.get(node));
+    });
+    this.#observed = new Set(nodes);
+    this.#sequence += 1;
+    const members = nodes.flatMap((node) => membership.get(node) ?? []);
+    const rumoredAlive = [...this.#rumoredAlive.difference(this.#observed)].flatMap(
+      (node) => membership.get(node) ?? [],
+    );
+    this.#rumoredAlive.clear();
+    for (const member of members) {
+      if (member.state === "dead" || this.#probes.has(member.node)) continue;
+      this.#begin(member, now, now + profile.ackTimeoutMs);
+      ping(member, this.#sequence);
+    }
+    this.#probeDead([...members, ...rumoredAlive].filter(({ state }) => state === "dead"));
+  }
+
+  /** A dead member that gets a probe refutes its death. So a partition heals. */
+  #probeDead(dead: readonly Member[]): void {
+    const count = Math.min(dead.length, MAX_DEAD_PROBES);
+    const start = this.#deadTurn;
+    this.#deadTurn += count < dead.length ? count : 1;
+    for (let index = 0; index < count; index++) {
+      const member = dead[(start + index) % dead.length];
+      if (member === undefined) continue;
+      // The kernel's answer reveals a closed port, and shows that this node isn't cut off.
+      if (index === 0) this.#sendRound(member);
+      else this.#options.ping(member, this.#sequence);
+    }
+  }
+
+  #begin({ node }: Member, sentAt: Instant, nextAt: Instant): Probe {
+    const probe = { sentAt, nextAt, speakerRounds: 0, kernelRounds: 0, hasRestarted: false };
+    this.#probes.set(node, probe);
+    return probe;
+  }
+
+  #retry(member: Member, probe: Probe, now: Instant): void {
+    const { membership, profile } = this.#options;
+    const isReceiving = this.isReceiving(now);
+    if (isReceiving && this.#isExhausted(member, probe, now)) {
+      const isDown = probe.kernelRounds >= this.#kernelLimit;
+      this.#probes.delete(member.node);
+      this.#options.failed(member, { isDown, silentForMs: now - probe.sentAt });
+      membership.declare(member, "dead", isDown);
+      return;
+    }
+    if (member.state === "alive" && probe.speakerRounds > 0) membership.declare(member, "suspect");
+    this.#sendRound(member);
+    probe.speakerRounds += 1;
+    probe.kernelRounds += 1;
+    probe.nextAt =
+      isReceiving && this.#isExhausted(member, probe, now)
+        ? now + profile.ackTimeoutMs
+        : nextBeat(probe.nextAt, profile.retryIntervalMs, now);
+  }
+
+  #sendRound(target: Member): void {
+    const { membership, random, ping, pingReq, probeKernel } = this.#options;
+    this.#sequence += 1;
+    ping(target, this.#sequence);
+    probeKernel(target);
+    const relays = [...this.#observed]
+      .flatMap((node) => membership.get(node) ?? [])
+      .filter((member) => member.state === "alive" && member.node !== target.node);
+    for (let count = 0; count < RELAYS; count++) {
+      const [relay] = relays.splice(Math.floor(random.next() * relays.length), 1);
+      if (relay !== undefined) pingReq(relay, target, this.#sequence);
+    }
+  }
+
+  /**
+   * This node was cut off and receives again, so the missed rounds prove nothing. The first time,
+   * the probe starts over. After that, it gets only one more round, or else a network with one
+   * frame per second would prevent every verdict.
+   */
+  #restart(probe: Probe, now: Instant): void {
+    if (!probe.hasRestarted) {
+      probe.sentAt = now;
+      probe.kernelRounds = 0;
+    }
+    probe.speakerRounds = Math.min(probe.speakerRounds, MIN_SPEAKER_ROUNDS - 1);
+    probe.kernelRounds = Math.min(probe.kernelRounds, this.#kernelLimit - 1);
+    probe.hasRestarted = true;
+    probe.nextAt = now;
+  }
+
+  #isExhausted(member: Member, probe: Probe, now: Instant): boolean {
+    const isHoldOver = now >= probe.sentAt + this.#holdOf(member);
+    const isSpeakerGone = isHoldOver && probe.speakerRounds >= MIN_SPEAKER_ROUNDS;
+    return isSpeakerGone || probe.kernelRounds >= this.#kernelLimit;
+  }
+
+  /** Rounds that a kernel must miss. The last one is sent after `outageMs` has passed. */
+  get #kernelLimit(): number {
+    const { outageMs, retryIntervalMs } = this.#options.profile;
+    return Math.ceil(outageMs / retryIntervalMs) + 1;
+  }
+
+  /** The hold time that is left at the first failed probe, one interval after the last answer. */
+  #holdOf({ state }: Member): number {
+    const { holdMs, probeIntervalMs } = this.#options.profile;
+    return (state === "left" ? RESTART_HOLD_MS : holdMs) - probeIntervalMs;
+  }
+}
+
+/** The next deadline of a periodic timer. It doesn't drift, and doesn't catch up after a stall. */
+function nextBeat(planned: Instant, intervalMs: number, now: Instant): Instant {
+  return planned + intervalMs / 2 > now ? planned + intervalMs : now + intervalMs;
+}

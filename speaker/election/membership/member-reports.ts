@@ -1,0 +1,61 @@
+/** Reports members for logs, events, and metrics. Nothing here affects the election. */
+
+import type { Instant } from "../../machine.ts";
+import type { MemberOutput, PeerState } from "../election-protocol.ts";
+import { isRunning, type Member, type Membership } from "./membership.ts";
+
+/**
+ * How long a dead speaker's kernel answers until the user should look at the port. A speaker that
+ * was never seen, or has left, may still be pulling its image.
+ */
+export const UNREACHABLE_AFTER_MS = { member: 5_000, absent: 90_000 } as const;
+
+export class MemberReports {
+  readonly #membership: Membership;
+  readonly #emit: (output: MemberOutput) => void;
+  readonly #states = new Map<string, PeerState>();
+  /** When to report a dead member whose kernel answers. Infinity after the report. */
+  readonly #unreachableAt = new Map<string, Instant>();
+
+  constructor(membership: Membership, emit: (output: MemberOutput) => void) {
+    this.#membership = membership;
+    this.#emit = emit;
+  }
+
+  changed(member: Member, wasRunning: boolean, now: Instant): void {
+    const { node } = member;
+    const state = peerStateOf(member);
+    const before = this.#states.get(node);
+    this.#states.set(node, state);
+    if (state !== before) this.#emit({ kind: "member", node, state, before });
+    this.#endUnreachable(node);
+    if (state === "away" && member.state === "dead" && wasRunning) {
+      this.#unreachableAt.set(node, now + UNREACHABLE_AFTER_MS.member);
+    }
+  }
+
+  kernelAnswered(address: string, now: Instant): void {
+    for (const { node, state, address: own } of this.#membership.all()) {
+      if (state !== "dead" || own !== address) continue;
+      const reportAt = this.#unreachableAt.get(node) ?? now + UNREACHABLE_AFTER_MS.absent;
+      this.#unreachableAt.set(node, now < reportAt ? reportAt : Infinity);
+      if (now >= reportAt) this.#emit({ kind: "unreachable", node, isUnreachable: true });
+    }
+  }
+
+  forget(node: string): void {
+    this.#endUnreachable(node);
+    this.#states.delete(node);
+  }
+
+  #endUnreachable(node: string): void {
+    const wasReported = this.#unreachableAt.get(node) === Infinity;
+    this.#unreachableAt.delete(node);
+    if (wasReported) this.#emit({ kind: "unreachable", node, isUnreachable: false });
+  }
+}
+
+function peerStateOf(member: Member): PeerState {
+  if (isRunning(member)) return "alive";
+  return member.isDown ? "dead" : "away";
+}

@@ -1,0 +1,228 @@
+/**
+ * The messages between speakers, as JSON. Two versions work side by side: a speaker skips the
+ * fields, kinds of messages, and claims that it doesn't know. `reads` says which version of the
+ * format the sender understands, so a later version knows when it can use something new.
+ *
+ * Messages can arrive late, twice, or in another order. Incarnations, versions, and sequence
+ * numbers make that harmless. Senders shorten their lists to the limits that receivers check.
+ */
+import * as v from "valibot";
+import { AddressError, formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+
+/** The version of the format that this speaker understands. */
+const READS = 2;
+/** Most other speakers. Kubernetes supports 5,000 nodes. */
+export const MAX_PEERS = 5000;
+/** Most claims of one node. */
+export const MAX_CLAIMS = 20_000;
+/** Most interfaces and MAC addresses of one node, and most subnets of one interface. */
+export const MAX_INTERFACES = 256;
+export const MAX_SUBNETS = 16;
+/** Names of nodes are DNS subdomains. */
+const MAX_NAME_LENGTH = 253;
+/** The year 6429 in Unix ms. The limit is this high because a clock can be wrong by years. */
+const MAX_COUNTER = 2 ** 47;
+
+export type MemberState = "alive" | "suspect" | "dead" | "left";
+
+/** What one member says about another, or about itself. */
+export interface Rumor {
+  readonly node: string;
+  readonly incarnation: number;
+  readonly state: MemberState;
+  /** It's dead, and its kernel doesn't answer either. */
+  readonly isDown: boolean;
+}
+
+/** A rumor, and the version of that node's claims that the sender has, or 0. */
+export interface MemberRecord extends Rumor {
+  readonly version: number;
+}
+
+/** What a node does for one address. */
+export interface Claim {
+  readonly address: string;
+  /**
+   * - `pending`: it leads the address, and waits for its data plane.
+   * - `leader`: it answers for the address.
+   * - `releasing`: it still answers, until `successor` does.
+   * - `conflict`: it would lead the address, but the host with this `mac` has it.
+   */
+  readonly state: "pending" | "leader" | "releasing" | "conflict";
+  /** Higher than all earlier terms that the node knew, and at least the time in Unix ms. */
+  readonly term: number;
+  readonly successor?: string | undefined;
+  readonly mac?: string | undefined;
+}
+
+/** An interface that can announce VIPs. */
+export interface PeerInterface {
+  readonly name: string;
+  readonly mac: string;
+  /** With prefix length, such as "192.0.2.1/24". Without link-local addresses. */
+  readonly addresses: readonly string[];
+  /** It has the link-local address that NDP needs. */
+  readonly hasIpv6: boolean;
+  /** Another interface is in the same network. This one answers only if the user names it. */
+  readonly isSecondary: boolean;
+}
+
+/** What only a node itself can know. */
+export interface NodeInfo {
+  /** Its table follows the API server. */
+  readonly isSynced: boolean;
+  readonly hasQuorum: boolean;
+  /** It hands all VIPs over. */
+  readonly isStopping: boolean;
+  readonly interfaces: readonly PeerInterface[];
+  /** All MAC addresses that its frames can have. A bond may use those of its ports. */
+  readonly macs: readonly string[];
+}
+
+/** A node's claims: all of them if `base` is 0, and otherwise the changes since that version. */
+export interface ListUpdate {
+  readonly publisher: string;
+  readonly base: number;
+  readonly version: number;
+  /** Absent if it hasn't changed. */
+  readonly info?: NodeInfo | undefined;
+  readonly claims: readonly Claim[];
+  readonly removed: readonly string[];
+}
+
+export type Body =
+  /** A probe. With `origin`, the sender is a relay for that member. */
+  | { readonly kind: "ping"; readonly sequence: number; readonly origin?: string | undefined }
+  /** Asks the receiver to probe `target`. */
+  | { readonly kind: "pingReq"; readonly sequence: number; readonly target: string }
+  /**
+   * `target` has answered a probe. With `origin`, the receiver is a relay for that member. `digest`
+   * is a hash of all that the sender knows.
+   */
+  | {
+      readonly kind: "ack";
+      readonly sequence: number;
+      readonly target: string;
+      readonly origin?: string | undefined;
+      readonly digest: number;
+    }
+  /** Only records. With `wantsReply`, the sender begins a push-pull, and wants all records back. */
+  | { readonly kind: "gossip"; readonly wantsReply: boolean }
+  /** Asks for all claims of these nodes. */
+  | { readonly kind: "pull"; readonly publishers: readonly string[] }
+  | { readonly kind: "update"; readonly update: ListUpdate };
+
+export interface Message {
+  /** The node of the speaker that sends it. */
+  readonly sender: string;
+  /** Gossip that travels with the message. */
+  readonly records: readonly MemberRecord[];
+  readonly body: Body;
+}
+
+const name = v.pipe(v.string(), v.minLength(1), v.maxLength(MAX_NAME_LENGTH));
+const counter = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(MAX_COUNTER));
+const address = v.pipe(v.string(), v.maxLength(39), v.check(isCanonical));
+const mac = v.pipe(v.string(), v.maxLength(17));
+
+function list<Item extends v.GenericSchema>(
+  item: Item,
+  limit: number,
+): v.GenericSchema<unknown, v.InferOutput<Item>[]> {
+  return v.pipe(v.array(item), v.maxLength(limit));
+}
+
+const claim = v.object({
+  address,
+  state: v.picklist(["pending", "leader", "releasing", "conflict"]),
+  term: counter,
+  successor: v.optional(name),
+  mac: v.optional(mac),
+});
+
+const knownClaims = v.pipe(
+  list(v.fallback(v.optional(claim), undefined), MAX_CLAIMS),
+  v.transform((claims) => claims.filter((each) => each !== undefined)),
+);
+
+const peerInterface = v.object({
+  name,
+  mac,
+  addresses: list(v.pipe(v.string(), v.check(isCidr)), MAX_SUBNETS),
+  hasIpv6: v.boolean(),
+  isSecondary: v.boolean(),
+});
+
+const nodeInfo = v.object({
+  isSynced: v.boolean(),
+  hasQuorum: v.boolean(),
+  isStopping: v.boolean(),
+  interfaces: list(peerInterface, MAX_INTERFACES),
+  macs: list(mac, MAX_INTERFACES),
+});
+
+const update = v.object({
+  publisher: name,
+  base: counter,
+  version: counter,
+  info: v.optional(nodeInfo),
+  claims: knownClaims,
+  removed: list(address, MAX_CLAIMS),
+});
+
+const record = v.object({
+  node: name,
+  incarnation: counter,
+  state: v.picklist(["alive", "suspect", "dead", "left"]),
+  isDown: v.boolean(),
+  version: counter,
+});
+
+const body = v.variant("kind", [
+  v.object({ kind: v.literal("ping"), sequence: counter, origin: v.optional(name) }),
+  v.object({
+    kind: v.literal("ack"),
+    sequence: counter,
+    target: name,
+    origin: v.optional(name),
+    digest: counter,
+  }),
+  v.object({ kind: v.literal("pingReq"), sequence: counter, target: name }),
+  v.object({ kind: v.literal("gossip"), wantsReply: v.boolean() }),
+  v.object({ kind: v.literal("pull"), publishers: list(name, MAX_PEERS + 1) }),
+  v.object({ kind: v.literal("update"), update }),
+]);
+
+const message = v.object({ sender: name, records: list(record, MAX_PEERS + 1), body });
+
+export function encodeMessage(content: Message): string {
+  return JSON.stringify({ reads: READS, ...content });
+}
+
+/** Undefined for a message that this version can't read. */
+export function decodeMessage(text: string): Message | undefined {
+  let content: unknown;
+  try {
+    content = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  const result = v.safeParse(message, content, { abortEarly: true });
+  return result.success ? result.output : undefined;
+}
+
+function isCanonical(text: string): boolean {
+  try {
+    return formatIpAddress(parseIpAddress(text)) === text;
+  } catch (error) {
+    if (error instanceof AddressError) return false;
+    throw error;
+  }
+}
+
+/** An address with its prefix length, such as "192.0.2.1/24". */
+function isCidr(text: string): boolean {
+  const [ip = "", length = ""] = text.split("/");
+  const bits = ip.includes(":") ? 128 : 32;
+  return isCanonical(ip) && /^\d{1,3}$/.test(length) && Number(length) <= bits;
+}

@@ -1,0 +1,110 @@
+/** What one speaker knows about a small cluster, for tests of the parts of the election. */
+
+import type { AddressRow } from "../../lib/placement/address-table.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import { OwnClaims } from "./claims/own-claims.ts";
+import { PeerClaims } from "./claims/peer-claims.ts";
+import { Membership, type MembershipEvents } from "./membership/membership.ts";
+import type { Claim, MemberState, NodeInfo } from "./messages/message.ts";
+import { FitCache } from "./vip/fit-cache.ts";
+import { describeInterfaces } from "./vip/interfaces.ts";
+import type { Surroundings } from "./vip/vip-view.ts";
+
+/** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
+export const VIP = "10.0.0.81";
+export const SECOND_VIP = "10.0.0.90";
+
+/** `down`: dead, and its kernel is silent too. `unseen`: it has a pod, and has sent nothing. */
+export type Condition = MemberState | "down" | "unseen";
+
+export interface Peer {
+  /** The default is `alive`. */
+  readonly state?: Condition;
+  /** Differences from a healthy node. */
+  readonly info?: Partial<NodeInfo> | "unpublished";
+  readonly claims?: readonly Claim[];
+}
+
+export interface Situation extends Partial<Pick<Surroundings, "failback" | "isReceiving">> {
+  /** The default is "c". */
+  readonly node?: string;
+  readonly info?: Partial<NodeInfo>;
+  readonly claims?: readonly Claim[];
+  readonly peers?: Readonly<Record<string, Peer>>;
+  readonly notReady?: readonly string[];
+}
+
+/** Node "a" has 10.0.0.1, node "b" has 10.0.0.2, and so on. */
+export function addressOf(node: string): string {
+  return `10.0.0.${node.charCodeAt(0) - "a".charCodeAt(0) + 1}`;
+}
+
+export function linkOf(node: string, address = addressOf(node)): NetworkInterface {
+  const addresses = [{ address, prefixLength: 24 }];
+  return { name: "eth0", index: 2, mac: `mac-${node}`, usable: true, addresses };
+}
+
+/** A healthy node. */
+export function infoOf(node: string, links = [linkOf(node)]): NodeInfo {
+  return { isSynced: true, hasQuorum: true, isStopping: false, ...describeInterfaces(links) };
+}
+
+/** A node outside the subnet of the VIPs. */
+export function routedInfoOf(node: string): NodeInfo {
+  return infoOf(node, [linkOf(node, "192.0.2.1")]);
+}
+
+/** @param nodes the candidates, one letter each */
+export function rowOf(nodes = "abcde", change: Partial<AddressRow> = {}): AddressRow {
+  const candidates = nodes.split("").map((node) => ({ node, score: 0 }));
+  return { address: VIP, group: VIP, interfaces: "all", candidates, ...change };
+}
+
+export function claimOf(state: Claim["state"], change: Partial<Claim> = {}): Claim {
+  return { address: VIP, state, term: 10, ...change };
+}
+
+/** This node has the incarnation 100, and each member that was seen has 1. */
+export function membershipOf(
+  self: string,
+  members: Readonly<Record<string, Condition>>,
+  events: MembershipEvents = { changed: () => {}, forgotten: () => {} },
+): Membership {
+  const membership = new Membership(self, 100, events);
+  membership.setListed(Object.keys(members).map((node) => ({ node, address: addressOf(node) })));
+  for (const member of membership.all()) {
+    const state = members[member.node] ?? "unseen";
+    if (state === "unseen") continue;
+    membership.merge({ node: member.node, incarnation: 1, state: "alive", isDown: false });
+    if (state === "down") membership.declare(member, "dead", true);
+    else if (state !== "alive") membership.declare(member, state);
+  }
+  return membership;
+}
+
+/** Each published list has the version 1. The wall clock is 1,000 ms ahead of the instants. */
+export function surroundingsOf(situation: Situation = {}): Surroundings {
+  const { node = "c", failback = "sticky", isReceiving = () => true } = situation;
+  const members = Object.entries(situation.peers ?? {});
+  const states = members.map(([name, { state = "alive" }]) => [name, state] as const);
+  const own = new OwnClaims(node);
+  own.setInfo({ ...infoOf(node), ...situation.info });
+  for (const claim of situation.claims ?? []) own.set(claim);
+  const peers = new PeerClaims({ claimChanged: () => {}, infoChanged: () => {} });
+  for (const [publisher, { state, info: change, claims = [] }] of members) {
+    if (state === "unseen" || change === "unpublished") continue;
+    const info = { ...infoOf(publisher), ...change };
+    peers.apply({ publisher, base: 0, version: 1, info, claims, removed: [] });
+  }
+  return {
+    membership: membershipOf(node, Object.fromEntries(states)),
+    own,
+    peers,
+    fits: new FitCache(),
+    random: { next: () => 0 },
+    failback,
+    notReady: new Set(situation.notReady),
+    isReceiving,
+    wallMs: (now) => now + 1_000,
+  };
+}

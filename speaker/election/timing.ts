@@ -1,0 +1,78 @@
+/** All times of the election, in milliseconds. docs/contributing/leadership.md explains them. */
+
+/** The failure detector's timing. The flag `--profile` selects one. */
+export interface Profile {
+  readonly name: "fast" | "default" | "calm";
+  /** Time between two probes of a member that answers. */
+  readonly probeIntervalMs: number;
+  /** Time after which a probe has failed. A later acknowledgement still counts. */
+  readonly ackTimeoutMs: number;
+  /** Time between two probes of a member that doesn't answer. */
+  readonly retryIntervalMs: number;
+  /** The longest outage of a node or a link that causes no failover. */
+  readonly outageMs: number;
+  /** How long a silent speaker keeps its VIPs while its kernel answers. */
+  readonly holdMs: number;
+}
+
+export const PROFILES: Readonly<Record<Profile["name"], Profile>> = {
+  /** For physical machines on a quiet network. Detects a dead node within 0.29 s. */
+  fast: {
+    name: "fast",
+    probeIntervalMs: 100,
+    ackTimeoutMs: 20,
+    retryIntervalMs: 30,
+    outageMs: 150,
+    holdMs: 4_000,
+  },
+  /** For most networks. Detects a dead node within 1.24 s. */
+  default: {
+    name: "default",
+    probeIntervalMs: 300,
+    ackTimeoutMs: 20,
+    retryIntervalMs: 100,
+    outageMs: 900,
+    holdMs: 4_000,
+  },
+  /** For virtual machines that pause for migrations and backups. Detects a dead node in 7.2 s. */
+  calm: {
+    name: "calm",
+    probeIntervalMs: 1_000,
+    ackTimeoutMs: 100,
+    retryIntervalMs: 500,
+    outageMs: 6_000,
+    holdMs: 10_000,
+  },
+};
+
+/** The longest time from a node's failure until the failure detector declares it dead. */
+export function detectionTimeMs({ probeIntervalMs, ackTimeoutMs, outageMs }: Profile): number {
+  return probeIntervalMs + ackTimeoutMs + outageMs + ackTimeoutMs;
+}
+
+/** How long a speaker that announced its restart keeps its VIPs while its kernel answers. */
+export const RESTART_HOLD_MS = 20_000;
+/**
+ * Time in which a speaker learns the claims of the others: after its start, and after it regained
+ * the quorum.
+ */
+export const CATCH_UP_MS = 1_000;
+/** How long a backup waits for each candidate that ranks before it. VRRP's skew time. */
+export const SKEW_MS = 1_500;
+/** How long a next hop waits for the starting speaker that routers probably remember. */
+export const NEXT_HOP_WAIT_MS = 5_000;
+/** Time between two ARP probes, and from the last one to the announcement (RFC 5227 §2.1.1). */
+export const ARP_PROBE_INTERVAL_MS = 35;
+/** The same after a host has replied before. It may only be slow. */
+export const SLOW_PROBE_INTERVAL_MS = 250;
+/**
+ * Time until a node probes again for a rival that it can't exchange messages with. Also the least
+ * time between two defenses of a VIP (RFC 5227 §2.4).
+ */
+export const RECHECK_MS = 3_000;
+/** The longest time for which a leader answers while its successor gets ready. */
+export const HANDOVER_MS = 3_000;
+/** Time between two gratuitous ARPs for a VIP that doesn't move. */
+export const REFRESH_MS = 60_000;
+/** How long a VIP's first leader holds it for a better candidate whose speaker hasn't started. */
+export const INSTALLATION_MS = 60_000;

@@ -1,0 +1,146 @@
+/**
+ * Turns the state of a VIP into outputs for the ARP responder, and into this node's claims. It
+ * reports only differences. So an address that moves between two groups of this node has no gap.
+ */
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import type { OwnClaims } from "../claims/own-claims.ts";
+import type { LostReason, VipOutput } from "../election-protocol.ts";
+import type { Claim } from "../messages/message.ts";
+import { selectInterfaces } from "./interfaces.ts";
+import type { VipState } from "./vip-machine.ts";
+import type { Vip } from "./vip-table.ts";
+
+/** An address that this node answers for. */
+interface Answered {
+  readonly interfaces: readonly NetworkInterface[];
+  /** It waits for the data plane. */
+  isPending: boolean;
+  successor: string | undefined;
+}
+
+export class Announcements {
+  /** The usable interfaces of this node. */
+  interfaces: readonly NetworkInterface[] = [];
+  readonly #own: OwnClaims;
+  readonly #emit: (output: VipOutput) => void;
+  readonly #answered = new Map<string, Answered>();
+  /** The addresses that were reported as blocked, and the interfaces that each wants. */
+  readonly #blocked = new Map<string, string>();
+
+  constructor(own: OwnClaims, emit: (output: VipOutput) => void) {
+    this.#own = own;
+    this.#emit = emit;
+  }
+
+  /** The interfaces on which this node can announce the row's address. */
+  interfacesFor(row: AddressRow): NetworkInterface[] {
+    const selected = selectInterfaces(this.#own.info.interfaces, row).interfaces;
+    return this.interfaces.filter(({ name }) => selected.some((each) => each.name === name));
+  }
+
+  /** @param isBlocked no node has an interface for the VIP, and this one reports that */
+  apply(vip: Vip, state: VipState, isBlocked: boolean): void {
+    const wasLed = [...vip.rows.keys()].some((address) => this.#answered.has(address));
+    for (const row of vip.rows.values()) {
+      const { address } = row;
+      if (state.kind === "leader") {
+        const joins = { reason: "GroupMerged", waitsForDataPlane: true } as const;
+        this.#answer(row, wasLed ? joins : state);
+      } else if (state.kind === "releasing") {
+        this.#handOver(address, state.successor);
+      } else if (isBlocked) {
+        this.#block(row);
+      } else {
+        this.#end(address, lostReasonOf(state));
+      }
+      const claim = this.#claimOf(address, state);
+      if (claim === undefined) this.#own.remove(address);
+      else this.#own.set(claim);
+    }
+  }
+
+  /** The node forwards the traffic to this address now. */
+  forwarding(address: string): void {
+    const answered = this.#answered.get(address);
+    if (answered !== undefined) answered.isPending = false;
+  }
+
+  /** The address has left the table. */
+  remove(address: string): void {
+    this.#end(address, "Removed");
+    this.#own.remove(address);
+  }
+
+  #answer(
+    row: AddressRow,
+    { reason, waitsForDataPlane }: Pick<Leads, "reason" | "waitsForDataPlane">,
+  ): void {
+    const { address } = row;
+    const interfaces = this.interfacesFor(row);
+    if (interfaces.length === 0) {
+      this.#block(row);
+      return;
+    }
+    this.#blocked.delete(address);
+    const before = this.#answered.get(address);
+    const isPending = before?.isPending ?? waitsForDataPlane;
+    this.#answered.set(address, { interfaces, isPending, successor: undefined });
+    const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
+    if (before === undefined) {
+      this.#emit({ ...leads, reason, taken: true });
+    } else if (!areSame(before.interfaces, interfaces)) {
+      this.#emit({ ...leads, reason: "InterfacesChanged", taken: false });
+    } else if (before.successor !== undefined) {
+      this.#emit({ kind: "reannounce", address });
+    }
+  }
+
+  #handOver(address: string, to: string): void {
+    const answered = this.#answered.get(address);
+    if (answered === undefined || answered.successor === to) return;
+    answered.successor = to;
+    this.#emit({ kind: "handingOver", address, to });
+  }
+
+  #block({ address, interfaces: wanted }: AddressRow): void {
+    if (this.#blocked.get(address) === String(wanted)) return;
+    if (this.#answered.has(address)) this.#end(address, "NoUsableInterface");
+    this.#blocked.set(address, String(wanted));
+    this.#emit({ kind: "blocked", address, wanted });
+  }
+
+  #end(address: string, reason: LostReason): void {
+    const wasReported = this.#answered.delete(address) || this.#blocked.delete(address);
+    if (wasReported) this.#emit({ kind: "lost", address, reason });
+  }
+
+  #claimOf(address: string, state: VipState): Claim | undefined {
+    switch (state.kind) {
+      case "leader": {
+        const isPending = this.#answered.get(address)?.isPending === true;
+        return { address, state: isPending ? "pending" : "leader", term: state.term };
+      }
+      case "releasing":
+        return { address, state: "releasing", term: state.term, successor: state.successor };
+      case "probing":
+      case "conflict":
+        if (state.mac === undefined) return undefined;
+        return { address, state: "conflict", term: 0, mac: state.mac };
+      case "backup":
+        return undefined;
+    }
+  }
+}
+
+type Leads = Extract<VipOutput, { kind: "leads" }>;
+
+function lostReasonOf(state: VipState): LostReason {
+  if (state.kind === "conflict") return "InUse";
+  return (state.kind === "backup" ? state.lost : undefined) ?? "NotFirstInRank";
+}
+
+function areSame(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
+  const describe = ({ index, name, mac }: NetworkInterface): string => `${index} ${name} ${mac}`;
+  return a.map(describe).join() === b.map(describe).join();
+}

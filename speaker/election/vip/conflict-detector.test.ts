@@ -1,0 +1,98 @@
+import { expect, test } from "vitest";
+import type { AddressReply } from "../election-protocol.ts";
+import {
+  infoOf,
+  linkOf,
+  rowOf,
+  type Situation,
+  surroundingsOf,
+  VIP,
+} from "../surroundings-fake.ts";
+import { ConflictDetector } from "./conflict-detector.ts";
+import { Vip, VipTable } from "./vip-table.ts";
+
+interface Case extends Situation, Partial<Omit<AddressReply, "kind">> {
+  readonly candidates?: string;
+  readonly metalLbNodes?: readonly string[];
+}
+
+/** This node is "c". Unless the case says otherwise, it knows the live members "a" and "b". */
+function identify(situation: Case): string {
+  const { address = VIP, mac = "mac-a", leader, gateway, kernelsAnswer, metalLbNodes } = situation;
+  const peers = { a: {}, b: {}, ...situation.peers };
+  const detector = new ConflictDetector(surroundingsOf({ ...situation, peers }));
+  if (metalLbNodes !== undefined) detector.metalLbNodes = metalLbNodes;
+  const reply = { kind: "reply", address, mac, interfaceIndex: 2, leader, gateway } as const;
+  const [vip = new Vip(VIP)] = new VipTable().upsert(rowOf(situation.candidates));
+  const responder = detector.identify({ ...reply, kernelsAnswer }, vip);
+  return responder === undefined ? "nothing" : `${responder.by} ${responder.node ?? "?"}`;
+}
+
+const leader = { hasQuorum: false, isSynced: true, mac: "mac-a" };
+const byA = { leader };
+const unsynced = { ...leader, isSynced: false };
+const startingOnE = {
+  mac: "x",
+  metalLbNodes: ["a", "e"],
+  peers: { e: { state: "unseen" } },
+} as const;
+const hasVip = (node: string): Pick<Case, "info"> => ({ info: infoOf(node, [linkOf(node, VIP)]) });
+const aIsDown = { peers: { a: { state: "down" } } } as const;
+
+test.each<[string, string, Case]>([
+  ["with this node's MAC address", "nothing", { mac: "mac-c" }],
+  ["with a member's MAC address, but no nonce", "cache a", {}],
+  ["with an unknown MAC address", "host ?", { mac: "other" }],
+  ["that any node's kernel may send", "cache ?", { mac: "other", kernelsAnswer: true }],
+  [
+    "from the gateway, which may have a second address",
+    "host ?",
+    { mac: "other", gateway: "proxy" },
+  ],
+  ["from a gateway that has the address", "owner ?", { mac: "other", gateway: "owner" }],
+  ["from a live speaker", "leader a", byA],
+  ["from a speaker, with a rewritten MAC address", "leader a", { ...byA, mac: "other" }],
+  ["from an unknown speaker", "leader ?", { mac: "x", leader: { ...leader, mac: "x" } }],
+  ["from a speaker that a quorum has found down", "nothing", { ...byA, ...aIsDown }],
+  ["from it, without a quorum", "leader a", { ...byA, ...aIsDown, info: { hasQuorum: false } }],
+  ["from it, with a quorum", "leader a", { leader: { ...unsynced, hasQuorum: true }, ...aIsDown }],
+  ["from a speaker without quorum and API server", "nothing", { leader: unsynced }],
+  [
+    "from it, if this node has none either",
+    "leader a",
+    { leader: unsynced, info: { isSynced: false } },
+  ],
+  ["from a member that is a proxy responder", "nothing", { ...byA, mac: "mac-b" }],
+  [
+    "from a proxy responder that sends no messages",
+    "leader a",
+    { ...byA, mac: "mac-b", peers: { a: { state: "dead" } } },
+  ],
+  ["for the address of a listed speaker", "owner b", { address: "10.0.0.2", mac: "other" }],
+  ["for it, from a member", "owner b", { address: "10.0.0.2" }],
+  ["from a node that has the address", "owner a", { peers: { a: hasVip("a") } }],
+  [
+    "for an address that this node has too",
+    "cache a",
+    { peers: { a: hasVip("a") }, ...hasVip("c") },
+  ],
+  ["from a node with MetalLB", "owner a", { metalLbNodes: ["a"] }],
+  ["for a node with MetalLB that is down", "cache a", { metalLbNodes: ["a"], ...aIsDown }],
+  ["that MetalLB on an unknown node may send", "owner e", startingOnE],
+  ["for a VIP that the unknown node can't have", "host ?", { ...startingOnE, candidates: "abc" }],
+  [
+    "from a node with MetalLB that is no candidate",
+    "cache a",
+    { metalLbNodes: ["a"], candidates: "c" },
+  ],
+  ["that no node with MetalLB sends", "host ?", { mac: "x", metalLbNodes: ["a", "c", "e"] }],
+])("a reply %s means: %s", (_, expected, situation) => {
+  expect(identify(situation)).toBe(expected);
+});
+
+test("a report names at most 20 members whose MAC addresses aren't known", () => {
+  const names = Array.from({ length: 30 }, (_, index) => `node${index}`);
+  const unseen = Object.fromEntries(names.map((name) => [name, { state: "unseen" } as const]));
+  const detector = new ConflictDetector(surroundingsOf({ peers: { a: {}, ...unseen } }));
+  expect(detector.unknownPeers()).toEqual(names.slice(0, 20));
+});

@@ -1,0 +1,41 @@
+/**
+ * Remembers how well a node's interfaces fit a VIP. A speaker asks that for each pair of a node and
+ * a VIP, but most nodes are in the same networks, and share the answers.
+ */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { PeerInterface } from "../messages/message.ts";
+import { type Fit, networkOf, selectInterfaces } from "./interfaces.ts";
+
+/** Most combinations of networks that are remembered. */
+const MAX_COMBINATIONS = 1000;
+
+type Fits = WeakMap<AddressRow, Fit>;
+
+export class FitCache {
+  readonly #byNetworks = new Map<string, Fits>();
+  readonly #byInterfaces = new WeakMap<readonly PeerInterface[], Fits>();
+
+  of(interfaces: readonly PeerInterface[], row: AddressRow): Fit {
+    const fits = this.prepare(interfaces);
+    const fit = fits.get(row) ?? selectInterfaces(interfaces, row).fit;
+    fits.set(row, fit);
+    return fit;
+  }
+
+  /** Call it when a node's interfaces arrive. Those of a thousand nodes at once take too long. */
+  prepare(interfaces: readonly PeerInterface[]): Fits {
+    const known = this.#byInterfaces.get(interfaces);
+    if (known !== undefined) return known;
+    const networks = JSON.stringify(
+      interfaces.map(({ name, hasIpv6, isSecondary, addresses }) => {
+        return [name, hasIpv6, isSecondary, addresses.map(networkOf)];
+      }),
+    );
+    const fits = this.#byNetworks.get(networks) ?? new WeakMap();
+    if (this.#byNetworks.size >= MAX_COMBINATIONS) this.#byNetworks.clear();
+    this.#byNetworks.set(networks, fits);
+    this.#byInterfaces.set(interfaces, fits);
+    return fits;
+  }
+}

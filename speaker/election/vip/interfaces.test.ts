@@ -1,0 +1,121 @@
+import { describe, expect, test } from "vitest";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { OwnClaims } from "../claims/own-claims.ts";
+import {
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  type NodeInfo,
+  type PeerInterface,
+} from "../messages/message.ts";
+import { describeInterfaces, neighborOf, selectInterfaces } from "./interfaces.ts";
+
+function peerInterface(name: string, addresses: readonly string[]): PeerInterface {
+  return { name, mac: `mac of ${name}`, addresses, hasIpv6: true, isSecondary: false };
+}
+
+const eth0 = peerInterface("eth0", ["10.0.0.5/24", "fd00:1::5/64"]);
+const vlan40 = peerInterface("vlan40", ["203.0.113.5/24"]);
+/** Cabled, but without an address: a spare port, or the parent of other interfaces. */
+const eth1 = peerInterface("eth1", []);
+const secondary = { ...peerInterface("eth2", ["10.0.0.6/24"]), isSecondary: true };
+
+describe("a VIP", () => {
+  function select(all: PeerInterface[], address: string, named?: string[]): string {
+    const row = { address, group: address, interfaces: named ?? "all", candidates: [] } as const;
+    const { interfaces, fit } = selectInterfaces(all, row);
+    return [fit, ...interfaces.map(({ name }) => name)].join(" ");
+  }
+
+  test("is announced only in its own subnet", () => {
+    expect(select([eth0, vlan40], "203.0.113.80")).toBe("inSubnet vlan40");
+    expect(select([eth0, vlan40], "fd00:1::80")).toBe("inSubnet eth0");
+  });
+
+  test("in no subnet of the node is announced everywhere, also without a node address", () => {
+    expect(select([eth0, vlan40, eth1], "192.0.2.80")).toBe("routed eth0 vlan40 eth1");
+  });
+
+  test("is announced on exactly the interfaces that the user names", () => {
+    expect(select([eth0, vlan40, eth1], "203.0.113.80", ["eth1"])).toBe("inSubnet eth1");
+    expect(select([eth0, vlan40], "10.0.0.80", ["eth0", "vlan40"])).toBe("inSubnet eth0 vlan40");
+    expect(select([eth0], "203.0.113.80", ["eth1"])).toBe("none");
+  });
+
+  test("is announced on a second interface in the same subnet only if the user names it", () => {
+    expect(select([eth0, secondary], "10.0.0.80")).toBe("inSubnet eth0");
+    expect(select([eth0, secondary], "10.0.0.80", ["eth2"])).toBe("inSubnet eth2");
+  });
+
+  test("needs a link-local address only for IPv6", () => {
+    expect(select([{ ...eth0, hasIpv6: false }], "fd00:1::80")).toBe("none");
+    expect(select([{ ...eth0, hasIpv6: false }], "10.0.0.80")).toBe("inSubnet eth0");
+  });
+});
+
+test("an interface finds its neighbor on another node by subnet, or else by name", () => {
+  const ens3 = peerInterface("ens3", ["10.0.0.9/24"]);
+  expect(neighborOf(eth0, [vlan40, ens3])).toBe(ens3);
+  expect(neighborOf(eth0, [vlan40, { ...vlan40, name: "eth0" }])).toBeUndefined();
+  expect(neighborOf(eth1, [vlan40, { ...ens3, name: "eth1" }])?.name).toBe("eth1");
+  expect(neighborOf({ ...ens3, name: "eth1" }, [vlan40, eth1])).toBe(eth1);
+});
+
+describe("what a node publishes", () => {
+  function link(index: number, cidrs: readonly string[] = []): NetworkInterface {
+    const addresses = cidrs.map((cidr) => {
+      const [address = "", length] = cidr.split("/");
+      return { address, prefixLength: Number(length) };
+    });
+    return { name: `eth${index}`, index, mac: `mac${index}`, usable: true, addresses };
+  }
+
+  /** What another speaker reads. Undefined if it refuses the message. */
+  function received(links: readonly NetworkInterface[]): NodeInfo | undefined {
+    const own = new OwnClaims("node1");
+    own.setInfo(describeInterfaces(links));
+    const update = own.whole();
+    const message: Message = { sender: "node1", records: [], body: { kind: "update", update } };
+    const body = decodeMessage(encodeMessage(message))?.body;
+    return body?.kind === "update" ? body.update.info : undefined;
+  }
+
+  test("has the usable interfaces, and also the MAC addresses of a bond's ports", () => {
+    const info = received([
+      { ...link(1, ["fe80::1/64", "10.0.0.5/24"]), linkLocal: "fe80::1" },
+      { ...link(2), isSecondary: true },
+      { ...link(3), usable: false, reason: "enslaved" },
+      { ...link(4), usable: false, reason: "down" },
+    ]);
+    expect(info?.interfaces).toEqual([
+      { name: "eth1", mac: "mac1", addresses: ["10.0.0.5/24"], hasIpv6: true, isSecondary: false },
+      { name: "eth2", mac: "mac2", addresses: [], hasIpv6: false, isSecondary: true },
+    ]);
+    expect(info?.macs).toEqual(["mac1", "mac2", "mac3"]);
+  });
+
+  test("is shortened from 300 interfaces, and keeps the one with an address", () => {
+    const bare = Array.from({ length: 299 }, (_, index) => link(index));
+    const port = { ...link(300), usable: false, reason: "enslaved" } as const;
+    const info = received([...bare, link(299, ["10.0.0.5/24"]), port]);
+    expect(info?.interfaces).toHaveLength(256);
+    expect(info?.interfaces[0]?.name).toBe("eth299");
+    expect(info?.macs).toHaveLength(256);
+  });
+
+  test("has the largest subnets first, in both families", () => {
+    const cidrs = ["fd00::1/64", "10.0.0.1/8", "fd00:1::1/112", "192.0.2.1/24"];
+    expect(received([link(1, cidrs.toReversed())])?.interfaces[0]?.addresses).toEqual(cidrs);
+  });
+
+  test.each([
+    ["host addresses", (index: number) => `10.0.0.${index}/32`],
+    ["IPv6 host addresses", (index: number) => `fd00::1:${index}/128`],
+    ["addresses of one larger subnet", (index: number) => `10.0.0.${index}/16`],
+  ])("is shortened from 70 %s, and keeps another subnet", (_, cidrOf) => {
+    const many = Array.from({ length: 70 }, (_unused, index) => cidrOf(index + 1));
+    const addresses = received([link(1, [...many, "192.0.2.5/24"])])?.interfaces[0]?.addresses;
+    expect(addresses).toHaveLength(16);
+    expect(addresses).toContain("192.0.2.5/24");
+  });
+});

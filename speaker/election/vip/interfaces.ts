@@ -1,0 +1,109 @@
+/**
+ * Which interfaces of a node announce a VIP. Interfaces that the user names always do. Otherwise,
+ * those in the VIP's subnet do. If the node has none there, all usable ones do.
+ */
+import { parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
+import {
+  MAX_INTERFACES,
+  MAX_SUBNETS,
+  type NodeInfo,
+  type PeerInterface,
+} from "../messages/message.ts";
+
+/** `inSubnet`: also if the user names the interface. `routed`: a router must send the traffic. */
+export type Fit = "inSubnet" | "routed" | "none";
+
+export interface Selection {
+  readonly interfaces: readonly PeerInterface[];
+  readonly fit: Fit;
+}
+
+/**
+ * What the other nodes must know about this one's interfaces, shortened to the limits of a message.
+ * Interfaces with addresses and large subnets come first, because they decide about more VIPs.
+ */
+export function describeInterfaces(
+  all: readonly NetworkInterface[],
+): Pick<NodeInfo, "interfaces" | "macs"> {
+  const interfaces = all
+    .filter(({ usable }) => usable)
+    .map(describeInterface)
+    .sort((a, b) => Math.sign(b.addresses.length) - Math.sign(a.addresses.length))
+    .slice(0, MAX_INTERFACES);
+  const ports = all.filter(({ reason }) => reason === "enslaved");
+  const macs = new Set([...interfaces, ...ports].map(({ mac }) => mac));
+  return { interfaces, macs: [...macs].slice(0, MAX_INTERFACES) };
+}
+
+function describeInterface(own: NetworkInterface): PeerInterface {
+  const addresses = (own.addresses ?? [])
+    .filter(({ address }) => !isLinkLocal(parseIpAddress(address)))
+    .map(({ address, prefixLength }) => ({
+      cidr: `${address}/${prefixLength}`,
+      hostBits: (address.includes(":") ? 128 : 32) - prefixLength,
+    }))
+    .sort((a, b) => b.hostBits - a.hostBits)
+    .map(({ cidr }) => cidr);
+  // Many addresses in one subnet must not push another subnet out.
+  const firsts = Map.groupBy(addresses, networkOf).values();
+  const ordered = new Set([...firsts.flatMap((same) => same.slice(0, 1)), ...addresses]);
+  return {
+    name: own.name,
+    mac: own.mac,
+    addresses: [...ordered].slice(0, MAX_SUBNETS),
+    hasIpv6: own.linkLocal !== undefined,
+    isSecondary: own.isSecondary === true,
+  };
+}
+
+/** The interfaces that announce the row's address, and how well they fit it. */
+export function selectInterfaces(all: readonly PeerInterface[], row: AddressRow): Selection {
+  const { address, interfaces: named } = row;
+  const capable = address.includes(":") ? all.filter(({ hasIpv6 }) => hasIpv6) : all;
+  if (named !== "all") {
+    const interfaces = capable.filter(({ name }) => named.includes(name));
+    return { interfaces, fit: interfaces.length > 0 ? "inSubnet" : "none" };
+  }
+  const primary = capable.filter(({ isSecondary }) => !isSecondary);
+  const inSubnet = primary.filter((each) => isInSubnet(each, address));
+  if (inSubnet.length > 0) return { interfaces: inSubnet, fit: "inSubnet" };
+  return { interfaces: primary, fit: primary.length > 0 ? "routed" : "none" };
+}
+
+/** The interface of another node in the same network. Without addresses, the name decides. */
+export function neighborOf(
+  own: PeerInterface,
+  others: readonly PeerInterface[],
+): PeerInterface | undefined {
+  return others.find((other) => {
+    if (own.addresses.length === 0 || other.addresses.length === 0) return other.name === own.name;
+    return other.addresses.some((cidr) => isInSubnet(own, addressOf(cidr)));
+  });
+}
+
+/** Whether the address is configured on one of the interfaces. */
+export function hasAddress(interfaces: readonly PeerInterface[], address: string): boolean {
+  return interfaces.some(({ addresses }) => addresses.some((cidr) => addressOf(cidr) === address));
+}
+
+/** Text that is the same for all addresses of a subnet. */
+export function networkOf(cidr: string): string {
+  const { own, mask } = parseSubnet(cidr);
+  return `${own.family} ${own.value & mask} ${mask}`;
+}
+
+function isInSubnet({ addresses }: PeerInterface, address: string): boolean {
+  return ownAddressFor(addresses.map(parseSubnet), parseIpAddress(address)) !== undefined;
+}
+
+function parseSubnet(cidr: string): Subnet {
+  return subnetOf(parseIpAddress(addressOf(cidr)), Number(cidr.split("/")[1]));
+}
+
+function addressOf(cidr: string): string {
+  return cidr.slice(0, cidr.indexOf("/"));
+}

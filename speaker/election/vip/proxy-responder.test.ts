@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { routedInfoOf, rowOf, type Situation, surroundingsOf } from "../surroundings-fake.ts";
+import { proxyMacFor } from "./proxy-responder.ts";
+
+const request = { row: rowOf(), leader: "a", interfaceName: "eth0" };
+const a = { state: "left" } as const;
+
+// On the ring, "b" follows the leader "a". This node, "c", is the last.
+test.each<[string | undefined, string, Situation]>([
+  ["mac-a", "the leader's speaker restarts", { peers: { a } }],
+  ["mac-a", "the leader is suspect", { peers: { a: { state: "suspect" } } }],
+  [undefined, "the leader is alive", { peers: { a: {} } }],
+  [undefined, "another speaker comes first", { peers: { a, b: {} } }],
+  ["mac-a", "this speaker comes first", { node: "b", peers: { a, c: {} } }],
+  ["mac-a", "the first speaker is silent too", { peers: { a, b: { state: "suspect" } } }],
+  ["mac-a", "the first one is in another subnet", { peers: { a, b: { info: routedInfoOf("b") } } }],
+  [undefined, "this node is in another subnet", { info: routedInfoOf("c"), peers: { a } }],
+])("a speaker answers with %s if %s", (mac, _, situation) => {
+  expect(proxyMacFor(request, surroundingsOf(situation))).toBe(mac);
+});
+
+test("a speaker answers only where the leader would", () => {
+  const around = surroundingsOf({ peers: { a } });
+  const row = rowOf("a", { interfaces: ["eth1"] });
+  expect(proxyMacFor({ ...request, row }, around)).toBeUndefined();
+  expect(proxyMacFor({ ...request, interfaceName: "eth1" }, around)).toBeUndefined();
+});

@@ -1,0 +1,42 @@
+/**
+ * The proxy responder answers for a leader whose speaker is silent or restarts, with that leader's
+ * MAC address. The leader's kernel still forwards traffic, so no connection closes.
+ *
+ * It's the first live speaker in the leader's network, in the order of the leader's observers. Two
+ * speakers that both think they are first give the same answer.
+ */
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { PeerInterface } from "../messages/message.ts";
+import { neighborOf, selectInterfaces } from "./interfaces.ts";
+import type { Surroundings } from "./vip-view.ts";
+
+export interface Request {
+  readonly row: AddressRow;
+  /** The node whose claim holds. */
+  readonly leader: string;
+  /** The interface of this node that has received the request. */
+  readonly interfaceName: string | undefined;
+}
+
+/** The MAC address to answer with. Undefined if the leader or another speaker answers. */
+export function proxyMacFor(
+  { row, leader, interfaceName }: Request,
+  around: Surroundings,
+): string | undefined {
+  const { membership, own, peers } = around;
+  if (membership.get(leader)?.state === "alive") return undefined;
+  const receiver = own.info.interfaces.find(({ name }) => name === interfaceName);
+  const { interfaces } = selectInterfaces(peers.infoOf(leader)?.interfaces ?? [], row);
+  const absent = receiver === undefined ? undefined : neighborOf(receiver, interfaces);
+  return absent !== undefined && isFirst(leader, absent, around) ? absent.mac : undefined;
+}
+
+function isFirst(leader: string, absent: PeerInterface, around: Surroundings): boolean {
+  const { membership, peers } = around;
+  for (const node of membership.ring.after(leader)) {
+    if (node === membership.node) return true;
+    const isAlive = membership.get(node)?.state === "alive";
+    if (isAlive && neighborOf(absent, peers.infoOf(node)?.interfaces ?? [])) return false;
+  }
+  return false;
+}

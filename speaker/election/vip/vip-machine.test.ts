@@ -1,0 +1,349 @@
+/** The numbers are the rows of the transition table. Times are literal, to guard timing.ts too. */
+import { describe, expect, test } from "vitest";
+import {
+  BACKUP,
+  deadlineOf,
+  transition,
+  type Transition,
+  type VipEvent,
+  type VipState,
+} from "./vip-machine.ts";
+import type { VipView } from "./vip-view.ts";
+
+type View = Pick<VipView, keyof VipView>;
+
+/** A healthy node that is first in rank for a VIP whose leader is gone. */
+const HEALTHY: View = {
+  rival: undefined,
+  hasQuorum: true,
+  isStopping: false,
+  hasInterface: true,
+  isEligible: true,
+  canTake: true,
+  inheritedTerm: undefined,
+  isSuccessor: false,
+  isRivalPending: false,
+  isReportedOwner: false,
+  hasConflictAhead: false,
+  isInitial: false,
+  vacancyReason: "LeaderDead",
+  needsProbe: true,
+  isBlocked: false,
+  random: () => 0,
+  isBeaten: () => false,
+  newTerm: () => 99,
+  termAboveOverruled: (term) => term,
+  isCandidate: () => true,
+  takeoverDelayMs: () => 0,
+  awaitedNode: () => undefined,
+  successor: () => undefined,
+};
+const rival = { node: "b", hasQuorum: true, state: "leader", term: 10 } as const;
+const host = { address: "10.0.0.81", mac: "host", interfaceIndex: 2 };
+
+const probing = { kind: "probing", sent: 1, deadline: 1_035 } as const;
+const conflict = { kind: "conflict", mac: "host", deadline: 4_000 } as const;
+const releasing = { kind: "releasing", term: 7, successor: "b", deadline: 4_000 } as const;
+const leader = {
+  kind: "leader",
+  term: 7,
+  reason: "LeaderDead",
+  waitsForDataPlane: false,
+  refreshAt: 61_000,
+  defendedAt: -Infinity,
+} as const;
+
+function evaluate(state: VipState, view: Partial<View> = {}, now = 1_000): Transition {
+  return react(state, { kind: "evaluate" }, view, now);
+}
+
+function react(
+  state: VipState,
+  event: VipEvent,
+  view: Partial<View> = {},
+  now = 1_000,
+): Transition {
+  return transition(state, event, { ...HEALTHY, ...view } as VipView, now);
+}
+
+/** Evaluates at each deadline from 1,000 ms on, until the node leads. */
+function runUntilLeader(first: VipState): { probesAt: number[]; leadsAt: number } {
+  const probesAt: number[] = [];
+  let state = first;
+  let now = 1_000;
+  for (let steps = 0; steps < 20 && state.kind !== "leader"; steps++) {
+    now = deadlineOf(state) ?? now;
+    const next = evaluate(state, {}, now);
+    if (next.action === "probe") probesAt.push(now);
+    state = next.state;
+  }
+  return { probesAt, leadsAt: state.kind === "leader" ? now : Infinity };
+}
+
+describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state) => {
+  test("1. resumes its own claim with the same term, and without waiting", () => {
+    expect(evaluate(state, { inheritedTerm: 7, rival })).toEqual({
+      state: { ...leader, reason: "Resumed" },
+    });
+  });
+
+  test("2. takes a VIP that is handed over with a new term, and waits for the data plane", () => {
+    expect(evaluate(state, { rival, isSuccessor: true })).toEqual({
+      state: { ...leader, term: 99, reason: "HandedOver", waitsForDataPlane: true },
+    });
+  });
+
+  test.each<[string, Partial<View>]>([
+    ["another node leads", { rival }],
+    ["it can't take the VIP", { canTake: false }],
+    ["it can't accept a handover", { rival, isSuccessor: true, canTake: false }],
+    ["it owns the address, but can't take it", { isReportedOwner: true, canTake: false }],
+    ["a better candidate is in conflict", { hasConflictAhead: true }],
+  ])("3. is a backup without a deadline if %s", (_, view) => {
+    expect(evaluate(state, view)).toEqual({ state: { kind: "backup" } });
+  });
+
+  test("4. leads a VIP that another candidate has found on this node", () => {
+    expect(evaluate(state, { isReportedOwner: true, hasConflictAhead: true })).toEqual({
+      state: { ...leader, term: 99, reason: "Resumed" },
+    });
+  });
+});
+
+describe("a backup", () => {
+  test("5. takes over at once if no probe is needed", () => {
+    expect(evaluate(BACKUP, { needsProbe: false })).toEqual({ state: { ...leader, term: 99 } });
+  });
+
+  test("6. probes at once if it's the first candidate", () => {
+    expect(evaluate(BACKUP)).toEqual({ state: { kind: "probing", sent: 0, deadline: 1_000 } });
+  });
+
+  test("6. counts its delay from the start of the vacancy", () => {
+    const view = { takeoverDelayMs: () => 1_500 };
+    const { state } = evaluate(BACKUP, view);
+    expect(deadlineOf(state)).toBe(2_500);
+    expect(evaluate(state, view, 2_499)).toEqual({ state });
+    expect(evaluate(state, view, 2_500).state.kind).toBe("probing");
+  });
+});
+
+describe("a probing node", () => {
+  test.each<VipEvent>([
+    { kind: "liveLeader", mac: "host", yields: false },
+    { kind: "owner", mac: "host" },
+  ])("7. is in conflict after the event $kind", (event) => {
+    expect(react(probing, event)).toEqual({ state: conflict });
+  });
+
+  test("7. is in conflict if the host that it checks is alive", () => {
+    const alive = { kind: "hostAlive", mac: "host" } as const;
+    expect(react({ ...probing, hosts: [host] }, alive)).toEqual({ state: conflict });
+  });
+
+  test("8. starts again when an unknown host replies, and checks it", () => {
+    expect(react(probing, { kind: "unknownHost", host })).toEqual({
+      state: { kind: "probing", sent: 0, deadline: 1_000, hosts: [host], suspectMac: "host" },
+    });
+  });
+
+  test("8. starts again only once, so that a cache can't block the VIP", () => {
+    const state = { ...probing, hosts: [host] };
+    expect(react(state, { kind: "unknownHost", host })).toEqual({ state });
+    const second = { ...host, mac: "second" };
+    expect(react(state, { kind: "unknownHost", host: second })).toEqual({
+      state: { ...state, hosts: [host, second] },
+    });
+  });
+
+  test("8. checks four hosts at most, and one host for each of its addresses", () => {
+    const hosts = [1, 2, 3, 4, 5].map((last) => ({ ...host, address: `10.0.0.${last}` }));
+    let state: VipState = probing;
+    for (const each of hosts) state = react(state, { kind: "unknownHost", host: each }).state;
+    expect(state).toMatchObject({ hosts: hosts.slice(0, 4) });
+  });
+
+  test("8. keeps its deadline when a cache replies, and remembers the MAC address", () => {
+    expect(react(probing, { kind: "cached", mac: "mac-a" })).toEqual({
+      state: { ...probing, suspectMac: "mac-a" },
+    });
+  });
+
+  test("9. sends three ARP probes 35 ms apart, and leads after 105 ms", () => {
+    expect(runUntilLeader(BACKUP)).toEqual({ probesAt: [1_000, 1_035, 1_070], leadsAt: 1_105 });
+    expect(evaluate(probing, {}, 1_034)).toEqual({ state: probing });
+  });
+
+  test("9. sends them 250 ms apart after a host has replied", () => {
+    const { state } = react(probing, { kind: "unknownHost", host });
+    expect(runUntilLeader(state)).toEqual({ probesAt: [1_000, 1_250, 1_500], leadsAt: 1_750 });
+  });
+
+  test.each([
+    { isInitial: true, vacancyReason: "FirstInRank", waits: true },
+    { isInitial: false, vacancyReason: "FirstInRank", waits: false },
+    { isInitial: true, vacancyReason: "LeaderNotFresh", waits: false },
+  ] as const)("9. waits for the data plane only at the initial election: %o", (view) => {
+    expect(evaluate({ ...probing, sent: 3 }, view, 1_035).state).toMatchObject({
+      reason: view.vacancyReason,
+      waitsForDataPlane: view.waits,
+    });
+  });
+});
+
+describe("a node in conflict", () => {
+  test("10. probes again after 2 to 3 s", () => {
+    const owner = { kind: "owner", mac: "host" } as const;
+    expect(deadlineOf(react(probing, owner, { random: () => 0 }).state)).toBe(4_000);
+    expect(deadlineOf(react(probing, owner, { random: () => 1 }).state)).toBeCloseTo(3_000);
+    expect(evaluate(conflict, {}, 3_999)).toEqual({ state: conflict });
+    expect(evaluate(conflict, {}, 4_000)).toEqual({
+      state: { kind: "probing", sent: 0, deadline: 4_000, mac: "host" },
+    });
+  });
+
+  test("10. gives the host 750 ms to reply again", () => {
+    expect(runUntilLeader(conflict)).toEqual({ probesAt: [4_000, 4_250, 4_500], leadsAt: 4_750 });
+  });
+});
+
+describe("a leader", () => {
+  const successor = (): string => "b";
+
+  test("11. steps down if another claim wins", () => {
+    const isBeaten = (state: string, term: number): boolean => state === "leader" && term === 7;
+    expect(evaluate(leader, { isBeaten, successor })).toEqual({
+      state: { kind: "backup", lost: "BetterClaim" },
+    });
+  });
+
+  test("11. raises its term above that of an overruled leader", () => {
+    expect(evaluate(leader, { termAboveOverruled: (term) => term + 5 })).toEqual({
+      state: { ...leader, term: 12 },
+    });
+  });
+
+  test.each<[string, Partial<View>]>([
+    ["NoUsableInterface", { hasInterface: false, successor }],
+    ["NotEligible", { isEligible: false }],
+    ["Stopping", { isEligible: false, isStopping: true }],
+  ])("12. steps down without a handover: %s", (lost, view) => {
+    expect(evaluate(leader, view)).toEqual({ state: { kind: "backup", lost } });
+  });
+
+  test.each([true, false])("13. hands over within 3 s (eligible: %s)", (isEligible) => {
+    expect(evaluate(leader, { successor, isEligible })).toEqual({ state: releasing });
+  });
+
+  test("13. lets a better candidate preempt it for 60 s after the initial election", () => {
+    const view: Partial<View> = {
+      needsProbe: false,
+      vacancyReason: "FirstInRank",
+      awaitedNode: () => "a",
+      successor: (awaited) => awaited,
+    };
+    const initial = evaluate(BACKUP, { ...view, isInitial: true }).state;
+    expect(evaluate(initial, view, 60_999).state).toMatchObject({ successor: "a" });
+    expect(evaluate(initial, view, 61_000).state.kind).toBe("leader");
+    const later = evaluate(BACKUP, view).state;
+    expect(evaluate(later, view).state.kind).toBe("leader");
+  });
+
+  test("14. sends its first refresh after 30 to 60 s", () => {
+    const refreshAt = (random: number): number | undefined =>
+      deadlineOf(evaluate(BACKUP, { needsProbe: false, random: () => random }).state);
+    expect(refreshAt(0)).toBe(61_000);
+    expect(refreshAt(1)).toBe(31_000);
+  });
+
+  test("14. sends a gratuitous ARP every 60 s", () => {
+    const state = { ...leader, refreshAt: 121_000 };
+    expect(evaluate(leader, {}, 60_999)).toEqual({ state: leader });
+    expect(evaluate(leader, {}, 61_000)).toEqual({ state, action: "refresh" });
+  });
+
+  test("15. probes at most every 250 ms, however often a rival announces", () => {
+    const state = { ...leader, probeAt: 3_900, probedAt: 900 };
+    const next = react(state, { kind: "rivalSeen" }, { hasQuorum: false });
+    expect(deadlineOf(next.state)).toBe(1_150);
+  });
+
+  test("15. probes for a rival every 3 s while it has no quorum", () => {
+    const view = { hasQuorum: false };
+    const state = { ...leader, probeAt: 4_000 };
+    expect(evaluate(leader, view)).toEqual({ state });
+    expect(deadlineOf(state)).toBe(4_000);
+    expect(evaluate(state, view, 3_999)).toEqual({ state });
+    expect(evaluate(state, view, 4_000)).toEqual({
+      state: { ...leader, probeAt: 7_000, probedAt: 4_000 },
+      action: "probe",
+    });
+    expect(evaluate(state, { hasQuorum: true }, 4_000)).toEqual({ state: leader });
+  });
+
+  test("15. probes at once when a rival announces the VIP, and remembers its MAC address", () => {
+    const view = { hasQuorum: false };
+    const { state } = react(leader, { kind: "rivalSeen", mac: "mac-b" }, view);
+    expect(state).toMatchObject({ probeAt: 1_000, suspectMac: "mac-b" });
+    expect(react(state, { kind: "rivalSeen" }, view).state).toMatchObject({ suspectMac: "mac-b" });
+  });
+
+  test("15. leaves 250 ms between its probes, however often a rival announces", () => {
+    const view = { hasQuorum: false };
+    const probed = evaluate({ ...leader, probeAt: 1_000 }, view).state;
+    expect(deadlineOf(react(probed, { kind: "rivalSeen" }, view, 1_001).state)).toBe(1_250);
+  });
+
+  test("16. yields to a live leader only if it loses the tie-break", () => {
+    const event = { kind: "liveLeader", mac: "host" } as const;
+    expect(react(leader, { ...event, yields: true })).toEqual({ state: conflict });
+    expect(react(leader, { ...event, yields: false })).toEqual({ state: leader });
+  });
+
+  test("17. defends the VIP at most every 3 s", () => {
+    const event = { kind: "rivalSeen" } as const;
+    const state = { ...leader, defendedAt: 1_000 };
+    expect(react(leader, event)).toEqual({ state, action: "reannounce" });
+    expect(react(state, event, {}, 3_999)).toEqual({ state });
+    expect(react(state, event, {}, 4_000).action).toBe("reannounce");
+  });
+});
+
+describe("a releasing node", () => {
+  const isBeaten = (state: string, term: number): boolean => state === "releasing" && term === 7;
+  const handedOver = { state: { kind: "backup", lost: "HandedOver" } };
+
+  test("18. stops answering when the successor answers", () => {
+    expect(evaluate(releasing, { isBeaten })).toEqual(handedOver);
+  });
+
+  test("18. answers until its deadline while the successor waits for the data plane", () => {
+    const view = { isBeaten, isRivalPending: true };
+    expect(deadlineOf(releasing)).toBe(4_000);
+    expect(evaluate(releasing, view, 3_999)).toEqual({ state: releasing });
+    expect(evaluate(releasing, view, 4_000)).toEqual(handedOver);
+  });
+
+  test.each([true, false])(
+    "19. leads again if the successor fails (eligible: %s)",
+    (isEligible) => {
+      expect(evaluate(releasing, { isCandidate: (node) => node !== "b", isEligible })).toEqual({
+        state: { ...leader, reason: "Resumed" },
+      });
+    },
+  );
+
+  test("19. leads again if the successor doesn't claim the VIP in time", () => {
+    expect(evaluate(releasing, {}, 3_999)).toEqual({ state: releasing });
+    expect(evaluate(releasing, {}, 4_000).state).toMatchObject({ kind: "leader", term: 7 });
+  });
+
+  test.each([
+    ["NotEligible", false],
+    ["Stopping", true],
+  ])("19. gives up at its deadline if it isn't eligible: %s", (lost, isStopping) => {
+    expect(evaluate(releasing, { isEligible: false, isStopping }, 4_000)).toEqual({
+      state: { kind: "backup", lost },
+    });
+  });
+});

@@ -1,0 +1,283 @@
+/**
+ * The leader election for one VIP, as a state machine. Each speaker runs one for each VIP, or for
+ * each group of VIPs that must be on the same node. The terms are those of VRRP (RFC 9568) and of
+ * conflict detection (RFC 5227). docs/contributing/leadership.md has the transition table. The
+ * numbers in the comments here are its rows.
+ *
+ * A transition is a pure function of the state, an event, the node's view, and the time.
+ */
+
+import type { Instant } from "../../machine.ts";
+import type { LeadReason, LostReason } from "../election-protocol.ts";
+import {
+  ARP_PROBE_INTERVAL_MS,
+  HANDOVER_MS,
+  INSTALLATION_MS,
+  RECHECK_MS,
+  REFRESH_MS,
+  SLOW_PROBE_INTERVAL_MS,
+} from "../timing.ts";
+import type { VipView } from "./vip-view.ts";
+
+/** More than one, because a probe or its reply can get lost. RFC 5227's PROBE_NUM. */
+export const PROBES = 3;
+
+/** Most hosts that are checked for one VIP. A proxy and the real owner can both reply. */
+const MAX_HOSTS = 4;
+
+/** A host with an unknown MAC address that has replied to an ARP probe. */
+export interface Host {
+  readonly address: string;
+  readonly mac: string;
+  readonly interfaceIndex: number;
+}
+
+/** Follows a leader, or waits for its turn since `vacantSince`. */
+interface Backup {
+  readonly kind: "backup";
+  readonly vacantSince?: Instant;
+  readonly deadline?: Instant;
+  /** Why this node has just stopped answering. */
+  readonly lost?: LostReason;
+}
+
+/** Sends ARP probes, or checks whether the `hosts` are alive. */
+interface Probing {
+  readonly kind: "probing";
+  readonly sent: number;
+  readonly deadline: Instant;
+  readonly hosts?: readonly Host[] | undefined;
+  /** A cache has named this MAC address. It gets the probes too, because it may be a leader. */
+  readonly suspectMac?: string | undefined;
+  /** The MAC address of the conflict that this is a recheck of. */
+  readonly mac?: string | undefined;
+}
+
+/** Another host has the VIP. */
+interface Conflict {
+  readonly kind: "conflict";
+  readonly mac: string;
+  readonly deadline: Instant;
+}
+
+/** Answers for the VIP. */
+interface Leader {
+  readonly kind: "leader";
+  readonly term: number;
+  readonly reason: LeadReason;
+  readonly waitsForDataPlane: boolean;
+  /** When to send the next gratuitous ARP. */
+  readonly refreshAt: Instant;
+  /** When to probe for a rival. Undefined with a quorum. */
+  readonly probeAt?: Instant | undefined;
+  readonly probedAt?: Instant;
+  /** The last rival that has announced the VIP. It gets the probes too. */
+  readonly suspectMac?: string | undefined;
+  readonly defendedAt: Instant;
+  /** A better candidate whose speaker hadn't started at the initial election. */
+  readonly awaits?: { readonly node: string; readonly until: Instant } | undefined;
+}
+
+/** Still answers, until the successor does. */
+interface Releasing {
+  readonly kind: "releasing";
+  readonly term: number;
+  readonly successor: string;
+  readonly deadline: Instant;
+}
+
+export type VipState = Backup | Probing | Conflict | Leader | Releasing;
+
+export type VipEvent =
+  /** The view may have changed, or the deadline may have passed. */
+  | { readonly kind: "evaluate" }
+  /** A live leader has replied to a probe. `yields`: as a leader, this node loses the tie-break. */
+  | { readonly kind: "liveLeader"; readonly mac: string; readonly yields: boolean }
+  /** A node, the gateway, or MetalLB has the address. */
+  | { readonly kind: "owner"; readonly mac: string }
+  /** A switch, a proxy, or a kernel has replied in the name of a node or the gateway. */
+  | { readonly kind: "cached"; readonly mac: string }
+  | { readonly kind: "unknownHost"; readonly host: Host }
+  | { readonly kind: "hostAlive"; readonly mac: string }
+  /** Another host or node has announced the VIP, or may have done so during a partition. */
+  | { readonly kind: "rivalSeen"; readonly mac?: string };
+
+export interface Transition {
+  readonly state: VipState;
+  readonly action?: "probe" | "reannounce" | "refresh";
+}
+
+export const BACKUP: VipState = { kind: "backup" };
+
+/** When to evaluate the state again if nothing happens before. */
+export function deadlineOf(state: VipState): Instant | undefined {
+  if (state.kind !== "leader") return state.deadline;
+  return Math.min(state.refreshAt, state.probeAt ?? Infinity);
+}
+
+/** One step. After a change of `kind`, evaluate the new state too. */
+export function transition(
+  state: VipState,
+  event: VipEvent,
+  view: VipView,
+  now: Instant,
+): Transition {
+  switch (state.kind) {
+    case "backup":
+    case "probing":
+    case "conflict": {
+      const decided = follow(view, now);
+      return decided === undefined ? seek(state, event, view, now) : { state: decided };
+    }
+    case "leader":
+      return event.kind === "evaluate" ? lead(state, view, now) : defend(state, event, view, now);
+    case "releasing":
+      return { state: release(state, view, now) };
+  }
+}
+
+/**
+ * The next state of a node that doesn't lead, as far as the claims decide it. Undefined if the VIP
+ * has no leader and this node may take it.
+ */
+function follow(view: VipView, now: Instant): VipState | undefined {
+  // 1. Its node led the VIP before the speaker started, or as part of another group.
+  const inherited = view.inheritedTerm;
+  if (inherited !== undefined) return becomeLeader(view, now, "Resumed", inherited);
+  if (view.rival !== undefined) {
+    // 2. The leader hands over to this node. 3. Another node leads.
+    return view.isSuccessor && view.canTake ? becomeLeader(view, now, "HandedOver") : BACKUP;
+  }
+  if (!view.canTake) return BACKUP;
+  // 4. Clients already reach this node: MetalLB answers here, or the VIP is the node's address.
+  if (view.isReportedOwner) return becomeLeader(view, now, "Resumed");
+  // 3. A better candidate has found a conflict, and will take the VIP when that ends.
+  return view.hasConflictAhead ? BACKUP : undefined;
+}
+
+/** The VIP has no leader, and this node may take it. */
+function seek(
+  state: Backup | Probing | Conflict,
+  event: VipEvent,
+  view: VipView,
+  now: Instant,
+): Transition {
+  if (state.kind === "backup") return { state: awaitTurn(state, view, now) };
+  if (state.kind === "probing") return probe(state, event, view, now);
+  // 10. The other host may be gone.
+  if (now < state.deadline) return { state };
+  return { state: { kind: "probing", sent: 0, deadline: now, mac: state.mac } };
+}
+
+function awaitTurn({ vacantSince }: Backup, view: VipView, now: Instant): VipState {
+  const since = vacantSince ?? now;
+  const deadline = since + view.takeoverDelayMs();
+  if (now < deadline) return { kind: "backup", vacantSince: since, deadline };
+  // 5. The leader is overruled or down. 6. Otherwise, ARP probes check that nobody has the VIP.
+  if (!view.needsProbe) return becomeLeader(view, now, view.vacancyReason);
+  return { kind: "probing", sent: 0, deadline: now };
+}
+
+function probe(state: Probing, event: VipEvent, view: VipView, now: Instant): Transition {
+  // 7. Only a live speaker or a live host can block a VIP.
+  if (event.kind === "liveLeader" || event.kind === "owner" || event.kind === "hostAlive") {
+    return { state: conflictWith(event.mac, view, now) };
+  }
+  // 8. An ARP reply alone can come from a cache or a proxy.
+  if (event.kind === "unknownHost") return { state: withHost(state, event.host, now) };
+  if (event.kind === "cached") return { state: { ...state, suspectMac: event.mac } };
+  if (now < state.deadline) return { state };
+  // 9. No live speaker or live host has replied.
+  if (state.sent === PROBES) return { state: becomeLeader(view, now, view.vacancyReason) };
+  const hasReplied = state.hosts !== undefined || state.mac !== undefined;
+  const deadline = now + (hasReplied ? SLOW_PROBE_INTERVAL_MS : ARP_PROBE_INTERVAL_MS);
+  return { state: { ...state, sent: state.sent + 1, deadline }, action: "probe" };
+}
+
+/** Only the first host restarts the probes, so the wait has an end. */
+function withHost(state: Probing, host: Host, now: Instant): Probing {
+  const { hosts } = state;
+  if (hosts === undefined) {
+    return { ...state, hosts: [host], suspectMac: host.mac, sent: 0, deadline: now };
+  }
+  const isKnown = hosts.some(({ address, mac }) => address === host.address && mac === host.mac);
+  return isKnown || hosts.length >= MAX_HOSTS ? state : { ...state, hosts: [...hosts, host] };
+}
+
+function lead(before: Leader, view: VipView, now: Instant): Transition {
+  const state = { ...before, term: view.termAboveOverruled(before.term) };
+  // 11. Another member's claim wins.
+  if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
+  // 12. It can't answer, so there is nothing to hand over.
+  if (!view.hasInterface) return stepDown("NoUsableInterface");
+  // 13. Another node is fitter, or preempts this one.
+  const { awaits, term } = state;
+  const successor = view.successor(now < (awaits?.until ?? 0) ? awaits?.node : undefined);
+  if (successor !== undefined) {
+    return { state: { kind: "releasing", term, successor, deadline: now + HANDOVER_MS } };
+  }
+  // 12. It isn't eligible, and no other node is.
+  if (!view.isEligible) return stepDown(view.isStopping ? "Stopping" : "NotEligible");
+  // 14. Stale ARP caches heal, whatever caused them.
+  if (now >= state.refreshAt) {
+    return { state: { ...state, refreshAt: now + REFRESH_MS }, action: "refresh" };
+  }
+  // 15. Without a quorum, there may be a second leader that only an ARP probe can find.
+  if (view.hasQuorum) return { state: { ...state, probeAt: undefined } };
+  const probeAt = state.probeAt ?? now + RECHECK_MS;
+  if (now < probeAt) return { state: { ...state, probeAt } };
+  return { state: { ...state, probeAt: now + RECHECK_MS, probedAt: now }, action: "probe" };
+}
+
+function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Transition {
+  // 16. It loses the tie-break against a leader that it exchanges no messages with.
+  if (event.kind === "liveLeader" && event.yields) {
+    return { state: conflictWith(event.mac, view, now) };
+  }
+  if (event.kind !== "rivalSeen") return { state };
+  // 17. Clients may have cached the rival. Without a quorum, it also looks for the rival at once.
+  const soon = Math.max(now, (state.probedAt ?? -Infinity) + SLOW_PROBE_INTERVAL_MS);
+  const suspectMac = event.mac ?? state.suspectMac;
+  const alert = { ...state, suspectMac, probeAt: view.hasQuorum ? undefined : soon };
+  if (now < state.defendedAt + RECHECK_MS) return { state: alert };
+  return { state: { ...alert, defendedAt: now }, action: "reannounce" };
+}
+
+function release(state: Releasing, view: VipView, now: Instant): VipState {
+  const isOverdue = now >= state.deadline;
+  if (view.isBeaten("releasing", state.term)) {
+    // 18. The successor forwards traffic, or the handover has timed out.
+    return view.isRivalPending && !isOverdue ? state : { kind: "backup", lost: "HandedOver" };
+  }
+  if (!isOverdue && view.isCandidate(state.successor)) return state;
+  // 19. The successor has failed, or doesn't take the VIP.
+  if (isOverdue && !view.isEligible) {
+    return { kind: "backup", lost: view.isStopping ? "Stopping" : "NotEligible" };
+  }
+  return becomeLeader(view, now, "Resumed", state.term);
+}
+
+function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: number): Leader {
+  const isInitial = reason === "FirstInRank" && view.isInitial;
+  const awaited = isInitial ? view.awaitedNode() : undefined;
+  return {
+    kind: "leader",
+    term: term ?? view.newTerm(),
+    reason,
+    // Waiting would prolong a failover. In a handover, the old leader still answers.
+    waitsForDataPlane: isInitial || reason === "HandedOver",
+    // The refreshes of many VIPs are spread over the second half of the interval.
+    refreshAt: now + REFRESH_MS * (1 - view.random() / 2),
+    defendedAt: -Infinity,
+    awaits: awaited === undefined ? undefined : { node: awaited, until: now + INSTALLATION_MS },
+  };
+}
+
+/** The rechecks of many VIPs are spread over the last third of the interval. */
+function conflictWith(mac: string, view: VipView, now: Instant): Conflict {
+  return { kind: "conflict", mac, deadline: now + RECHECK_MS * (1 - view.random() / 3) };
+}
+
+function stepDown(lost: LostReason): Transition {
+  return { state: { kind: "backup", lost } };
+}

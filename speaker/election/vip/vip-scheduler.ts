@@ -1,0 +1,167 @@
+/**
+ * Runs the state machines of all VIPs, and performs their actions. It has no rules of its own. It
+ * only decides which VIPs to evaluate, and limits the work in one step, so that the packet thread
+ * answers ARP in between.
+ */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { Deadlines } from "../../deadlines.ts";
+import type { Instant } from "../../machine.ts";
+import type { VipOutput } from "../election-protocol.ts";
+import type { Announcements } from "./announcements.ts";
+import {
+  BACKUP,
+  deadlineOf,
+  transition,
+  type Transition,
+  type VipEvent,
+  type VipState,
+} from "./vip-machine.ts";
+import { type Vip, VipTable } from "./vip-table.ts";
+import { type Surroundings, VipView } from "./vip-view.ts";
+
+/** Most work in one step, in ranked candidates. Each VIP costs at least WORK_PER_VIP. */
+const WORK_PER_STEP = 1000;
+const WORK_PER_VIP = 20;
+
+export class VipScheduler {
+  readonly table = new VipTable();
+  readonly #around: Surroundings;
+  readonly #announcements: Announcements;
+  readonly #emit: (output: VipOutput) => void;
+  /** The VIPs that this node leads, or that have no leader. Any member's change can affect them. */
+  readonly #open = new Map<Vip, VipState>();
+  /** The VIPs to evaluate, with the event for each. */
+  readonly #queue = new Map<Vip, "evaluate" | "rivalSeen">();
+  readonly #deadlines = new Deadlines();
+  #haveMembersChanged = false;
+
+  constructor(
+    around: Surroundings,
+    announcements: Announcements,
+    emit: (output: VipOutput) => void,
+  ) {
+    this.#around = around;
+    this.#announcements = announcements;
+    this.#emit = emit;
+  }
+
+  /** All VIPs were evaluated since the last change. */
+  get isIdle(): boolean {
+    return this.#queue.size === 0 && !this.#haveMembersChanged;
+  }
+
+  stateOf(vip: Vip): VipState {
+    return this.#open.get(vip) ?? BACKUP;
+  }
+
+  upsert(row: AddressRow): void {
+    for (const vip of this.table.upsert(row)) this.#rowsChanged(vip);
+  }
+
+  remove(address: string): void {
+    const vip = this.table.remove(address);
+    this.#announcements.remove(address);
+    if (vip !== undefined) this.#rowsChanged(vip);
+  }
+
+  /** Evaluates the VIP with this address soon. With `isContested`, a rival has claimed it. */
+  touch(address: string, isContested = false): void {
+    const vip = this.table.of(address);
+    if (vip !== undefined) this.#enqueue(vip, isContested);
+  }
+
+  touchAll(): void {
+    for (const vip of this.table.all()) this.#enqueue(vip, false);
+  }
+
+  /** A member has changed. Several often do at once, so the open VIPs are listed only later. */
+  touchOpen(): void {
+    this.#haveMembersChanged = true;
+  }
+
+  /** Any VIP of this node may have had a rival. */
+  contestAll(): void {
+    for (const vip of this.#open.keys()) this.#enqueue(vip, true);
+  }
+
+  nextDeadline(): Instant | undefined {
+    return this.#deadlines.next();
+  }
+
+  /** Evaluates some VIPs: first those whose deadline has passed. */
+  step(now: Instant): void {
+    if (this.#haveMembersChanged) for (const vip of this.#open.keys()) this.#enqueue(vip, false);
+    this.#haveMembersChanged = false;
+    let work = 0;
+    while (work < WORK_PER_STEP) {
+      const due = this.table.named(this.#deadlines.takeDue(now) ?? "");
+      const vip = due ?? this.#queue.keys().next().value;
+      if (vip === undefined) return;
+      const kind = this.#queue.get(vip) ?? "evaluate";
+      this.#queue.delete(vip);
+      if (kind === "rivalSeen") this.dispatch(vip, { kind }, now);
+      this.dispatch(vip, { kind: "evaluate" }, now);
+      work += WORK_PER_VIP + vip.rankedCount;
+      if (!this.#needsOrderSoon(vip)) vip.forgetOrder();
+    }
+  }
+
+  /** Passes an event to the VIP's state machine. Returns the action that it took. */
+  dispatch(vip: Vip, event: VipEvent, now: Instant): Transition["action"] {
+    const before = this.stateOf(vip);
+    const view = new VipView(vip, this.#around, now);
+    const { state, action } = transition(before, event, view, now);
+    const isLeading = state.kind === "leader" || state.kind === "releasing";
+    vip.lastLeader = isLeading
+      ? this.#around.membership.node
+      : (view.rival?.node ?? vip.lastLeader);
+    if (event.kind === "evaluate") vip.hasNewScores = false;
+    this.#announcements.apply(vip, state, state.kind === "backup" && view.isBlocked);
+    if (action !== undefined) this.#perform(vip, state, action);
+    if (state.kind === "backup" && view.rival !== undefined) this.#open.delete(vip);
+    else this.#open.set(vip, state);
+    const deadline = state.kind === before.kind ? deadlineOf(state) : now;
+    if (deadline === undefined) this.#deadlines.clear(vip.name);
+    else this.#deadlines.set(vip.name, deadline);
+    return action;
+  }
+
+  #perform(vip: Vip, state: VipState, action: NonNullable<Transition["action"]>): void {
+    for (const row of vip.rows.values()) {
+      if (action === "probe") this.#probe(row, state);
+      else this.#emit({ kind: action, address: row.address });
+    }
+  }
+
+  #probe(row: AddressRow, state: VipState): void {
+    const { address } = row;
+    const interfaces = this.#announcements.interfacesFor(row);
+    const to = "suspectMac" in state ? state.suspectMac : undefined;
+    const hosts = state.kind === "probing" ? state.hosts : undefined;
+    this.#emit({ kind: "probe", address, interfaces });
+    if (to !== undefined) this.#emit({ kind: "probe", address, interfaces, to });
+    for (const host of hosts ?? []) {
+      if (host.address === address) this.#emit({ kind: "checkHost", ...host });
+    }
+  }
+
+  #needsOrderSoon(vip: Vip): boolean {
+    return this.#open.has(vip) && this.stateOf(vip).kind !== "leader";
+  }
+
+  #enqueue(vip: Vip, isContested: boolean): void {
+    if (isContested && this.stateOf(vip).kind === "leader") this.#queue.set(vip, "rivalSeen");
+    else if (!this.#queue.has(vip)) this.#queue.set(vip, "evaluate");
+  }
+
+  #rowsChanged(vip: Vip): void {
+    if (vip.rows.size > 0) {
+      this.#enqueue(vip, false);
+      return;
+    }
+    this.#open.delete(vip);
+    this.#queue.delete(vip);
+    this.#deadlines.clear(vip.name);
+  }
+}

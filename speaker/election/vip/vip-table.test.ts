@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { rowOf, SECOND_VIP, VIP } from "../surroundings-fake.ts";
+import { VipTable } from "./vip-table.ts";
+
+test("the order follows the candidates of the latest row", () => {
+  const table = new VipTable();
+  const orders = ["cba", "db"].map((nodes) => table.upsert(rowOf(nodes))[0]?.order.join(""));
+  expect(orders).toEqual(["abc", "bd"]);
+});
+
+test("an address that moves to another group changes both groups", () => {
+  const table = new VipTable();
+  table.upsert(rowOf());
+  table.upsert(rowOf("abcde", { address: SECOND_VIP }));
+  const changed = table.upsert(rowOf("abcde", { address: SECOND_VIP, group: SECOND_VIP }));
+  expect(changed.map(({ rows }) => [...rows.keys()])).toEqual([[VIP], [SECOND_VIP]]);
+});
+
+test("a group ends with its last address", () => {
+  const table = new VipTable();
+  table.upsert(rowOf());
+  table.upsert(rowOf("abcde", { address: SECOND_VIP }));
+  table.remove(VIP);
+  expect(table.named(VIP)).toBeDefined();
+  table.remove(SECOND_VIP);
+  expect(table.named(VIP)).toBeUndefined();
+});

@@ -1,0 +1,129 @@
+/** The rows of the table, by the groups of addresses that move together. */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { Candidate } from "../../../lib/placement/eligibility.ts";
+import { rank } from "../../../lib/placement/rank.ts";
+
+/** A list of candidates, indexed. Most VIPs share one. */
+interface Candidates {
+  readonly list: readonly Candidate[];
+  readonly scores: ReadonlyMap<string, number>;
+  /** Whether other lists give one of these nodes another score. */
+  readonly differs: WeakMap<Candidates, boolean>;
+}
+
+const NOBODY: Candidates = { list: [], scores: new Map(), differs: new WeakMap() };
+
+/** One VIP, or several that must be on the same node, such as those of a dual-stack Service. */
+export class Vip {
+  /** Its first address. */
+  readonly name: string;
+  readonly rows = new Map<string, AddressRow>();
+  /** The node that leads it, or that did so last. */
+  lastLeader: string | undefined;
+  /** The user has changed which nodes are preferred, and the VIP wasn't evaluated since. */
+  hasNewScores = false;
+  #candidates = NOBODY;
+  #fixedOrder: readonly string[] | undefined;
+  #order: readonly string[] | undefined;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** Next hops have an order of their own. */
+  get isNextHop(): boolean {
+    return this.#fixedOrder !== undefined;
+  }
+
+  /** All candidates, in order of rank. */
+  get order(): readonly string[] {
+    this.#order ??= this.#fixedOrder ?? rank(this.name, this.#candidates.list);
+    return this.#order;
+  }
+
+  /** Number of candidates in the order that is in memory. */
+  get rankedCount(): number {
+    return this.#order?.length ?? 0;
+  }
+
+  hasCandidate(node: string): boolean {
+    return this.#candidates.scores.has(node);
+  }
+
+  scoreOf(node: string): number {
+    return this.#candidates.scores.get(node) ?? 0;
+  }
+
+  /** Frees the memory of an order that isn't needed soon. Most VIPs stay on their node. */
+  forgetOrder(): void {
+    this.#order = undefined;
+  }
+
+  /** All rows of a group have the same candidates. */
+  setRow(row: AddressRow, candidates: Candidates): void {
+    this.rows.set(row.address, row);
+    this.hasNewScores ||= haveOtherScores(this.#candidates, candidates);
+    this.#candidates = candidates;
+    this.#fixedOrder = row.order;
+    this.#order = undefined;
+  }
+}
+
+export class VipTable {
+  readonly #byName = new Map<string, Vip>();
+  readonly #byAddress = new Map<string, Vip>();
+  /** With a thousand nodes, a map for each row would need a gigabyte. */
+  readonly #candidates = new WeakMap<readonly Candidate[], Candidates>();
+
+  all(): MapIterator<Vip> {
+    return this.#byName.values();
+  }
+
+  named(name: string): Vip | undefined {
+    return this.#byName.get(name);
+  }
+
+  of(address: string): Vip | undefined {
+    return this.#byAddress.get(address);
+  }
+
+  /** Adds or changes a row. Returns the VIPs that have changed. One may be empty now. */
+  upsert(row: AddressRow): Vip[] {
+    const isMoved = this.#byAddress.get(row.address)?.name !== row.group;
+    const before = isMoved ? this.remove(row.address) : undefined;
+    const vip = this.#byName.get(row.group) ?? new Vip(row.group);
+    this.#byName.set(vip.name, vip);
+    this.#byAddress.set(row.address, vip);
+    vip.setRow(row, this.#indexed(row.candidates));
+    return before === undefined ? [vip] : [before, vip];
+  }
+
+  /** Removes a row. Returns the VIP that had it, which may be empty now. */
+  remove(address: string): Vip | undefined {
+    const vip = this.#byAddress.get(address);
+    this.#byAddress.delete(address);
+    vip?.rows.delete(address);
+    if (vip?.rows.size === 0) this.#byName.delete(vip.name);
+    return vip;
+  }
+
+  #indexed(list: readonly Candidate[]): Candidates {
+    const indexed = this.#candidates.get(list) ?? {
+      list,
+      scores: new Map(list.map(({ node, score }) => [node, score])),
+      differs: new WeakMap(),
+    };
+    this.#candidates.set(list, indexed);
+    return indexed;
+  }
+}
+
+/** New and removed candidates don't count, so a node that joins or returns attracts nothing. */
+function haveOtherScores(before: Candidates, after: Candidates): boolean {
+  const differs =
+    after.differs.get(before) ??
+    after.list.some(({ node, score }) => (before.scores.get(node) ?? score) !== score);
+  after.differs.set(before, differs);
+  return differs;
+}

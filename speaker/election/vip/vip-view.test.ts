@@ -1,0 +1,267 @@
+/** This node is "c", unless a test names another. The nodes rank in alphabetical order. */
+import { describe, expect, test } from "vitest";
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import type { PeerInterface } from "../messages/message.ts";
+import {
+  claimOf,
+  type Peer,
+  routedInfoOf,
+  rowOf,
+  SECOND_VIP,
+  type Situation,
+  surroundingsOf,
+} from "../surroundings-fake.ts";
+import { VipTable } from "./vip-table.ts";
+import { VipView } from "./vip-view.ts";
+
+interface Case extends Situation {
+  /** Rows of one group, in the order of their arrival. */
+  readonly rows?: readonly AddressRow[];
+  readonly lastLeader?: string;
+}
+
+function viewOf({ rows = [rowOf()], lastLeader, ...situation }: Case = {}): VipView {
+  const table = new VipTable();
+  const [vip] = rows.flatMap((row) => table.upsert(row));
+  if (vip === undefined) throw new Error("The case has no rows.");
+  vip.lastLeader = lastLeader;
+  return new VipView(vip, surroundingsOf(situation), 0.5);
+}
+
+const leads = { claims: [claimOf("leader")] };
+const inConflict = { claims: [claimOf("conflict", { mac: "host" })] };
+const unsynced = { info: { isSynced: false } };
+const routed = { info: routedInfoOf("x") };
+const noInterface = { info: { interfaces: [] } };
+const starting: Peer = { state: "left", info: "unpublished" };
+const twoRows = [rowOf(), rowOf("abcde", { address: SECOND_VIP })];
+const withoutA = [rowOf("bcde")];
+const nextHop = [rowOf("abcde", { order: ["b", "a", "c"] })];
+/** "a" leads, and doesn't know that it's no longer a candidate. */
+const overruled = { peers: { a: { ...leads, ...unsynced } }, rows: withoutA };
+
+describe("the rival", () => {
+  test.each<[string, Case, string | undefined]>([
+    ["is nobody without claims", { peers: { a: {} } }, undefined],
+    ["isn't a node in conflict", { peers: { a: inConflict } }, undefined],
+    ["can be a speaker that restarts", { peers: { d: { ...leads, state: "left" } } }, "d"],
+    ["is the best claim, if it's the first", { peers: { a: leads, b: leads } }, "a"],
+    [
+      "is the best claim, if it's the last",
+      { peers: { a: { ...leads, info: { hasQuorum: false } }, b: leads } },
+      "b",
+    ],
+    [
+      "can claim any address of the group",
+      { peers: { a: { claims: [claimOf("leader", { address: SECOND_VIP })] } }, rows: twoRows },
+      "a",
+    ],
+    ["can be less fit, if it can hand over", { peers: { a: leads }, rows: withoutA }, "a"],
+    ["is overruled if it's less fit, and has an old table", overruled, undefined],
+    [
+      "is overruled if it's less fit, and its speaker is silent",
+      { peers: { a: { ...leads, state: "suspect" } }, notReady: ["a"] },
+      undefined,
+    ],
+    ["isn't overruled by a node with an old table", { ...overruled, ...unsynced }, "a"],
+  ])("%s", (_, situation, node) => {
+    expect(viewOf(situation).rival?.node).toBe(node);
+  });
+
+  test("beats this node's claim by the tie-break", () => {
+    expect(viewOf({ peers: { a: leads } }).isBeaten("leader", 9)).toBe(true);
+    expect(viewOf({ peers: { a: leads } }).isBeaten("leader", 11)).toBe(false);
+    expect(viewOf({ peers: { a: leads } }).isBeaten("releasing", 11)).toBe(true);
+    expect(viewOf({ peers: { a: leads }, info: { hasQuorum: false } }).isBeaten("leader", 11)).toBe(
+      true,
+    );
+    expect(viewOf().isBeaten("releasing", 0)).toBe(false);
+  });
+});
+
+describe("the view tells", () => {
+  const releasesTo = (successor: string): Peer => ({
+    claims: [claimOf("releasing", { successor })],
+  });
+  const pending = { claims: [claimOf("pending")] };
+  const foundHere = { claims: [claimOf("conflict", { mac: "mac-c" })] };
+  const down = { peers: { a: { state: "down" } }, lastLeader: "a" } as const;
+
+  test.each<[keyof VipView, unknown, string, Case]>([
+    ["canTake", true, "for a healthy candidate", {}],
+    ["canTake", true, "outside the subnet", routed],
+    ["canTake", true, "for a Node that isn't ready", { notReady: ["c"] }],
+    ["canTake", false, "while it receives nothing", { isReceiving: () => false }],
+    ["canTake", false, "while it stops", { info: { isStopping: true } }],
+    ["canTake", false, "without an interface", noInterface],
+    ["canTake", false, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
+    ["hasInterface", true, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
+    ["hasInterface", false, "without an interface", noInterface],
+    ["inheritedTerm", undefined, "without a claim", {}],
+    ["inheritedTerm", undefined, "for a conflict", inConflict],
+    [
+      "inheritedTerm",
+      12,
+      "as the highest of the group",
+      {
+        rows: twoRows,
+        claims: [claimOf("leader"), claimOf("pending", { address: SECOND_VIP, term: 12 })],
+      },
+    ],
+    ["isSuccessor", true, "if the leader names it", { peers: { a: releasesTo("c") } }],
+    ["isSuccessor", false, "if the leader names another", { peers: { a: releasesTo("b") } }],
+    ["isRivalPending", true, "if the rival waits", { peers: { a: pending } }],
+    ["isRivalPending", false, "if only a loser waits", { peers: { a: leads, b: pending } }],
+    ["isReportedOwner", true, "for its own MAC address", { peers: { d: foundHere } }],
+    ["isReportedOwner", false, "for another MAC address", { peers: { d: inConflict } }],
+    [
+      "isReportedOwner",
+      false,
+      "by a stopped node",
+      { peers: { d: { ...foundHere, state: "left" } } },
+    ],
+    ["hasConflictAhead", true, "for a better candidate", { peers: { a: inConflict } }],
+    ["hasConflictAhead", false, "for a worse candidate", { peers: { d: inConflict } }],
+    ["hasConflictAhead", false, "for a leader", { peers: { a: leads } }],
+    ["isInitial", true, "for a new VIP", {}],
+    ["isInitial", true, "after a conflict", { peers: { a: inConflict } }],
+    ["isInitial", false, "after a leader", down],
+    ["isInitial", false, "while a leader is overruled", overruled],
+    ["vacancyReason", "FirstInRank", "for a new VIP", {}],
+    ["vacancyReason", "FirstInRank", "after a live leader", { peers: { a: {} }, lastLeader: "a" }],
+    ["vacancyReason", "LeaderDead", "after a dead leader", down],
+    ["vacancyReason", "LeaderNotFresh", "while a leader is overruled", overruled],
+    ["needsProbe", true, "for a new VIP", {}],
+    ["needsProbe", true, "while another node leads", { peers: { a: leads } }],
+    ["needsProbe", true, "if the kernel answers", { ...down, peers: { a: { state: "dead" } } }],
+    ["needsProbe", true, "without a quorum", { ...down, info: { hasQuorum: false } }],
+    ["needsProbe", false, "if a quorum has found the leader down", down],
+    ["needsProbe", false, "while a leader is overruled", overruled],
+    ["isBlocked", true, "on the first running node", { ...noInterface, peers: { d: noInterface } }],
+    ["isBlocked", false, "on the second", { ...noInterface, peers: { a: noInterface } }],
+    ["isBlocked", false, "with an interface", {}],
+    ["isBlocked", false, "if another node has one", { ...noInterface, peers: { d: {} } }],
+    ["isBlocked", false, "while it stops", { info: { interfaces: [], isStopping: true } }],
+    [
+      "isBlocked",
+      false,
+      "while a claim holds",
+      { ...noInterface, peers: { a: { ...leads, state: "left" } } },
+    ],
+  ])("%s: %s %s", (property, expected, _, situation) => {
+    expect(viewOf(situation)[property]).toBe(expected);
+  });
+});
+
+test("a new term is the time in whole ms, or else higher than all known terms", () => {
+  const ahead = { claims: [claimOf("leader", { term: 5_000 })] };
+  expect(viewOf({ peers: { a: leads } }).newTerm()).toBe(1_000);
+  expect(viewOf({ peers: { a: leads, b: ahead } }).newTerm()).toBe(5_001);
+});
+
+test("a leader's term stays above the terms of overruled claims only", () => {
+  expect([5, 20].map((term) => viewOf(overruled).termAboveOverruled(term))).toEqual([11, 20]);
+  expect(viewOf({ peers: { a: leads } }).termAboveOverruled(5)).toBe(5);
+});
+
+test.each<[number, string, Case]>([
+  [0, "as the first candidate", { peers: { d: {} } }],
+  [0, "after nodes that don't run", { peers: { a: { state: "unseen" }, b: { state: "left" } } }],
+  [0, "after a node whose info hasn't arrived", { peers: { a: { info: "unpublished" } } }],
+  [0, "after less fit nodes", { peers: { a: routed, b: {} }, notReady: ["b"] }],
+  [1_500, "after a suspect", { peers: { a: { state: "suspect" } } }],
+  [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} } }],
+  [1_500, "after a starting speaker, for a new VIP", { peers: { a: starting } }],
+  [0, "after a starting speaker, for a failover", { peers: { a: starting }, lastLeader: "b" }],
+  [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
+  [4_500, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
+  [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],
+  [0, "if that node is down", { rows: nextHop, peers: { b: { state: "down" } } }],
+  [0, "for a next hop's failover", { rows: nextHop, peers: { b: starting }, lastLeader: "a" }],
+])("a backup waits %i ms %s", (delayMs, _, situation) => {
+  expect(viewOf(situation).takeoverDelayMs()).toBe(delayMs);
+});
+
+test.each<[string | undefined, string, Case["peers"]]>([
+  ["a", "that was never seen", { a: { state: "unseen" }, b: {} }],
+  ["b", "that starts, after one that has died", { a: { state: "dead" }, b: starting }],
+  [undefined, "that ranks after a running one", { a: {}, b: starting }],
+  [undefined, "that ranks after this node", { d: starting }],
+])("the initial leader awaits %s: a speaker %s", (node, _, peers = {}) => {
+  expect(viewOf({ peers }).awaitedNode()).toBe(node);
+});
+
+describe("the successor of a leader", () => {
+  const stopping = { info: { isStopping: true } };
+  const scored = (scores: Record<string, number>): AddressRow => {
+    const candidates = Object.entries(scores).map(([node, score]) => ({ node, score }));
+    return rowOf("", { candidates });
+  };
+
+  test.each<[string | undefined, string, Case]>([
+    [undefined, "if a node of higher rank returns", { peers: { a: {} } }],
+    [undefined, "if both are outside the subnet", { ...routed, peers: { a: routed } }],
+    [undefined, "if it stops alone", stopping],
+    ["a", "with failback by rank", { failback: "rank", peers: { a: {}, b: {} } }],
+    [undefined, "with failback, if it's first", { failback: "rank", peers: { d: {} } }],
+    [
+      undefined,
+      "with failback of a next hop",
+      { failback: "rank", peers: { a: {} }, rows: nextHop },
+    ],
+    ["d", "in the subnet, if it's outside", { ...routed, peers: { a: routed, d: {} } }],
+    ["d", "that is ready, if it isn't", { peers: { d: {} }, notReady: ["c"] }],
+    ["d", "with a current table first", { ...stopping, peers: { a: unsynced, d: {} } }],
+    ["a", "with an old table, if it must go", { ...stopping, peers: { a: unsynced } }],
+    [undefined, "with failback to an old table", { failback: "rank", peers: { a: unsynced } }],
+    [
+      undefined,
+      "with failback from an old table",
+      { failback: "rank", ...unsynced, peers: { a: {} } },
+    ],
+    [
+      "d",
+      "that has an interface for both addresses",
+      {
+        rows: [rowOf(), rowOf("abcde", { address: SECOND_VIP, interfaces: ["eth1"] })],
+        peers: {
+          d: { info: { interfaces: [subnet("eth0"), subnet("eth1")] } },
+        },
+      },
+    ],
+    [
+      "d",
+      "that the user has just preferred",
+      { peers: { d: {} }, rows: [rowOf("cd"), scored({ c: 0, d: 1 })] },
+    ],
+    [
+      undefined,
+      "if a preferred node joins",
+      { ...routed, peers: { d: routed }, rows: [rowOf("c"), scored({ c: 0, d: 1 })] },
+    ],
+    [
+      undefined,
+      "if the new scores are equal",
+      { peers: { a: {} }, rows: [rowOf("ac"), scored({ a: 1, c: 1 })] },
+    ],
+  ])("is %s %s", (node, _, situation) => {
+    expect(viewOf(situation).successor(undefined)).toBe(node);
+  });
+
+  test("doesn't preempt a leader outside the subnet that has an old table, or old scores", () => {
+    const peers = { a: routed };
+    const info = { ...routed.info, isSynced: false };
+    expect(viewOf({ failback: "rank", info, peers }).successor(undefined)).toBeUndefined();
+    const rows = [scored({ a: 1, c: 0 })];
+    expect(viewOf({ ...routed, peers, rows }).successor("b")).toBeUndefined();
+  });
+
+  test("is the awaited node, when its speaker serves", () => {
+    expect(viewOf({ peers: { a: {} } }).successor("a")).toBe("a");
+    expect(viewOf({ peers: { a: starting, b: {} } }).successor("a")).toBeUndefined();
+  });
+});
+
+function subnet(name: string): PeerInterface {
+  return { name, mac: name, addresses: ["10.0.0.4/24"], hasIpv6: false, isSecondary: false };
+}

@@ -1,0 +1,272 @@
+/**
+ * What this node knows about one VIP now: who claims it, and which candidates come first. The state
+ * machine asks only for what it needs, because ranking a thousand nodes takes time.
+ */
+
+import type { Instant, Random } from "../../machine.ts";
+import type { OwnClaims } from "../claims/own-claims.ts";
+import type { PeerClaims } from "../claims/peer-claims.ts";
+import { beats, type NodeClaim } from "../claims/tie-break.ts";
+import type { LeadReason } from "../election-protocol.ts";
+import { isRunning, type Membership } from "../membership/membership.ts";
+import type { Claim, NodeInfo } from "../messages/message.ts";
+import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
+import type { FitCache } from "./fit-cache.ts";
+import type { Vip } from "./vip-table.ts";
+
+/** A backup waits for this number of better candidates at most. */
+const MAX_SKEWS = 3;
+/**
+ * The weights of a node's fitness, summed over the addresses of a group. An address in one of its
+ * subnets outweighs all routed ones, and a routed one outweighs that the Node is Ready.
+ */
+const FITNESS = { inSubnet: 1e6, routed: 2, none: 0, ready: 1 } as const;
+
+/** What the views of all VIPs share. */
+export interface Surroundings {
+  readonly membership: Membership;
+  readonly own: OwnClaims;
+  readonly peers: PeerClaims;
+  readonly fits: FitCache;
+  readonly random: Random;
+  readonly failback: "sticky" | "rank";
+  readonly notReady: ReadonlySet<string>;
+  isReceiving(now: Instant): boolean;
+  /** Converts an instant to Unix ms. */
+  wallMs(now: Instant): number;
+}
+
+export class VipView {
+  /** The best claim of another node that holds. */
+  readonly rival: NodeClaim | undefined;
+  readonly #vip: Vip;
+  readonly #around: Surroundings;
+  readonly #now: Instant;
+  readonly #node: string;
+  /** All claims of other nodes on the VIP's addresses. */
+  readonly #claims: readonly (Claim & NodeClaim)[];
+  #ownFitness: number | undefined;
+
+  constructor(vip: Vip, around: Surroundings, now: Instant) {
+    this.#vip = vip;
+    this.#around = around;
+    this.#now = now;
+    this.#node = around.membership.node;
+    this.#claims = [...vip.rows.keys()].flatMap((address) =>
+      [...(around.peers.on(address) ?? [])].map(([node, claim]) => {
+        return { ...claim, node, hasQuorum: around.peers.infoOf(node)?.hasQuorum === true };
+      }),
+    );
+    for (const claim of this.#claims) {
+      if (claim.state === "conflict" || this.#isOverruled(claim.node)) continue;
+      if (this.rival === undefined || beats(claim, this.rival)) this.rival = claim;
+    }
+  }
+
+  get hasQuorum(): boolean {
+    return this.#around.own.info.hasQuorum;
+  }
+
+  get isStopping(): boolean {
+    return this.#around.own.info.isStopping;
+  }
+
+  get hasInterface(): boolean {
+    return this.#fitOf(this.#around.own.info) > 0;
+  }
+
+  get isEligible(): boolean {
+    return this.#fitness > 0;
+  }
+
+  /** A node that receives nothing takes nothing, because it can't know who answers. */
+  get canTake(): boolean {
+    return this.isEligible && this.#around.isReceiving(this.#now);
+  }
+
+  /** The term of a claim that this node already has on one of the VIP's addresses. */
+  get inheritedTerm(): number | undefined {
+    const claims = [...this.#vip.rows.keys()].flatMap((each) => this.#around.own.get(each) ?? []);
+    const terms = claims.filter(({ state }) => state !== "conflict").map(({ term }) => term);
+    return terms.length === 0 ? undefined : Math.max(...terms);
+  }
+
+  get isSuccessor(): boolean {
+    return this.rival?.successor === this.#node;
+  }
+
+  get isRivalPending(): boolean {
+    return this.#claims.some(({ node, state }) => node === this.rival?.node && state === "pending");
+  }
+
+  /** Another candidate has found the VIP at one of this node's MAC addresses. */
+  get isReportedOwner(): boolean {
+    const { macs } = this.#around.own.info;
+    return this.#conflicts().some(({ mac }) => mac !== undefined && macs.includes(mac));
+  }
+
+  get hasConflictAhead(): boolean {
+    return this.#conflicts().some(({ node }) => this.#isAhead(node));
+  }
+
+  /** The VIP has had no leader since this speaker knows it. */
+  get isInitial(): boolean {
+    return this.#vip.lastLeader === undefined && !this.#hasOverruledClaim;
+  }
+
+  get vacancyReason(): LeadReason {
+    if (this.#hasOverruledClaim) return "LeaderNotFresh";
+    const { lastLeader = this.#node } = this.#vip;
+    return lastLeader === this.#node || this.isCandidate(lastLeader) ? "FirstInRank" : "LeaderDead";
+  }
+
+  /** False if the leader is overruled, or if it's down and this node has a quorum. */
+  get needsProbe(): boolean {
+    const last = this.#around.membership.get(this.#vip.lastLeader ?? "");
+    return !this.#hasOverruledClaim && !(this.hasQuorum && last?.isDown === true);
+  }
+
+  /** No node has an interface for the VIP, and this one reports that. */
+  get isBlocked(): boolean {
+    const { membership } = this.#around;
+    if (this.rival !== undefined || this.hasInterface || this.isStopping) return false;
+    const running = this.#vip.order.filter((node) => {
+      return node === this.#node || isRunning(membership.get(node));
+    });
+    return running[0] === this.#node && !running.some((node) => this.isCandidate(node));
+  }
+
+  random(): number {
+    return this.#around.random.next();
+  }
+
+  /** Whether the rival wins against a claim of this node. */
+  isBeaten(state: "leader" | "releasing", term: number): boolean {
+    const own = { node: this.#node, hasQuorum: this.hasQuorum, state, term };
+    return this.rival !== undefined && beats(this.rival, own);
+  }
+
+  /** Higher than all known terms. The clock keeps terms growing when all speakers restart. */
+  newTerm(): number {
+    const wallMs = Math.floor(this.#around.wallMs(this.#now));
+    return Math.max(wallMs, ...this.#claims.map(({ term }) => term + 1));
+  }
+
+  /** An overruled leader stays until it sees a higher term than its own. */
+  termAboveOverruled(term: number): number {
+    const overruled = this.#claims.filter(({ node }) => this.#isOverruled(node));
+    return Math.max(term, ...overruled.map((claim) => claim.term + 1));
+  }
+
+  /** Another node whose speaker runs, and that may lead the VIP. */
+  isCandidate(node: string): boolean {
+    return isRunning(this.#around.membership.get(node)) && this.#fitnessOf(node) > 0;
+  }
+
+  /**
+   * How long this node leaves a vacancy to better candidates. Every node computes the same order,
+   * so the first one takes the VIP at once, and the others don't race for it.
+   */
+  takeoverDelayMs(): number {
+    const { order, isNextHop } = this.#vip;
+    const first =
+      isNextHop && this.isInitial ? this.#around.membership.get(order[0] ?? "") : undefined;
+    const waitMs = first?.isDown === false ? NEXT_HOP_WAIT_MS : 0;
+    const ahead = order.values().filter((node) => this.#isAhead(node));
+    return waitMs + ahead.take(MAX_SKEWS).toArray().length * SKEW_MS;
+  }
+
+  /** The first in rank among the speakers that run or will start, if it hasn't started yet. */
+  awaitedNode(): string | undefined {
+    const first = this.#vip.order.find((node) => {
+      return node === this.#node || this.isCandidate(node) || this.#isExpected(node);
+    });
+    return first !== undefined && this.#isExpected(first) ? first : undefined;
+  }
+
+  /** The node that should lead instead of this one. `awaited` is from `awaitedNode`. */
+  successor(awaited: string | undefined): string | undefined {
+    const vip = this.#vip;
+    // A new node changes the order of all next hops, and following it would break connections.
+    const failsBack = this.#around.failback === "rank" && !vip.isNextHop;
+    const mayBePreempted =
+      this.#around.own.info.isSynced && (failsBack || vip.hasNewScores || awaited !== undefined);
+    const isFittest = this.#fitness === vip.rows.size * FITNESS.inSubnet + FITNESS.ready;
+    if (isFittest && !mayBePreempted) return undefined;
+    const best = this.#bestOther();
+    if (best === undefined || !this.#isAhead(best)) return undefined;
+    if (this.#fitnessOf(best) > this.#fitness) return best;
+    const isPreferred = vip.hasNewScores && vip.scoreOf(best) > vip.scoreOf(this.#node);
+    const isBestSynced = this.#around.peers.infoOf(best)?.isSynced === true;
+    const preempts = isPreferred || failsBack || best === awaited;
+    return mayBePreempted && isBestSynced && preempts ? best : undefined;
+  }
+
+  /** The best other candidate. Those without the API server come last: they may refuse the VIP. */
+  #bestOther(): string | undefined {
+    const all = this.#vip.order.filter((node) => this.isCandidate(node));
+    const synced = all.filter((node) => this.#around.peers.infoOf(node)?.isSynced === true);
+    let best: string | undefined;
+    for (const node of synced.length > 0 ? synced : all) {
+      if (best === undefined || this.#fitnessOf(node) > this.#fitnessOf(best)) best = node;
+    }
+    return best;
+  }
+
+  /** Fitter nodes come first, and equally fit ones in order of rank. */
+  #isAhead(node: string): boolean {
+    if (node === this.#node) return false;
+    const isStarting =
+      this.#isExpected(node) && this.#around.membership.get(node)?.state === "left";
+    if (!this.isCandidate(node) && !(isStarting && this.isInitial)) return false;
+    const fitness = isStarting ? this.#fitness : this.#fitnessOf(node);
+    if (fitness !== this.#fitness) return fitness > this.#fitness;
+    return this.#vip.order.indexOf(node) < this.#vip.order.indexOf(this.#node);
+  }
+
+  /** A member that has a pod, but has never published its claims. */
+  #isExpected(node: string): boolean {
+    const { membership, peers } = this.#around;
+    return membership.get(node) !== undefined && peers.infoOf(node) === undefined;
+  }
+
+  /**
+   * A leader hands over when a fitter node exists. If it can't, because it has no speaker or no API
+   * server, the fitter node ignores its claim.
+   */
+  #isOverruled(node: string): boolean {
+    const { membership, own, peers } = this.#around;
+    const canReact = membership.get(node)?.state === "alive" && peers.infoOf(node)?.isSynced;
+    return canReact !== true && own.info.isSynced && this.#fitness > this.#fitnessOf(node);
+  }
+
+  get #hasOverruledClaim(): boolean {
+    return this.rival === undefined && this.#claims.some(({ state }) => state !== "conflict");
+  }
+
+  #conflicts(): (Claim & NodeClaim)[] {
+    return this.#claims.filter(({ state, node }) => state === "conflict" && this.isCandidate(node));
+  }
+
+  get #fitness(): number {
+    this.#ownFitness ??= this.#fitnessOf(this.#node);
+    return this.#ownFitness;
+  }
+
+  /** How well the node could serve the VIP. 0 if it isn't eligible. */
+  #fitnessOf(node: string): number {
+    const { own, peers, notReady } = this.#around;
+    const info = node === this.#node ? own.info : peers.infoOf(node);
+    if (info === undefined || info.isStopping || !this.#vip.hasCandidate(node)) return 0;
+    const fit = this.#fitOf(info);
+    return fit === 0 || notReady.has(node) ? fit : fit + FITNESS.ready;
+  }
+
+  #fitOf({ interfaces }: NodeInfo): number {
+    let sum = 0;
+    for (const row of this.#vip.rows.values()) {
+      sum += FITNESS[this.#around.fits.of(interfaces, row)];
+    }
+    return sum;
+  }
+}

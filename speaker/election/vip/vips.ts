@@ -1,0 +1,218 @@
+/** All VIPs of this speaker. Turns inputs into events for their state machines. */
+
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import type { LeaderIdentity } from "../../layer2/probe-token.ts";
+import type { Instant } from "../../machine.ts";
+import { yieldsTo } from "../claims/tie-break.ts";
+import type { AddressReply, ElectionInput, VipOutput } from "../election-protocol.ts";
+import type { Claim, NodeInfo } from "../messages/message.ts";
+import { Announcements } from "./announcements.ts";
+import { ConflictDetector, type Responder } from "./conflict-detector.ts";
+import { FitCache } from "./fit-cache.ts";
+import { describeInterfaces } from "./interfaces.ts";
+import { proxyMacFor } from "./proxy-responder.ts";
+import { PROBES, type VipEvent } from "./vip-machine.ts";
+import { VipScheduler } from "./vip-scheduler.ts";
+import type { Surroundings } from "./vip-view.ts";
+
+type VipInput = Extract<
+  ElectionInput,
+  {
+    kind:
+      | "row"
+      | "removeRow"
+      | "synced"
+      | "notReady"
+      | "metalLbNodes"
+      | "reply"
+      | "announcement"
+      | "hostAlive"
+      | "forwarding";
+  }
+>;
+
+export class Vips {
+  readonly #around: Surroundings & { notReady: ReadonlySet<string> };
+  readonly #emit: (output: VipOutput) => void;
+  readonly #announcements: Announcements;
+  readonly #scheduler: VipScheduler;
+  readonly #conflicts: ConflictDetector;
+
+  constructor(around: Omit<Surroundings, "fits" | "notReady">, emit: (output: VipOutput) => void) {
+    this.#around = { ...around, fits: new FitCache(), notReady: new Set() };
+    this.#emit = emit;
+    this.#announcements = new Announcements(around.own, emit);
+    this.#scheduler = new VipScheduler(this.#around, this.#announcements, emit);
+    this.#conflicts = new ConflictDetector(this.#around);
+  }
+
+  get identity(): LeaderIdentity {
+    const { hasQuorum, isSynced, macs } = this.#around.own.info;
+    return { hasQuorum, isSynced, mac: macs.toSorted()[0] ?? "00:00:00:00:00:00" };
+  }
+
+  leaderOf(address: string): string | undefined {
+    return this.#scheduler.table.of(address)?.lastLeader;
+  }
+
+  /** See `proxy-responder.ts`. */
+  proxyMac(address: string, interfaceIndex: number): string | undefined {
+    const vip = this.#scheduler.table.of(address);
+    const row = vip?.rows.get(address);
+    const leader = vip?.lastLeader ?? "";
+    const claim = this.#around.peers.on(address)?.get(leader);
+    if (row === undefined || claim === undefined || claim.state === "conflict") return undefined;
+    const receiver = this.#announcements.interfaces.find(({ index }) => index === interfaceIndex);
+    return proxyMacFor({ row, leader, interfaceName: receiver?.name }, this.#around);
+  }
+
+  take(input: VipInput, now: Instant): void {
+    const scheduler = this.#scheduler;
+    switch (input.kind) {
+      case "row":
+        return scheduler.upsert(input.row);
+      case "removeRow":
+        return scheduler.remove(input.address);
+      case "synced":
+        return this.setInfo({ isSynced: input.isSynced });
+      case "notReady":
+        this.#around.notReady = new Set(input.nodes);
+        return scheduler.touchAll();
+      case "metalLbNodes":
+        this.#conflicts.metalLbNodes = input.nodes;
+        return;
+      case "reply":
+        return this.#reply(input, now);
+      case "announcement":
+        return this.#announcement(input.address, input.mac, now);
+      case "hostAlive":
+        return this.#hostAlive(input.address, now);
+      case "forwarding":
+        this.#announcements.forwarding(input.address);
+        return scheduler.touch(input.address);
+    }
+  }
+
+  /** Begins to serve, with the claims of the previous speaker on this node. */
+  start(former: readonly Claim[]): void {
+    for (const claim of former) {
+      if (this.#scheduler.table.of(claim.address) !== undefined) this.#around.own.set(claim);
+    }
+  }
+
+  step(now: Instant): void {
+    this.#scheduler.step(now);
+  }
+
+  nextTimeout(): Instant {
+    return this.#scheduler.isIdle ? (this.#scheduler.nextDeadline() ?? Infinity) : -Infinity;
+  }
+
+  setInfo(change: Partial<NodeInfo>): void {
+    if (!this.#around.own.setInfo(change)) return;
+    // The quorum doesn't change which claims of others hold.
+    if ("hasQuorum" in change) this.#scheduler.touchOpen();
+    else this.#scheduler.touchAll();
+  }
+
+  /** Whether an interface that is usable now isn't among these. */
+  wouldLose(interfaces: readonly NetworkInterface[]): boolean {
+    const usable = new Set(interfaces.filter((each) => each.usable).map(({ index }) => index));
+    return this.#announcements.interfaces.some(({ index }) => !usable.has(index));
+  }
+
+  setInterfaces(interfaces: readonly NetworkInterface[]): void {
+    this.#announcements.interfaces = interfaces.filter(({ usable }) => usable);
+    this.setInfo(describeInterfaces(interfaces));
+    // An interface may be a new one with the same name, and another index.
+    this.#scheduler.touchOpen();
+  }
+
+  claimChanged(address: string, claim: Claim | undefined): void {
+    this.#scheduler.touch(address, claim?.state === "leader");
+  }
+
+  /** The state or the info of a member has changed. */
+  memberChanged(node: string): void {
+    const { peers, fits } = this.#around;
+    fits.prepare(peers.infoOf(node)?.interfaces ?? []);
+    for (const address of peers.addressesOf(node)) this.#scheduler.touch(address);
+    this.#scheduler.touchOpen();
+  }
+
+  /** A member that was dead is back. */
+  memberReturned(): void {
+    this.#scheduler.contestAll();
+  }
+
+  /** This node receives again, after it was cut off. */
+  reconnected(): void {
+    this.#scheduler.touchAll();
+  }
+
+  #reply(reply: AddressReply, now: Instant): void {
+    const { address, mac, interfaceIndex, leader } = reply;
+    const vip = this.#scheduler.table.of(address);
+    const responder = vip === undefined ? undefined : this.#conflicts.identify(reply, vip);
+    if (vip === undefined || responder === undefined) return;
+    const state = this.#scheduler.stateOf(vip);
+    const { kind } = state;
+    if (kind === "leader" && leader !== undefined) {
+      // Between members, the claims decide.
+      const isMember = this.#around.membership.get(responder.node ?? "")?.state === "alive";
+      const yields = !isMember && yieldsTo(this.identity, leader);
+      this.#scheduler.dispatch(vip, { kind: "liveLeader", mac, yields }, now);
+    }
+    // A leader with a quorum doesn't probe, so this is a late reply to its first probes.
+    if (
+      kind === "leader" &&
+      responder.by === "host" &&
+      reply.gateway === undefined &&
+      this.identity.hasQuorum
+    ) {
+      this.#announcement(address, mac, now);
+    }
+    if (kind !== "probing") return;
+    if (reply.gateway === "proxy" && responder.by === "host") {
+      // Until its check has failed, the gateway may have the address itself.
+      if (state.sent === PROBES) this.#report(address, mac, { by: "cache", node: undefined });
+    } else if (responder.by !== "cache" || responder.node !== (vip.lastLeader ?? "")) {
+      // A switch that still remembers the previous leader is normal.
+      this.#report(address, mac, responder);
+    }
+    const events: Record<Responder["by"], VipEvent> = {
+      leader: { kind: "liveLeader", mac, yields: true },
+      owner: { kind: "owner", mac },
+      host: { kind: "unknownHost", host: { address, mac, interfaceIndex } },
+      cache: { kind: "cached", mac },
+    };
+    this.#scheduler.dispatch(vip, events[responder.by], now);
+  }
+
+  #announcement(address: string, mac: string, now: Instant): void {
+    const vip = this.#scheduler.table.of(address);
+    const node = this.#conflicts.nodeOf(mac);
+    if (vip === undefined || node === this.#around.membership.node) return;
+    if (this.#scheduler.stateOf(vip).kind !== "leader") return;
+    const action = this.#scheduler.dispatch(vip, { kind: "rivalSeen", mac }, now);
+    // Without a quorum, the rival may be a speaker that this one doesn't know. Probes find out.
+    if (action !== undefined && node === undefined && this.identity.hasQuorum) {
+      this.#report(address, mac, { by: "host", node });
+    }
+  }
+
+  #hostAlive(address: string, now: Instant): void {
+    const vip = this.#scheduler.table.of(address);
+    const state = vip === undefined ? undefined : this.#scheduler.stateOf(vip);
+    const hosts = state?.kind === "probing" ? state.hosts : undefined;
+    const mac = hosts?.findLast((host) => host.address === address)?.mac;
+    if (vip === undefined || mac === undefined) return;
+    this.#report(address, mac, { by: "host", node: undefined });
+    this.#scheduler.dispatch(vip, { kind: "hostAlive", mac }, now);
+  }
+
+  #report(address: string, mac: string, responder: Responder): void {
+    const unknownPeers = responder.node === undefined ? this.#conflicts.unknownPeers() : [];
+    this.#emit({ kind: "inUse", address, mac, ...responder, unknownPeers });
+  }
+}

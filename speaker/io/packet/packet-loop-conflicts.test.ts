@@ -1,0 +1,360 @@
+/** Conflict detection and the wait for the data plane, between a scripted elector and the wire. */
+
+import { describe, expect, test } from "vitest";
+import { type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { seededRandom } from "../../../lib/runtime/random.ts";
+import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
+import { type AddressClaim, decodeAddressClaim } from "../../layer2/address-claim.ts";
+import {
+  ANNOUNCE_SCHEDULE_MS,
+  ANNOUNCEMENT_LIMIT,
+  gratuitousArp,
+  unsolicitedAdvertisement,
+} from "../../layer2/announcer.ts";
+import { answerNeighbor } from "../../layer2/ndp-responder.ts";
+import { encodeNeighborRequest, subnetsOf } from "../../layer2/neighbor-frames.ts";
+import {
+  createProbeToken,
+  decodeLeaderToken,
+  encodeLeaderToken,
+} from "../../layer2/probe-token.ts";
+import { answerArp, type Receiver } from "../../layer2/responder.ts";
+import { FakeInterfaceMonitor } from "../../linux/network/interfaces-fake.ts";
+import { FakePoller } from "../../linux/poll-fake.ts";
+import {
+  type FakePacketSocket,
+  FakePacketNetwork,
+} from "../../linux/sockets/packet-socket-fake.ts";
+import { ForwardingWait, WAIT_AT_MOST_MS } from "../../probes/forwarding-wait.ts";
+import { parseMacAddress } from "../../wire/mac-address.ts";
+import { ScriptedElector } from "./election-fake.ts";
+import { WATCH_AFTER_PROBE_MS } from "./layer2-driver.ts";
+import { PacketCounters } from "./packet-counters.ts";
+import { PacketLoop } from "./packet-loop.ts";
+import type { PacketThreadMessage } from "./table-queue.ts";
+
+const MAC = parseMacAddress("02:00:00:00:00:0a");
+const OTHER_MAC = parseMacAddress("02:00:00:00:00:0b");
+const RIVAL = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:07" };
+const OTHER_TOKEN = createProbeToken(seededRandom(2));
+const WAKE_FD = -800;
+const API_SERVER = { address: "10.96.0.1", port: 443 };
+const eth0 = {
+  name: "eth0",
+  index: 2,
+  mac: MAC,
+  usable: true,
+  addresses: [
+    { address: "192.0.2.9", prefixLength: 24 },
+    { address: "fe80::9", prefixLength: 64 },
+  ],
+};
+const FAMILIES = [
+  { family: "IPv4", vip: "192.0.2.80", other: "192.0.2.1", announce: gratuitousArp },
+  { family: "IPv6", vip: "fd00::80", other: "fd00::1", announce: unsolicitedAdvertisement },
+] as const;
+
+function leads(address: string, waitsForDataPlane = false): ElectionOutput {
+  const interfaces = [eth0];
+  return {
+    kind: "leads",
+    address,
+    reason: "FirstInRank",
+    interfaces,
+    taken: true,
+    waitsForDataPlane,
+  };
+}
+
+function probe(address: string): ElectionOutput {
+  return { kind: "probe", address, interfaces: [eth0] };
+}
+
+/** A packet loop, and one other host on its network. */
+class Scene {
+  now = 0;
+  isForwarded = true;
+  readonly elector = new ScriptedElector(() => {});
+  readonly host: FakePacketSocket;
+  readonly #family: IpFamily;
+  readonly #messages: PacketThreadMessage[] = [];
+  readonly #loop: PacketLoop;
+
+  constructor(family: IpFamily) {
+    const network = new FakePacketNetwork();
+    const sockets: FakePacketSocket[] = [];
+    const open = (_index: number, socketFamily: IpFamily): FakePacketSocket => {
+      const socket = network.open(socketFamily);
+      sockets.push(socket);
+      return socket;
+    };
+    const isReadable = (fd: number): boolean =>
+      fd === WAKE_FD || sockets.some((socket) => socket.fd === fd && socket.waiting > 0);
+    const link = { ...eth0, up: true, carrier: true, broadcast: true, noArp: false };
+    this.#family = family;
+    this.host = network.open(family);
+    this.#loop = new PacketLoop(
+      { exclude: [] },
+      {
+        clock: { now: () => this.now, wallMs: () => this.now },
+        random: seededRandom(1),
+        poller: new FakePoller({ isReadable, onWait: () => {} }),
+        interfaces: new FakeInterfaceMonitor([link]),
+        wake: { fd: WAKE_FD, drain: () => {} },
+        openSocket: open,
+        openHostCheckSocket: open,
+        receive: () => this.#messages.shift(),
+        post: () => {},
+        sliceTaken: () => {},
+        beat: () => {},
+        trimHeap: () => {},
+        counters: new PacketCounters(),
+        elector: this.elector,
+        forwarding: new ForwardingWait({
+          isForwarded: ({ address }) => this.isForwarded || address === API_SERVER.address,
+          apiServer: API_SERVER,
+        }),
+      },
+    );
+  }
+
+  /** Runs a turn every 10 ms. */
+  run(ms = 0): void {
+    const end = this.now + ms;
+    this.#loop.turn();
+    while (this.now < end) {
+      this.now += 10;
+      this.#loop.turn();
+    }
+  }
+
+  decide(outputs: readonly ElectionOutput[]): void {
+    this.elector.script.set("timeout", outputs);
+    this.elector.deadline = this.now;
+    this.run();
+  }
+
+  tell(message: PacketThreadMessage): void {
+    this.#messages.push(message);
+    this.run();
+  }
+
+  /** Puts the VIP into the table, on a node that doesn't forward its traffic yet. */
+  addUnforwarded(address: string): void {
+    const sample = { protocol: "TCP", port: 80, clients: [] } as const;
+    const row = { address, group: address, interfaces: "all", candidates: [], sample } as const;
+    this.isForwarded = false;
+    this.tell({ kind: "slice", upsert: [row], remove: [], isLast: true });
+  }
+
+  receive(frame: Uint8Array): void {
+    this.host.send(frame);
+    this.run();
+  }
+
+  /** The frames that the loop has sent since the last call. */
+  sent(): Uint8Array[] {
+    const buffer = new Uint8Array(200);
+    return Array.from({ length: this.host.waiting }, () =>
+      buffer.slice(0, this.host.receive(buffer)),
+    );
+  }
+
+  claims(): AddressClaim[] {
+    return this.sent().flatMap((frame) => decodeAddressClaim(frame, this.#family) ?? []);
+  }
+
+  /** The other host's reply to a request. */
+  replyTo(request: Uint8Array | undefined, tokenFor?: Receiver["tokenFor"]): Uint8Array {
+    const respond = this.#family === "IPv4" ? answerArp : answerNeighbor;
+    const receiver = {
+      mac: OTHER_MAC,
+      macFor: () => OTHER_MAC,
+      tokenFor: tokenFor ?? (() => undefined),
+    };
+    const answer = respond(request ?? new Uint8Array(), receiver);
+    if (answer.kind !== "frame") throw new Error(`no reply: ${answer.reason}`);
+    return answer.bytes;
+  }
+
+  inputs(kind: ElectionInput["kind"]): ElectionInput[] {
+    return this.elector.inputs.filter((input) => input.kind === kind);
+  }
+}
+
+/** A request of the other host, which has the address `from`. */
+function request(target: string, from: string, token?: Uint8Array): Uint8Array {
+  const subnets = subnetsOf([{ address: from, prefixLength: 24 }]);
+  const fields = { target: parseIpAddress(target), mac: OTHER_MAC, subnets, to: undefined, token };
+  return encodeNeighborRequest(fields) ?? new Uint8Array();
+}
+
+describe.each(FAMILIES)("replies to $family probes", ({ family, vip, other }) => {
+  test("only the inverted nonce marks a reply as a leader's", () => {
+    const scene = new Scene(family);
+    scene.decide([probe(vip)]);
+    const [sent] = scene.sent();
+    scene.receive(scene.replyTo(sent, (_address, token) => encodeLeaderToken(token, RIVAL)));
+    scene.receive(scene.replyTo(sent, (_address, reflected) => reflected));
+    scene.receive(scene.replyTo(sent));
+    const reply = { kind: "reply", address: vip, mac: OTHER_MAC, interfaceIndex: eth0.index };
+    expect(scene.inputs("reply")).toEqual([{ ...reply, leader: RIVAL }, reply, reply]);
+  });
+
+  test("a reply counts only for a while after the probe", () => {
+    const scene = new Scene(family);
+    scene.decide([probe(vip)]);
+    const [sent] = scene.sent();
+    scene.run(WATCH_AFTER_PROBE_MS);
+    scene.receive(scene.replyTo(sent));
+    expect(scene.inputs("reply")).toEqual([]);
+  });
+
+  test("the gateway is the owner of its address, and a proxy for others", () => {
+    const scene = new Scene(family);
+    scene.tell({ kind: "gateways", gateways: [{ address: other, interfaceName: "eth0" }] });
+    scene.run();
+    scene.receive(scene.replyTo(scene.sent()[0]));
+    scene.decide([probe(other), probe(vip)]);
+    for (const sent of scene.sent()) scene.receive(scene.replyTo(sent));
+    expect(scene.inputs("reply")).toMatchObject([
+      { address: other, gateway: "owner" },
+      { address: vip, gateway: "proxy" },
+    ]);
+  });
+});
+
+describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, announce }) => {
+  test("replies with its identity to probes, and without it to clients", () => {
+    const scene = new Scene(family);
+    scene.decide([leads(vip)]);
+    scene.sent();
+    scene.receive(request(vip, other, OTHER_TOKEN));
+    scene.receive(request(vip, other));
+    const [toProbe, toClient] = scene.claims();
+    expect(decodeLeaderToken(toProbe?.token, OTHER_TOKEN)).toEqual(scene.elector.identity);
+    expect(toClient).toMatchObject({ mac: MAC, isReply: true, token: undefined });
+  });
+
+  test("doesn't reply as a leader to its own probe from another interface", () => {
+    const scene = new Scene(family);
+    scene.decide([leads(vip)]);
+    scene.sent();
+    scene.receive(request(vip, other, createProbeToken(seededRandom(1))));
+    expect(scene.claims()).toMatchObject([{ isReply: true, token: undefined }]);
+  });
+
+  test("returns the token also as a proxy responder", () => {
+    const scene = new Scene(family);
+    scene.elector.proxied.set(vip, RIVAL.mac);
+    scene.receive(request(vip, other, OTHER_TOKEN));
+    expect(scene.claims()).toMatchObject([
+      { mac: RIVAL.mac, isReply: true, token: expect.any(Uint8Array) },
+    ]);
+  });
+
+  test("reports announcements of its VIP by other hosts, and no others", () => {
+    const scene = new Scene(family);
+    scene.decide([leads(vip)]);
+    for (const step of [0, 1]) scene.receive(announce(vip, OTHER_MAC, step));
+    scene.receive(announce(vip, MAC, 0));
+    scene.receive(announce(other, OTHER_MAC, 0));
+    const announcement = { kind: "announcement", address: vip, mac: OTHER_MAC };
+    expect(scene.inputs("announcement")).toEqual([announcement, announcement]);
+  });
+
+  test("sends one announcement per refresh, but none while it hands over", () => {
+    const scene = new Scene(family);
+    const refresh: ElectionOutput = { kind: "refresh", address: vip };
+    scene.decide([leads(vip)]);
+    scene.run(1_000);
+    scene.decide([refresh]);
+    scene.run(40_000);
+    expect(scene.claims()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length + 1);
+    scene.decide([refresh]);
+    scene.run(1_000);
+    expect(scene.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
+    scene.decide([{ kind: "handingOver", address: vip, to: "node2" }, refresh]);
+    expect(scene.sent()).toEqual([]);
+  });
+
+  test("answers only probes while it waits for the data plane", () => {
+    const scene = new Scene(family);
+    scene.addUnforwarded(vip);
+    scene.decide([leads(vip, true), { kind: "refresh", address: vip }]);
+    scene.receive(request(vip, other));
+    expect(scene.sent()).toEqual([]);
+    scene.receive(request(vip, other, OTHER_TOKEN));
+    expect(scene.claims()).toMatchObject([{ isReply: true, token: expect.any(Uint8Array) }]);
+  });
+});
+
+describe("the wait for the data plane", () => {
+  const vip = "192.0.2.80";
+  const forwarding = [{ kind: "forwarding", address: vip }];
+
+  test.each<[string, (scene: Scene) => void]>([
+    [
+      "the node forwards",
+      (scene) => {
+        scene.isForwarded = true;
+        scene.run(100);
+      },
+    ],
+    ["its time is over", (scene) => scene.run(WAIT_AT_MOST_MS)],
+    ["the election no longer wants it", (scene) => scene.decide([leads(vip)])],
+  ])("ends with `forwarding` and an announcement when %s", (_name, end) => {
+    const scene = new Scene("IPv4");
+    scene.addUnforwarded(vip);
+    scene.decide([leads(vip, true)]);
+    scene.run(100);
+    expect(scene.inputs("forwarding")).toEqual([]);
+    end(scene);
+    expect(scene.inputs("forwarding")).toEqual(forwarding);
+    expect(scene.claims()[0]).toMatchObject({ address: vip, isAnnouncement: true });
+  });
+
+  test("ends at once if there is nothing to wait for", () => {
+    const scene = new Scene("IPv4");
+    scene.decide([leads(vip, true)]);
+    expect(scene.inputs("forwarding")).toEqual(forwarding);
+  });
+
+  test("doesn't begin unless the election asks for it", () => {
+    const scene = new Scene("IPv4");
+    scene.addUnforwarded(vip);
+    scene.decide([leads(vip)]);
+    expect(scene.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
+    expect(scene.inputs("forwarding")).toEqual([]);
+  });
+});
+
+test("an ARP request with the VIP as its sender is an announcement", () => {
+  const scene = new Scene("IPv4");
+  scene.decide([leads("192.0.2.80")]);
+  scene.receive(request("192.0.2.1", "192.0.2.80"));
+  expect(scene.inputs("announcement")).toMatchObject([{ address: "192.0.2.80", mac: OTHER_MAC }]);
+});
+
+function manyAddresses(count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `10.0.${index >> 8}.${index & 0xff}`);
+}
+
+test("refreshes stay within the frame budget", () => {
+  const scene = new Scene("IPv4");
+  const addresses = manyAddresses(50);
+  scene.decide(addresses.map((address) => leads(address)));
+  scene.run(40_000);
+  scene.sent();
+  scene.decide(addresses.map((address) => ({ kind: "refresh", address })));
+  expect(scene.sent()).toHaveLength(ANNOUNCEMENT_LIMIT.burst);
+  scene.run(1_000);
+  expect(scene.sent()).toHaveLength(addresses.length - ANNOUNCEMENT_LIMIT.burst);
+});
+
+test("any number of inputs can follow from one", () => {
+  const scene = new Scene("IPv4");
+  const addresses = manyAddresses(12_000);
+  scene.decide(addresses.map((address) => leads(address, true)));
+  expect(scene.inputs("forwarding")).toHaveLength(addresses.length);
+});

@@ -1,0 +1,58 @@
+/** Conflict detection: what an ARP or NDP frame says about the location of an IP address. */
+
+import { formatIpAddress, type IpFamily } from "../../lib/net/ip-address.ts";
+import { DecodeError } from "../wire/decode-error.ts";
+import { BROADCAST_MAC, type MacAddress } from "../wire/mac-address.ts";
+import { ArpOperation, decodeArpPacket } from "./arp-packet.ts";
+import { decodeNeighborMessage } from "./ndp-packet.ts";
+import { isUnicastMac } from "./ndp-responder.ts";
+import { mayBeAdvertisement } from "./neighbor-frames.ts";
+
+/** The sender of a frame says that `address` (canonical text) is at `mac`. */
+export interface AddressClaim {
+  readonly address: string;
+  readonly mac: MacAddress;
+  /** It answers a request. */
+  readonly isReply: boolean;
+  /** It can change the caches of hosts that didn't ask. A broadcast ARP reply is both. */
+  readonly isAnnouncement: boolean;
+  readonly token: Uint8Array | undefined;
+}
+
+/** The claim in a frame, which can contain anything. */
+export function decodeAddressClaim(bytes: Uint8Array, family: IpFamily): AddressClaim | undefined {
+  try {
+    const claim = family === "IPv4" ? claimInArp(bytes) : claimInNdp(bytes);
+    return claim !== undefined && isUnicastMac(claim.mac) ? claim : undefined;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return undefined;
+  }
+}
+
+/** Hosts also update their caches from the sender of a request (RFC 826, "Packet Reception"). */
+function claimInArp(bytes: Uint8Array): AddressClaim {
+  const packet = decodeArpPacket(bytes);
+  const isGratuitous = packet.senderProtocolAddress.value === packet.targetProtocolAddress.value;
+  const isReply = packet.operation === ArpOperation.reply && !isGratuitous;
+  return {
+    address: formatIpAddress(packet.senderProtocolAddress),
+    mac: packet.senderHardwareAddress,
+    isReply,
+    isAnnouncement: !isReply || packet.ethernetDestination === BROADCAST_MAC,
+    token: packet.token,
+  };
+}
+
+function claimInNdp(bytes: Uint8Array): AddressClaim | undefined {
+  if (!mayBeAdvertisement(bytes)) return undefined;
+  const message = decodeNeighborMessage(bytes);
+  if (message.kind !== "advertisement") return undefined;
+  return {
+    address: formatIpAddress(message.target),
+    mac: message.linkLayerAddress ?? message.ethernetSource,
+    isReply: message.solicited,
+    isAnnouncement: !message.solicited,
+    token: message.token,
+  };
+}

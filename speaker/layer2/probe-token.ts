@@ -1,0 +1,80 @@
+/**
+ * The token in a speaker's ARP probes and neighbor solicitations. It tells a live leader from
+ * everything else that answers for a VIP: a kernel, a proxy, or a switch with ARP suppression. ARP
+ * carries it in the padding of the frame, and NDP in the Nonce option (RFC 3971 §5.3.2, RFC 7527).
+ *
+ * Its 14 bytes are the magic (2), the nonce (5), flags (1), and a MAC address (6). In a probe, the
+ * last two are zero. A leader returns the nonce inverted, because some virtual switches turn the
+ * request into the reply, and so reflect the token.
+ */
+
+import type { Random } from "../machine.ts";
+import { macAddressFromBytes, macAddressToBytes, parseMacAddress } from "../wire/mac-address.ts";
+
+/** Fits into the 18 bytes that pad an ARP frame, and fills an NDP option of length 2. */
+export const TOKEN_LENGTH = 14;
+/** "He" in ASCII. */
+const MAGIC = [0x48, 0x65] as const;
+const NONCE_OFFSET = 2;
+const FLAGS_OFFSET = 7;
+const MAC_OFFSET = 8;
+const QUORUM_FLAG = 0x01;
+const SYNCED_FLAG = 2;
+
+/** What a leader or its proxy responder says about itself in its reply to an ARP probe. */
+export interface LeaderIdentity {
+  readonly hasQuorum: boolean;
+  /** Its table follows the API server. */
+  readonly isSynced: boolean;
+  /** The lowest MAC address of its node. The network may rewrite the one in the frame. */
+  readonly mac: string;
+}
+
+/** A token with a random nonce, for any number of probes. */
+export function createProbeToken(random: Random): Uint8Array {
+  const token = new Uint8Array(TOKEN_LENGTH);
+  token.set(MAGIC);
+  for (let at = NONCE_OFFSET; at < FLAGS_OFFSET; at++) token[at] = Math.floor(random.next() * 256);
+  return token;
+}
+
+/** A copy of the token at the start of the padding or the option, which can contain anything. */
+export function readToken(bytes: Uint8Array): Uint8Array | undefined {
+  const hasMagic = MAGIC.every((byte, at) => bytes[at] === byte);
+  return hasMagic && bytes.length >= TOKEN_LENGTH ? bytes.slice(0, TOKEN_LENGTH) : undefined;
+}
+
+/** The token with which a leader replies to a probe. */
+export function encodeLeaderToken(probe: Uint8Array, leader: LeaderIdentity): Uint8Array {
+  const token = new Uint8Array(TOKEN_LENGTH);
+  token.set(MAGIC);
+  token.set(invertedNonce(probe), NONCE_OFFSET);
+  token[FLAGS_OFFSET] = (leader.hasQuorum ? QUORUM_FLAG : 0) | (leader.isSynced ? SYNCED_FLAG : 0);
+  token.set(macAddressToBytes(parseMacAddress(leader.mac)), MAC_OFFSET);
+  return token;
+}
+
+/** The leader that replied to the probe. Undefined unless the reply has its inverted nonce. */
+export function decodeLeaderToken(
+  reply: Uint8Array | undefined,
+  probe: Uint8Array,
+): LeaderIdentity | undefined {
+  if (reply === undefined || !hasNonce(reply, invertedNonce(probe))) return undefined;
+  return {
+    hasQuorum: ((reply[FLAGS_OFFSET] ?? 0) & QUORUM_FLAG) !== 0,
+    isSynced: ((reply[FLAGS_OFFSET] ?? 0) & SYNCED_FLAG) !== 0,
+    mac: macAddressFromBytes(reply.subarray(MAC_OFFSET, TOKEN_LENGTH)),
+  };
+}
+
+export function haveSameNonce(a: Uint8Array, b: Uint8Array): boolean {
+  return hasNonce(a, b.subarray(NONCE_OFFSET, FLAGS_OFFSET));
+}
+
+function hasNonce(token: Uint8Array, nonce: Uint8Array): boolean {
+  return nonce.every((byte, at) => token[NONCE_OFFSET + at] === byte);
+}
+
+function invertedNonce(token: Uint8Array): Uint8Array {
+  return token.slice(NONCE_OFFSET, FLAGS_OFFSET).map((byte) => byte ^ 0xff);
+}

@@ -1,0 +1,8 @@
+/** The sysctl `arp_ignore`, which kube-proxy sets with `strictARP`. See ip-sysctl(7). */
+
+import { readTextFileIfPresent } from "../../../lib/runtime/files.ts";
+
+/** Whether the kernel answers ARP for the addresses of all interfaces, which is its default. */
+export function kernelAnswersForAllInterfaces(): boolean {
+  return readTextFileIfPresent("/proc/sys/net/ipv4/conf/all/arp_ignore")?.trim() === "0";
+}

@@ -1,0 +1,717 @@
+---
+# Source: herald/templates/controller/disruption-budget.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: herald-controller
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: herald
+      app.kubernetes.io/instance: herald
+      app.kubernetes.io/component: controller
+---
+# Source: herald/templates/controller/service-account.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: herald-controller
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+---
+# Source: herald/templates/speaker/service-account.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: herald-speaker
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+---
+# Source: herald/templates/webhooks.yaml
+# The controller sets the CA bundle.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: metallb-webhook-cert
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+type: Opaque
+---
+# Source: herald/templates/controller/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: metallb-system:herald-controller
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+rules:
+  # Find the Services that need an address.
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list, watch]
+  # Write the address, the pool's annotation, and the condition.
+  - apiGroups: [""]
+    resources: [services/status]
+    verbs: [patch]
+  # Pools can select namespaces by label.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [list, watch]
+  # Explain why a Service isn't reachable, and check BGP peers against the nodes that they select.
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  # Check the connection to the API server.
+  - nonResourceURLs: [/version]
+    verbs: [get]
+  # Events are in the namespaces of their Services. Speakers report by event that another machine uses an address.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch, list, watch]
+  # Check who can read /metrics.
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
+  # Warn of pools in the range of cluster IPs.
+  - apiGroups: [networking.k8s.io]
+    resources: [servicecidrs]
+    verbs: [list]
+  # Register the webhooks' certificate.
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations]
+    resourceNames: [metallb-webhook-configuration]
+    verbs: [get, patch]
+---
+# Source: herald/templates/speaker/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: metallb-system:herald-speaker
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+rules:
+  # Find the Services to announce, and the nodes that can.
+  - apiGroups: [""]
+    resources: [services, nodes]
+    verbs: [list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [list, watch]
+  # Check the connection to the API server.
+  - nonResourceURLs: [/version]
+    verbs: [get]
+  # Events are in the namespaces of their Services.
+  - apiGroups: [""]
+    resources: [events]
+    verbs: [create, patch]
+  # Check who can read /metrics.
+  - apiGroups: [authentication.k8s.io]
+    resources: [tokenreviews]
+    verbs: [create]
+  - apiGroups: [authorization.k8s.io]
+    resources: [subjectaccessreviews]
+    verbs: [create]
+---
+# Source: herald/templates/controller/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: metallb-system:herald-controller
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: metallb-system:herald-controller
+subjects:
+  - {"kind":"ServiceAccount","name":"herald-controller","namespace":"metallb-system"}
+---
+# Source: herald/templates/speaker/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: metallb-system:herald-speaker
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: metallb-system:herald-speaker
+subjects:
+  - {"kind":"ServiceAccount","name":"herald-speaker","namespace":"metallb-system"}
+---
+# Source: herald/templates/controller/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: herald-controller
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+rules:
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools]
+    verbs: [list, watch]
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools/status]
+    verbs: [patch]
+  # Report errors in the configuration.
+  - apiGroups: [metallb.io]
+    resources: [configurationstates]
+    verbs: [list, watch, create, patch]
+  - apiGroups: [metallb.io]
+    resources: [configurationstates/status]
+    verbs: [patch]
+  # Explain why a Service isn't reachable.
+  - apiGroups: [metallb.io]
+    resources: [l2advertisements, bgpadvertisements, servicel2statuses, servicebgpstatuses, bgpsessionstates]
+    verbs: [list, watch]
+  # Check a changed resource against the others.
+  - apiGroups: [metallb.io]
+    resources: [bgppeers, communities, bfdprofiles]
+    verbs: [list]
+  # Choose the replica that works. Creating can't be limited to a name.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [create]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [herald-controller]
+    verbs: [get, patch]
+  # Find its own pod, which owns what it creates, notice a running MetalLB, and see which speakers are ready.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, watch]
+  # The key for the traffic between speakers, and the webhooks' certificate. Creating can't be limited to a name.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [herald-memberlist]
+    verbs: [get]
+  # The Deployment owns the key, so that both are deleted together.
+  - apiGroups: [apps]
+    resources: [deployments]
+    resourceNames: [herald-controller]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [metallb-webhook-cert]
+    verbs: [get, patch]
+---
+# Source: herald/templates/speaker/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: herald-speaker
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+rules:
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools, l2advertisements, bgppeers, bgpadvertisements, communities, bfdprofiles]
+    verbs: [list, watch]
+  # Report which node announces a Service. The leader also deletes the reports of other nodes.
+  - apiGroups: [metallb.io]
+    resources: [servicel2statuses]
+    verbs: [list, watch, create, patch, delete]
+  - apiGroups: [metallb.io]
+    resources: [servicel2statuses/status]
+    verbs: [patch]
+  # Report the BGP sessions, and which peers receive the routes of a Service. Other speakers delete the reports of a dead node.
+  - apiGroups: [metallb.io]
+    resources: [bgpsessionstates, servicebgpstatuses]
+    verbs: [list, watch, create, patch, delete]
+  - apiGroups: [metallb.io]
+    resources: [bgpsessionstates/status, servicebgpstatuses/status]
+    verbs: [patch]
+  # Read the passwords of BGP peers.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [list, watch]
+  # Report errors in the configuration.
+  - apiGroups: [metallb.io]
+    resources: [configurationstates]
+    verbs: [list, watch, create, patch]
+  - apiGroups: [metallb.io]
+    resources: [configurationstates/status]
+    verbs: [patch]
+  # Find the other speakers and its own pod, which owns what it creates.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, watch]
+---
+# Source: herald/templates/controller/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: herald-controller
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: herald-controller
+subjects:
+  - {"kind":"ServiceAccount","name":"herald-controller","namespace":"metallb-system"}
+---
+# Source: herald/templates/speaker/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: herald-speaker
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: herald-speaker
+subjects:
+  - {"kind":"ServiceAccount","name":"herald-speaker","namespace":"metallb-system"}
+---
+# Source: herald/templates/webhooks.yaml
+# These names are those of MetalLB. They are fixed, because a cluster has only one set of webhooks.
+apiVersion: v1
+kind: Service
+metadata:
+  name: metallb-webhook-service
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+spec:
+  selector:
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/component: controller
+  ports:
+    - name: webhook-server
+      port: 443
+      targetPort: webhook-server
+---
+# Source: herald/templates/speaker/daemonset.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: herald-speaker
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+spec:
+  updateStrategy:
+    rollingUpdate:
+      maxUnavailable: 1
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: herald
+      app.kubernetes.io/instance: herald
+      app.kubernetes.io/component: speaker
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: herald
+        app.kubernetes.io/instance: herald
+        app.kubernetes.io/component: speaker
+    spec:
+      serviceAccountName: herald-speaker
+      nodeSelector:
+        kubernetes.io/os: linux
+      priorityClassName: "system-node-critical"
+      hostNetwork: true
+      # On a clean stop, other nodes take over the addresses first. This takes a second and a half, and four seconds at most.
+      terminationGracePeriodSeconds: 10
+      enableServiceLinks: false
+      tolerations:
+        - key: node-role.kubernetes.io/control-plane
+          operator: Exists
+          effect: NoSchedule
+        - key: node-role.kubernetes.io/master
+          operator: Exists
+          effect: NoSchedule
+      containers:
+        - name: speaker
+          image: "herald:VERSION"
+          args:
+            - /opt/herald/speaker.mjs
+            - --port=9120
+            - --log-level=info
+            - --failback=sticky
+            - --profile=default
+          env:
+            - name: METALLB_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: METALLB_NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: METALLB_POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: METALLB_ML_BIND_ADDR
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+            - name: METALLB_ML_BIND_PORT
+              value: "7947"
+            - name: METALLB_ML_LABELS
+              value: app.kubernetes.io/name=herald,app.kubernetes.io/component=speaker
+            - name: METALLB_ML_SECRET_KEY_PATH
+              value: "/etc/ml_secret_key"
+          ports:
+            - name: metricshttps
+              containerPort: 9120
+            - name: memberlist-udp
+              containerPort: 7947
+              protocol: UDP
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+              host: 127.0.0.1
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 3
+            successThreshold: 1
+            failureThreshold: 3
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: 17472
+              host: 127.0.0.1
+            initialDelaySeconds: 0
+            periodSeconds: 1
+            timeoutSeconds: 1
+            successThreshold: 1
+            failureThreshold: 3
+          resources:
+            requests:
+              cpu: 50m
+              memory: 100Mi
+          # Kubernetes gives capabilities only to user 0. Sockets for ARP need NET_RAW.
+          securityContext:
+            runAsUser: 0
+            runAsGroup: 0
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+              add: [NET_RAW]
+            seccompProfile:
+              type: RuntimeDefault
+          volumeMounts:
+            - name: memberlist
+              mountPath: /etc/ml_secret_key
+              readOnly: true
+      volumes:
+        - name: memberlist
+          secret:
+            secretName: herald-memberlist
+            defaultMode: 0400
+---
+# Source: herald/templates/controller/deployment.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: herald-controller
+  namespace: metallb-system
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+spec:
+  replicas: 2
+  strategy:
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: herald
+      app.kubernetes.io/instance: herald
+      app.kubernetes.io/component: controller
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: herald
+        app.kubernetes.io/instance: herald
+        app.kubernetes.io/component: controller
+    spec:
+      serviceAccountName: herald-controller
+      nodeSelector:
+        kubernetes.io/os: linux
+      priorityClassName: "system-cluster-critical"
+      # On a clean stop, the controller finishes its requests and releases the Lease. This takes two seconds at most.
+      terminationGracePeriodSeconds: 10
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65534
+        runAsGroup: 65534
+        runAsNonRoot: true
+        runAsUser: 65534
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: herald
+                    app.kubernetes.io/instance: herald
+                    app.kubernetes.io/component: controller
+      containers:
+        - name: controller
+          image: "herald:VERSION"
+          args:
+            - /opt/herald/controller.mjs
+            - --port=9120
+            - --log-level=info
+            - --webhook-mode=enabled
+          env:
+            - name: METALLB_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: METALLB_POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: METALLB_ML_SECRET_NAME
+              value: herald-memberlist
+            - name: METALLB_DEPLOYMENT
+              value: herald-controller
+          ports:
+            - name: metricshttps
+              containerPort: 9120
+            - name: webhook-server
+              containerPort: 9443
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: 17472
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 3
+            successThreshold: 1
+            failureThreshold: 3
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: 17472
+            initialDelaySeconds: 0
+            periodSeconds: 1
+            timeoutSeconds: 1
+            successThreshold: 1
+            failureThreshold: 3
+          resources:
+            requests:
+              cpu: 25m
+              memory: 128Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+            seccompProfile:
+              type: RuntimeDefault
+---
+# Source: herald/templates/webhooks.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: metallb-webhook-configuration
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: controller
+webhooks:
+  - name: bgppeervalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta2-bgppeer
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta2]
+        operations: [CREATE, UPDATE]
+        resources: [bgppeers]
+  - name: ipaddresspoolvalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta1-ipaddresspool
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [ipaddresspools]
+  - name: bgpadvertisementvalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta1-bgpadvertisement
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [bgpadvertisements]
+  - name: communityvalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta1-community
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [communities]
+  - name: bfdprofilevalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta1-bfdprofile
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta1]
+        operations: [CREATE, UPDATE, DELETE]
+        resources: [bfdprofiles]
+  - name: l2advertisementvalidationwebhook.metallb.io
+    admissionReviewVersions: [v1]
+    clientConfig:
+      service:
+        name: metallb-webhook-service
+        namespace: metallb-system
+        path: /validate-metallb-io-v1beta1-l2advertisement
+    failurePolicy: Ignore
+    sideEffects: None
+    # Long enough for a busy controller, and short enough for users who wait for kubectl apply.
+    timeoutSeconds: 5
+    rules:
+      - apiGroups: [metallb.io]
+        apiVersions: [v1beta1]
+        operations: [CREATE, UPDATE]
+        resources: [l2advertisements]

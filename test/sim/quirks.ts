@@ -1,0 +1,58 @@
+/** Ways in which real networks treat ARP differently from a plain switch. They can be combined. */
+
+import { macOf } from "./events.ts";
+import type { HostId } from "./links.ts";
+
+export class Quirks {
+  /** The switch answers broadcast requests from its table, and doesn't pass them on (EVPN). */
+  suppressesArp = false;
+  /** The switch drops ARP replies that name another MAC address than their sender's. */
+  filtersSpoofing = false;
+  /** Hosts that answer for every address, as routers with local proxy ARP do. */
+  readonly proxies = new Set<HostId>();
+  /** Hosts whose kernels answer for every VIP, as with IPVS without strictARP. */
+  readonly kernelsAnswer = new Set<HostId>();
+  /** Hosts whose frames arrive with another MAC address, as behind a Wi-Fi bridge or a bond. */
+  readonly rewrittenMacs = new Map<HostId, string>();
+  /** Addresses for which another program than Herald answers, by host. */
+  readonly foreign = new Map<HostId, Set<string>>();
+  /** Hosts that answer ARP for their addresses, but neither ping nor TCP. */
+  readonly dropsPing = new Set<HostId>();
+  /** What the switch has learned. Entries never expire. */
+  readonly #table = new Map<string, string>();
+
+  /** The MAC address that others see when this host names `mac`. Undefined if it's filtered. */
+  transmit(from: HostId, mac: string): string | undefined {
+    if (mac === macOf(from)) return this.rewrittenMacs.get(from) ?? mac;
+    return this.filtersSpoofing ? undefined : mac;
+  }
+
+  /** The switch has seen a gratuitous ARP. */
+  learn(address: string, mac: string): void {
+    this.#table.set(address, mac);
+  }
+
+  /** The switch's own answer to a request. */
+  suppressed(address: string): string | undefined {
+    return this.suppressesArp ? this.#table.get(address) : undefined;
+  }
+
+  /** Whether the host replies to a request by itself, whatever its speaker does. */
+  replies(host: HostId, address: string): boolean {
+    return this.proxies.has(host) || this.#has(host, address);
+  }
+
+  answersPing(host: HostId, address: string): boolean {
+    return this.#has(host, address) && !this.dropsPing.has(host);
+  }
+
+  /** The host that receives frames to this MAC address. */
+  hostOf(mac: string): HostId {
+    const [rewritten] = [...this.rewrittenMacs].find(([, shown]) => shown === mac) ?? [];
+    return rewritten ?? Number.parseInt(mac.slice(-5).replace(":", ""), 16);
+  }
+
+  #has(host: HostId, address: string): boolean {
+    return this.kernelsAnswer.has(host) || this.foreign.get(host)?.has(address) === true;
+  }
+}

@@ -1,0 +1,24 @@
+/** Changes a machine from outside. */
+
+import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
+import type { ElectionMachine } from "./node.ts";
+
+type Wrap = (
+  handle: (input: ElectionInput) => ElectionOutput[],
+  input: ElectionInput,
+) => ElectionOutput[];
+
+/** A machine whose inputs and outputs pass through `wrap`. */
+export function wrapped(machine: ElectionMachine, wrap: Wrap): ElectionMachine {
+  return {
+    handle: (input, now) => wrap((inner) => machine.handle(inner, now), input),
+    nextTimeout: () => machine.nextTimeout(),
+    proxyMac: (address, index) => machine.proxyMac?.(address, index),
+    get isCutOff() {
+      return machine.isCutOff;
+    },
+    get identity() {
+      return machine.identity;
+    },
+  };
+}
