@@ -1,0 +1,133 @@
+/** Situations in which the network differs from a plain switch. */
+import { CLIENT } from "../lab.ts";
+import { pause } from "../poll.ts";
+import { nodeNamed } from "../resources.ts";
+import { cachedHosts } from "./client/wire.ts";
+import { breakUpgrade, powerOff } from "./scene/faults.ts";
+import {
+  addSecondNetwork,
+  addVipsToAllNodes,
+  enableLocalProxyArp,
+  filterSpoofing,
+  imitateBalanceAlb,
+  imitateWifiBridge,
+  suppressArp,
+} from "./scene/networks.ts";
+import { type Scene, mostFrequent } from "./scene/scene.ts";
+import type { Situation } from "./situation.ts";
+
+const LOCAL_APP = "local";
+const LOCAL_SERVICE = { externalTrafficPolicy: "Local", selector: { app: LOCAL_APP } };
+const ONLY_NODE1 = { nodeSelectors: [nodeNamed("node1")] };
+
+export const NETWORK_SITUATIONS: readonly Situation[] = [
+  {
+    name: "arp-suppression",
+    title: "The switch suppresses ARP, and the pod of a `Local` Service moves",
+    services: { count: 1, ipv4Only: true, spec: LOCAL_SERVICE },
+    cache: "flush",
+    async network(scene) {
+      await suppressArp(scene);
+      await deployLocalApp(scene, "node1");
+    },
+    async fault(scene) {
+      await scene.testbed.undeploy(LOCAL_APP);
+      // The VIP has no leader for a while, so there is no handover.
+      await pause(2000);
+      scene.startClock();
+      await scene.testbed.deploy(LOCAL_APP, "node2");
+    },
+  },
+  {
+    name: "proxy-arp",
+    title: "New Services, and the router has local proxy ARP",
+    services: { ipv4Only: true },
+    network: enableLocalProxyArp,
+  },
+  {
+    name: "proxy-arp-restart",
+    title: "All speakers restart, and the router has local proxy ARP",
+    services: { ipv4Only: true },
+    cache: "flush",
+    async fault(scene) {
+      await enableLocalProxyArp(scene);
+      scene.testbed.signalSpeakers(scene.lab.nodes, "SIGKILL");
+      await scene.testbed.untilSpeakersReady();
+    },
+  },
+  {
+    name: "spoofing-filter",
+    title: "An upgrade is stuck, and the hypervisor filters foreign MAC addresses",
+    cache: "flush",
+    network: filterSpoofing,
+    fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
+    watchSeconds: 3,
+  },
+  {
+    name: "vlan-without-address",
+    title: "New Services in a network in which the nodes have no address",
+    services: { prefixes: { ipv4: "203.0.113.", ipv6: "2001:db8::" } },
+    network: (scene) =>
+      addSecondNetwork(scene, (host) =>
+        host === CLIENT ? ["203.0.113.100/24", "2001:db8::100/64"] : [],
+      ),
+  },
+  {
+    name: "two-interfaces",
+    title: "New Services on two named interfaces, one of them outside of the VIPs' subnet",
+    services: { advertisement: { interfaces: ["eth0", "lan"] } },
+    async network(scene) {
+      await addSecondNetwork(scene, (host) => {
+        const number = scene.hosts.indexOf(host) + 1;
+        return [`172.21.0.${number}/24`, `fd00:21::${number}/64`];
+      });
+      const half = scene.vips.filter((_, index) => index % 2 === 0);
+      await scene.shell(CLIENT, ...half.map((vip) => `ip route add ${vip} dev lan`));
+    },
+  },
+  {
+    name: "vip-on-all-nodes",
+    title: "A new `Local` Service whose VIP is also configured on all nodes",
+    services: { count: 1, spec: LOCAL_SERVICE },
+    async network(scene) {
+      await addVipsToAllNodes(scene);
+      await deployLocalApp(scene, "node2");
+      // The kernel of a node without the pod has answered first. Only a leader corrects that.
+      const entry = `lladdr ${await scene.lab.nodeMac("node1")} dev eth0 nud reachable`;
+      await scene.shell(CLIENT, ...scene.vips.map((vip) => `ip neigh replace ${vip} ${entry}`));
+    },
+  },
+  {
+    name: "ipvs",
+    title: "A node loses power, with IPVS without `strictARP` (imitated)",
+    services: { ipv4Only: true },
+    network: addVipsToAllNodes,
+    async fault(scene) {
+      // Kernels serve the client before the speakers have elected leaders.
+      await pause(3000);
+      const cached = await cachedHosts(scene.lab, scene.vips);
+      await powerOff(scene, mostFrequent([...cached.values()]));
+    },
+  },
+  {
+    name: "balance-alb",
+    title: "New Services on a bond in the mode balance-alb (imitated)",
+    services: { ipv4Only: true, advertisement: ONLY_NODE1 },
+    cache: "flush",
+    network: (scene) => imitateBalanceAlb(scene, "node1"),
+    watchSeconds: 8,
+  },
+  {
+    name: "wifi-bridge",
+    title: "New Services on a node behind a Wi-Fi bridge (imitated)",
+    services: { ipv4Only: true, advertisement: ONLY_NODE1 },
+    cache: "flush",
+    network: (scene) => imitateWifiBridge(scene, "node1"),
+    watchSeconds: 12,
+  },
+];
+
+async function deployLocalApp(scene: Scene, node: string): Promise<void> {
+  scene.onUndo(() => scene.testbed.undeploy(LOCAL_APP));
+  await scene.testbed.deploy(LOCAL_APP, node);
+}

@@ -1,0 +1,172 @@
+/** Situations in which a node or its link fails. */
+import assert from "node:assert/strict";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { CLIENT } from "../lab.ts";
+import { pause, poll } from "../poll.ts";
+import { cachedHosts, leadersOf, recordAnnouncements } from "./client/wire.ts";
+import { dropFrom, dropTo, powerOff, replayDatagrams, split, throttle } from "./scene/faults.ts";
+import { addAddresses } from "./scene/networks.ts";
+import { SETUP_MS, type Scene } from "./scene/scene.ts";
+import { WEB } from "./scene/testbed.ts";
+import type { Expectation, Situation } from "./situation.ts";
+
+const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+
+export const NODE_SITUATIONS: readonly Situation[] = [
+  {
+    name: "power-loss",
+    title: "The leader loses power",
+    fault: async (scene) => powerOff(scene, await scene.busiestNode()),
+  },
+  {
+    name: "partition",
+    title: "The leader is cut off from all other hosts",
+    fault: async (scene) => split(scene, [await scene.busiestNode()]),
+  },
+  {
+    name: "healed-partition",
+    title: "A partition heals, and then the node on the router's side loses power",
+    async fault(scene) {
+      // The gratuitous ARPs of the first election would repair the router's cache by chance.
+      await pause(28_000);
+      const [node = ""] = scene.nodesExcept(await scene.busiestNode());
+      const side = [node, CLIENT, BACKEND_HOST];
+      const healOutbound = await dropFrom(scene, side);
+      const healInbound = await dropTo(scene, side);
+      await untilClientUses(scene, node);
+      // The node yields before the other leaders can notice that it was their rival.
+      await healInbound();
+      await pause(2000);
+      await healOutbound();
+      await scene.leaders();
+      await pause(3000);
+      scene.startClock();
+      await powerOff(scene, node);
+    },
+  },
+  {
+    name: "receives-nothing",
+    title: "The leader sends, but receives nothing",
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      await pinNeighbors(scene, leader);
+      await scene.filter([`oifname ${leader} drop`]);
+    },
+  },
+  {
+    name: "receives-no-ip",
+    title: "The leader receives ARP, but no IP packets",
+    async fault(scene) {
+      await scene.filter([`oifname ${await scene.busiestNode()} ether type != arp drop`]);
+    },
+  },
+  {
+    name: "killall",
+    title: "`k3s-killall.sh` runs on the leader",
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      scene.onUndo(() => scene.lab.restore(leader));
+      await scene.lab.killAll(leader);
+    },
+  },
+  {
+    name: "stopped-agent",
+    title: "The leader is NotReady without kubelet and kube-proxy, and the pod is replaced",
+    async fault(scene) {
+      const { lab, testbed } = scene;
+      const leader = await scene.busiestNode();
+      scene.onUndo(() => lab.restore(leader));
+      await lab.stopAgent(leader);
+      const patch = JSON.stringify({
+        status: { conditions: [{ type: "Ready", status: "Unknown" }] },
+      });
+      await lab.kubectl(["patch", "node", leader, "--subresource=status", "-p", patch]);
+      const oldPod = await lab.kubectl(["get", "pods", `--selector=app=${WEB}`, "-o", "name"]);
+      await lab.kubectl(["delete", oldPod.trim()]);
+      await testbed.deploy(WEB, BACKEND_HOST);
+    },
+  },
+  {
+    name: "many-addresses",
+    title: "A leader with 70 more IP addresses is excluded from load balancers",
+    cache: "flush",
+    async fault(scene) {
+      const node = await scene.busiestNode();
+      const addresses = Array.from({ length: 70 }, (_, index) => `172.20.255.${index + 1}`);
+      await addAddresses(scene, { node, device: "eth0" }, addresses);
+      // The speaker notices the addresses first.
+      await pause(3000);
+      scene.onUndo(() => scene.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}-`]));
+      await scene.lab.kubectl(["label", "node", node, `${EXCLUDE_LABEL}=`]);
+      return leadsNothing(scene, node);
+    },
+  },
+  {
+    name: "stalling-survivors",
+    title: "The leader loses power, and the other speakers stall half of the time",
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      throttle(scene, scene.nodesExcept(leader), { pauseMs: 400, runMs: 400 });
+      await powerOff(scene, leader);
+    },
+  },
+  {
+    name: "replay",
+    title: "The leader loses power, and another host replays its datagrams",
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      await replayDatagrams(scene, leader);
+      await powerOff(scene, leader);
+    },
+  },
+  {
+    name: "hundred-vips",
+    title: "A node with 100 VIPs loses power, and each VIP is taken once",
+    // The busiest of three nodes has at least a third of the 300 VIPs.
+    services: { count: 150 },
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      const vips = [...(await scene.leaders())].flatMap(([vip, node]) =>
+        node === leader ? vip : [],
+      );
+      const stopRecording = await recordAnnouncements(scene.lab);
+      scene.onUndo(stopRecording);
+      await powerOff(scene, leader);
+      return async () => {
+        await leadersOf(scene.lab, vips);
+        const takeovers = (await stopRecording()).filter(({ sender }) => sender !== leader);
+        const wrong = vips.filter((vip) => {
+          const senders = takeovers.filter((each) => each.vip === vip).map(({ sender }) => sender);
+          return new Set(senders).size !== 1;
+        });
+        assert.ok(wrong.length === 0, `${wrong.length} of ${vips.length} VIPs weren't taken once`);
+      };
+    },
+    watchSeconds: 8,
+  },
+];
+
+/** Exactly one node answers for each VIP, and it's never this one. */
+export function leadsNothing(scene: Scene, node: string): Expectation {
+  return async () => {
+    const leaders = await leadersOf(scene.lab, scene.vips);
+    assert.ok(![...leaders.values()].includes(node), "the old leader keeps its VIPs");
+  };
+}
+
+async function untilClientUses(scene: Scene, node: string): Promise<void> {
+  const usesNode = async (): Promise<boolean> => {
+    const cached = await cachedHosts(scene.lab, scene.vips);
+    return scene.vips.every((vip) => cached.get(vip) === node);
+  };
+  await poll(usesNode, { timeoutMs: SETUP_MS, what: `the client to send all VIPs to ${node}` });
+}
+
+/** Without this, a node that receives nothing stops sending when its own ARP cache expires. */
+async function pinNeighbors(scene: Scene, node: string): Promise<void> {
+  scene.onUndo(() => scene.shell(node, "ip neigh flush dev eth0 nud permanent"));
+  for (const other of scene.nodesExcept(node)) {
+    const entry = `${scene.testbed.addressOf(other)} lladdr ${await scene.lab.nodeMac(other)}`;
+    await scene.shell(node, `ip neigh replace ${entry} dev eth0 nud permanent`);
+  }
+}

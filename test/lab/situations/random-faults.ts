@@ -1,0 +1,104 @@
+/** Situations with one to three random faults at once. The same seed gives the same faults. */
+import assert from "node:assert/strict";
+import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
+import { MEMBERSHIP_PORT } from "../cluster/herald-workloads.ts";
+import { BACKEND_HOST, CONTROL_HOST, nodeNames } from "../cluster/hosts.ts";
+import { CLIENT } from "../lab.ts";
+import { pause } from "../poll.ts";
+import { nodeNamed } from "../resources.ts";
+import { cachedHosts, leadersOf } from "./client/wire.ts";
+import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./scene/faults.ts";
+import type { Scene } from "./scene/scene.ts";
+import type { Situation } from "./situation.ts";
+
+/** With four nodes, a partition can leave both sides without a quorum. */
+export const NODES = 4;
+
+/** Starts a fault on these nodes. It lasts until the scene undoes it. */
+type Fault = (scene: Scene, nodes: readonly string[]) => unknown;
+
+const FAULTS: Readonly<Record<string, Fault>> = {
+  async "power loss"(scene, nodes) {
+    for (const node of nodes) await powerOff(scene, node);
+  },
+  async "no carrier"(scene, nodes) {
+    for (const node of nodes) {
+      scene.onUndo(() => scene.lab.restore(node));
+      await scene.shell("switch", `ip link set ${node} down`);
+    }
+  },
+  partition: split,
+  "partition with the client": (scene, nodes) => split(scene, [...nodes, CLIENT]),
+  "partition with the API server": (scene, nodes) =>
+    split(scene, [...nodes, CONTROL_HOST, BACKEND_HOST]),
+  "no sending": (scene, nodes) => scene.filter([`iifname ${nftSet(nodes)} drop`]),
+  "no reception": (scene, nodes) => scene.filter([`oifname ${nftSet(nodes)} drop`]),
+  "closed port": closeMembershipPort,
+  "packet loss": (scene, nodes) =>
+    scene.filter([
+      `iifname ${nftSet(nodes)} numgen random mod 100 < 30 drop`,
+      `oifname ${nftSet(nodes)} numgen random mod 100 < 30 drop`,
+    ]),
+  "no large datagrams": (scene, nodes) =>
+    scene.filter([`iifname ${nftSet(nodes)} udp dport ${MEMBERSHIP_PORT} meta length > 400 drop`]),
+  "no API server": (scene, nodes) => scene.filter([`iifname ${nftSet(nodes)} tcp dport 6443 drop`]),
+  SIGSTOP(scene, nodes) {
+    scene.onUndo(() => scene.testbed.signalSpeakers(nodes, "SIGCONT"));
+    scene.testbed.signalSpeakers(nodes, "SIGSTOP");
+  },
+  SIGTERM: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGTERM"),
+  SIGKILL: (scene, nodes) => scene.testbed.signalSpeakers(nodes, "SIGKILL"),
+  "little CPU time": (scene, nodes) => throttle(scene, nodes, { pauseMs: 190, runMs: 10 }),
+  "node selector": (scene, nodes) => scene.advertise({ nodeSelectors: nodes.map(nodeNamed) }),
+};
+
+/** The faults of this seed. After they end, exactly one node must serve each VIP. */
+export function randomSituation(seed: number): Situation {
+  const random = seededRandom(seed);
+  const faults = pick(random, Object.entries(FAULTS), oneOf(random, [1, 2, 3]));
+  const steps = faults.map(([name, start]) => {
+    const nodes = pick(random, nodeNames(NODES), oneOf(random, [1, 1, 2, 2, NODES])).sort();
+    return { name, start, nodes, delayMs: random.next() * 2000 };
+  });
+  const durationMs = 2000 + random.next() * 5000;
+  return {
+    name: `seed ${seed}`,
+    title: steps.map(({ name, nodes }) => `${name} (${nodes.join(", ")})`).join(", "),
+    services: { count: 12 },
+    async fault(scene) {
+      const endFaults = scene.checkpoint();
+      for (const { start, nodes, delayMs } of steps) {
+        await start(scene, nodes);
+        await pause(delayMs);
+      }
+      await pause(durationMs);
+      await endFaults();
+      await scene.testbed.untilSpeakersReady();
+      scene.startClock();
+      return () => expectCachedLeaders(scene);
+    },
+  };
+}
+
+/** A former leader still forwards, so a stale cache would only show when that node fails. */
+async function expectCachedLeaders({ lab, vips }: Scene): Promise<void> {
+  const leaders = await leadersOf(lab, vips);
+  const cached = await cachedHosts(lab, vips);
+  for (const [vip, leader] of leaders) {
+    const host = cached.get(vip);
+    assert.equal(host, leader, `the client sends ${vip} to ${host}, but ${leader} leads it`);
+  }
+}
+
+/** This number of different items, in random order. */
+function pick<T>(random: Random, items: readonly T[], count: number): T[] {
+  const drawn = items.map((item) => ({ item, position: random.next() }));
+  drawn.sort((a, b) => a.position - b.position);
+  return drawn.slice(0, count).map(({ item }) => item);
+}
+
+function oneOf(random: Random, numbers: readonly number[]): number {
+  const [number] = pick(random, numbers, 1);
+  assert.ok(number !== undefined);
+  return number;
+}

@@ -1,0 +1,120 @@
+/** Runs one situation against a load balancer, and checks what a client sees on the wire. */
+import assert from "node:assert/strict";
+import { eventually } from "../eventually.ts";
+import { pause } from "../poll.ts";
+import { Client, type NeighborCache } from "./client/client.ts";
+import { SETUP_MS, Scene, type ServiceOptions } from "./scene/scene.ts";
+import type { Testbed } from "./scene/testbed.ts";
+
+/** More that the wire must show. It throws while that isn't so, and is repeated. */
+export type Expectation = () => Promise<void> | void;
+
+/** A network and a fault. In each situation, the client must be served on all VIPs. */
+export interface Situation {
+  /** Selects the situation on a command line. */
+  readonly name: string;
+  readonly title: string;
+  readonly services?: ServiceOptions;
+  /** The client's neighbor cache. The default is `keep`. */
+  readonly cache?: NeighborCache;
+  /** Sets up the network, before the Services exist. */
+  readonly network?: (scene: Scene) => Promise<void>;
+  /**
+   * Starts when the client is served, and lasts until the end. Without a fault, the outage counts
+   * from the creation of the Services.
+   */
+  readonly fault?: (scene: Scene) => Promise<Expectation | void>;
+  /** For how long the client continues after the fault, because an outage could start late. */
+  readonly watchSeconds?: number;
+}
+
+/** What the client saw. */
+export interface Outcome {
+  /** Time in which at least one VIP wasn't served. */
+  readonly outageMs: number;
+  /** Set if the client still wasn't served at the end. */
+  readonly notServed: string | undefined;
+  /** Set if the fault's expectation wasn't met. */
+  readonly unmet: string | undefined;
+}
+
+export interface RunOptions {
+  /** Time for the load balancer to recover, after `watchSeconds`. */
+  readonly budgetMs: number;
+  /** Runs at the end, while the fault still lasts. */
+  readonly inspect?: (scene: Scene) => Promise<void>;
+}
+
+/** The client connects to a sample of a larger pool, so that it leaves CPU time to the speakers. */
+const MAX_WATCHED_VIPS = 40;
+
+/**
+ * Runs the situation, and then restores the testbed.
+ *
+ * @throws Error when the situation can't be set up.
+ */
+export async function runSituation(
+  testbed: Testbed,
+  situation: Situation,
+  options: RunOptions,
+): Promise<Outcome> {
+  const scene = new Scene(testbed, situation.services);
+  let needsRestart = true;
+  try {
+    const outcome = await play(scene, situation, options);
+    await options.inspect?.(scene);
+    const mayBeSplit = testbed.loadBalancer.rejoinsSlowly && situation.fault !== undefined;
+    needsRestart = mayBeSplit || outcome.notServed !== undefined;
+    return outcome;
+  } finally {
+    await scene.undo();
+    await scene.deleteServices();
+    if (needsRestart) await testbed.deleteSpeakerPods();
+    await testbed.untilSpeakersReady();
+  }
+}
+
+/** @throws AssertionError unless the client was served, and the expectation was met. */
+export function expectRecovered({ notServed, unmet }: Outcome): void {
+  const problems = [notServed, unmet].filter((problem) => problem !== undefined);
+  assert.ok(problems.length === 0, problems.join("; "));
+}
+
+async function play(scene: Scene, situation: Situation, options: RunOptions): Promise<Outcome> {
+  await situation.network?.(scene);
+  await scene.createPool();
+  const client = await Client.start(scene.lab, sampleOf(scene.vips), situation.cache ?? "keep");
+  scene.onUndo(() => client.stop());
+  scene.startClock();
+  await scene.createServices();
+  if (situation.fault) {
+    await client.untilServed(SETUP_MS);
+    scene.startClock();
+  }
+  const expectation = await situation.fault?.(scene);
+  await pause((situation.watchSeconds ?? 0) * 1000);
+
+  const deadline = performance.now() + options.budgetMs;
+  const unmet = await failureOf(
+    eventually(async () => expectation?.(), { timeoutMs: options.budgetMs, what: "the wire" }),
+  );
+  const remainingMs = Math.max(0, Math.round(deadline - performance.now()));
+  const notServed = await failureOf(client.untilServed(remainingMs));
+  return { outageMs: client.outageMs(scene.clockStartMs), notServed, unmet };
+}
+
+function sampleOf(vips: readonly string[]): string[] {
+  const step = Math.ceil(vips.length / MAX_WATCHED_VIPS);
+  return vips.filter((_, index) => index % step === 0);
+}
+
+/** The message of the last failed assertion of `eventually`. Undefined after a success. */
+async function failureOf(waiting: Promise<unknown>): Promise<string | undefined> {
+  try {
+    await waiting;
+    return undefined;
+  } catch (error) {
+    if (error instanceof Error && error.cause instanceof Error) return error.cause.message;
+    throw error;
+  }
+}

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { it } from "vitest";
+import { serviceOf } from "../observers/observe.ts";
+import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
+import type { Scene } from "./scene/scene.ts";
+import { expectRecovered, runSituation } from "./situation.ts";
+import { NODES, SITUATIONS } from "./situations.ts";
+
+/** Twice the longest wait that Herald allows itself: the hold during an announced restart. */
+const BUDGET_MS = 40_000;
+/** Here, the MAC address in the ARP replies isn't that of the speaker that sends them. */
+const LOOK_LIKE_OUTAGES = ["stuck-upgrade", "wifi-bridge", "balance-alb"];
+
+describeOnTestbed("the client is served", { name: "situations", nodes: NODES }, (testbed) => {
+  for (const situation of SITUATIONS) {
+    it(`${situation.name}: ${situation.title}`, async () => {
+      const inspect = async (scene: Scene): Promise<void> => {
+        if (LOOK_LIKE_OUTAGES.includes(situation.name)) await expectReportedAsAnnounced(scene);
+      };
+      const outcome = await runSituation(testbed(), situation, { budgetMs: BUDGET_MS, inspect });
+      expectRecovered(outcome);
+    });
+  }
+});
+
+async function expectReportedAsAnnounced({ lab, services }: Scene): Promise<void> {
+  for (const name of services) {
+    const { conditions = [] } = (await serviceOf(lab, name)).status;
+    const announced = conditions.find(({ type }) => type === "metallb.io/Announced");
+    assert.equal(announced?.status, "True", `${name}: ${JSON.stringify(announced)}`);
+  }
+}

@@ -1,0 +1,125 @@
+/** Situations in which speakers fail or are misled, while their nodes work. */
+import assert from "node:assert/strict";
+import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
+import { Connections } from "../observers/connections.ts";
+import { pause } from "../poll.ts";
+import { type Announcement, leadersOf, recordAnnouncements } from "./client/wire.ts";
+import { leadsNothing } from "./node-situations.ts";
+import { breakUpgrade, closeMembershipPort, throttle } from "./scene/faults.ts";
+import type { Scene } from "./scene/scene.ts";
+import type { Situation } from "./situation.ts";
+
+/** A speaker that is back within this time keeps its VIPs. */
+const HOLD_MS = 4000;
+
+export const SPEAKER_SITUATIONS: readonly Situation[] = [
+  {
+    name: "crash",
+    title: "The leader's speaker crashes and restarts, and open connections stay open",
+    async fault(scene) {
+      const { lab, testbed } = scene;
+      const [[address, leader] = ["", ""]] = await scene.leaders();
+      const connections = await Connections.open({ lab, address, tcpPort: 80 });
+      scene.onUndo(() => connections.stop());
+      const crashedAt = performance.now();
+      await lab.crashSpeaker(leader);
+      await testbed.untilSpeakersReady([leader]);
+      // On a busy machine, the restart can take so long that a failover is right.
+      const wasInTime = performance.now() - crashedAt < HOLD_MS;
+      return async () => {
+        const closed = await connections.stop();
+        if (wasInTime) assert.ok(closed.length === 0, `${closed.length} connections closed`);
+      };
+    },
+    watchSeconds: 6,
+  },
+  {
+    name: "stuck-upgrade",
+    title: "An upgrade is stuck, because the leader's new speaker doesn't start",
+    cache: "flush",
+    fault: async (scene) => breakUpgrade(scene, await scene.busiestNode()),
+    watchSeconds: 12,
+  },
+  {
+    name: "speaker-removed",
+    title: "A taint removes the leader's speaker for good, and its VIPs move",
+    cache: "flush",
+    async fault(scene) {
+      const leader = await scene.busiestNode();
+      const taint = "example.org/no-speaker:NoSchedule";
+      await scene.lab.kubectl(["taint", "node", leader, taint]);
+      scene.onUndo(() => scene.lab.kubectl(["taint", "node", leader, `${taint}-`]));
+      await scene.testbed.deleteSpeakerPods(leader);
+      return leadsNothing(scene, leader);
+    },
+  },
+  {
+    name: "slow-start",
+    title: "All speakers restart with little CPU time, and their port opens late",
+    services: { count: 20 },
+    cache: "flush",
+    async fault(scene) {
+      const { lab, testbed, vips } = scene;
+      const openPort = await closeMembershipPort(scene, lab.nodes);
+      testbed.signalSpeakers(lab.nodes, "SIGKILL");
+      throttle(scene, lab.nodes, { pauseMs: 80, runMs: 20 });
+      await testbed.untilSpeakersReady();
+      await pause(6000);
+      const stopRecording = await recordAnnouncements(lab);
+      scene.onUndo(stopRecording);
+      await openPort();
+      scene.startClock();
+      return async () => {
+        await leadersOf(lab, vips);
+        const announcements = await stopRecording();
+        const moves = vips.reduce((sum, vip) => sum + countMoves(vip, announcements), 0);
+        assert.ok(moves <= 2 * vips.length, `${vips.length} VIPs moved ${moves} times`);
+      };
+    },
+  },
+  {
+    name: "foreign-status",
+    title: "A leftover ServiceL2Status names a node without a speaker",
+    services: { count: 1 },
+    cache: "flush",
+    fault: addForeignStatus,
+    watchSeconds: 5,
+  },
+];
+
+/** How often another node than before announced the VIP. */
+function countMoves(vip: string, announcements: readonly Announcement[]): number {
+  const senders = announcements.filter((each) => each.vip === vip).map(({ sender }) => sender);
+  return senders.slice(1).filter((sender, index) => sender !== senders[index]).length;
+}
+
+async function addForeignStatus(scene: Scene): Promise<void> {
+  const node = {
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name: "spare" },
+    spec: { taints: [{ key: "example.org/no-speaker", effect: "NoSchedule" }] },
+  };
+  const labels = {
+    "metallb.io/service-name": scene.services[0],
+    "metallb.io/service-namespace": "default",
+  };
+  const status = {
+    apiVersion: "metallb.io/v1beta1",
+    kind: "ServiceL2Status",
+    metadata: { name: "l2-x7k2p", namespace: HERALD_NAMESPACE, labels },
+  };
+  const input = JSON.stringify({ apiVersion: "v1", kind: "List", items: [node, status] });
+  scene.onUndo(() => scene.lab.kubectl(["delete", "--ignore-not-found", "-f", "-"], { input }));
+  await scene.lab.apply(input);
+  const object = ["servicel2status", status.metadata.name, "-n", HERALD_NAMESPACE];
+  const patch = JSON.stringify({ status: { node: node.metadata.name } });
+  await scene.lab.kubectl([
+    "patch",
+    ...object,
+    "--subresource=status",
+    "--type=merge",
+    "-p",
+    patch,
+  ]);
+}
