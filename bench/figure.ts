@@ -13,6 +13,10 @@ export interface Figure {
   readonly samples?: number;
   /** The goal as text, for example "< 100 us". */
   readonly goal?: string;
+  /** The benchmark stopped waiting, so the real value is higher. */
+  readonly gaveUp?: boolean;
+  /** What else went wrong. */
+  readonly note?: string;
 }
 
 /** Prints the figure for `bench/main.ts` to collect. */

@@ -10,3 +10,10 @@ export function numberOption(name: string, otherwise: number): number {
   if (!/^\d+$/.test(given)) throw new Error(`--${name}=${given} isn't a number`);
   return Number(given);
 }
+
+/** The values of `--NAME=A,B` on the command line. Undefined without that option. */
+export function listOption(name: string): string[] | undefined {
+  const prefix = `--${name}=`;
+  const given = process.argv.find((arg) => arg.startsWith(prefix));
+  return given?.slice(prefix.length).split(",");
+}

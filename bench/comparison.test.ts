@@ -1,0 +1,18 @@
+import { expect, it } from "vitest";
+import { comparisonTable } from "./comparison.ts";
+import type { Figure } from "./figure.ts";
+
+it.each<[Partial<Figure>, Partial<Figure>, string]>([
+  [{ value: 1.2 }, { value: 5.6 }, "1.2 s | 5.6 s | Herald"],
+  [{ value: 20 }, { value: 0 }, "20.0 s | no outage | **MetalLB**"],
+  [{ value: 0.6 }, { value: 0.2 }, "0.6 s | 0.2 s | neither"],
+  [{ value: 30, gaveUp: true }, { value: 31 }, "not served after 30 s | 31.0 s | **MetalLB**"],
+  [{ value: 0 }, { value: 0, note: "5 closed" }, "no outage | no outage, but 5 closed | neither"],
+])("compares %o with %o", (herald, metalLb, cells) => {
+  const common = { bench: "situations", case: "Fault", value: 0, unit: "s", samples: 1 };
+  const table = comparisonTable([
+    { ...common, metric: "MetalLB", ...metalLb },
+    { ...common, metric: "Herald", ...herald },
+  ]);
+  expect(table.split("\n").at(-1)).toBe(`| Fault | ${cells} | 1 |`);
+});

@@ -1,0 +1,92 @@
+/**
+ * Runs the situations of test/lab/situations/ against Herald and against MetalLB: for how long
+ * isn't the client served? Both labs run at the same time, so both have the same load.
+ *
+ * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
+ * each situation, and reports the median.
+ */
+import { join } from "node:path";
+import { PROGRAM_ANNOTATION } from "../test/lab/kubelet/pods.ts";
+import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
+import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
+import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
+import { printFigure } from "./figure.ts";
+import { listOption } from "./options.ts";
+import { wantedRuns } from "./samples.ts";
+
+const BUDGET_MS = 30_000;
+const METRICS_PORT = 7472;
+
+/** MetalLB's speaker reads the same environment as Herald's, so it runs in the same DaemonSet. */
+const METALLB: LoadBalancer = {
+  name: "MetalLB",
+  template: {
+    metadata: {
+      annotations: {
+        [PROGRAM_ANNOTATION]: join(import.meta.dirname, "failover/metallb-program.ts"),
+      },
+    },
+    spec: {
+      containers: [
+        {
+          name: "speaker",
+          args: [`--port=${METRICS_PORT}`],
+          readinessProbe: { httpGet: { port: METRICS_PORT, path: "/metrics" } },
+        },
+      ],
+    },
+  },
+  readinessUrl: (nodeAddress) => `http://${nodeAddress}:${METRICS_PORT}/metrics`,
+  rejoinsSlowly: true,
+};
+
+const selected = listOption("only")?.map(situationNamed) ?? SITUATIONS;
+const names = listOption("with") ?? [HERALD.name, METALLB.name];
+const loadBalancers = [HERALD, METALLB].filter(({ name }) => names.includes(name));
+const results = await Promise.allSettled(loadBalancers.map(measureAll));
+for (const result of results) {
+  if (result.status === "rejected") throw result.reason;
+}
+
+function situationNamed(name: string): Situation {
+  const situation = SITUATIONS.find((each) => each.name === name);
+  if (situation) return situation;
+  const known = SITUATIONS.map((each) => each.name).join(", ");
+  throw new Error(`There is no situation '${name}'. Choose from: ${known}.`);
+}
+
+async function measureAll(loadBalancer: LoadBalancer): Promise<void> {
+  const name = `bench-${loadBalancer.name.toLowerCase()}`;
+  const testbed = await Testbed.up({ name, nodes: NODES, loadBalancer });
+  let failed = false;
+  for (const situation of selected) {
+    try {
+      await measure(testbed, situation);
+    } catch (error) {
+      // The table says "not measured", and the other situations still get their results.
+      console.error(`${situation.name} couldn't be set up for ${loadBalancer.name}:`, error);
+      failed = true;
+    }
+  }
+  await testbed.lab.down({ failed });
+}
+
+async function measure(testbed: Testbed, situation: Situation): Promise<void> {
+  const outcomes: Outcome[] = [];
+  while (outcomes.length < wantedRuns(1)) {
+    outcomes.push(await runSituation(testbed, situation, { budgetMs: BUDGET_MS }));
+  }
+  outcomes.sort((a, b) => a.outageMs - b.outageMs);
+  const median = outcomes[Math.floor(outcomes.length / 2)];
+  if (median === undefined) return;
+  printFigure({
+    bench: "situations",
+    case: situation.title,
+    metric: testbed.loadBalancer.name,
+    value: Math.round(median.outageMs / 100) / 10,
+    unit: "s",
+    samples: outcomes.length,
+    ...(median.notServed === undefined ? {} : { gaveUp: true }),
+    ...(median.unmet === undefined ? {} : { note: median.unmet }),
+  });
+}
