@@ -106,6 +106,10 @@ export default defineConfig({
     "import/no-cycle": ["error", { ignoreTypes: false }],
     "import/no-default-export": "error",
     "import/no-duplicates": "error",
+    "max-lines": ["error", { max: 550 }],
+    "max-lines-per-function": ["error", { max: 70, skipComments: true, skipBlankLines: true }],
+    "no-nested-ternary": "error",
+    "no-sequences": ["error", { allowInParentheses: false }],
     "typescript/consistent-type-imports": "error",
     "typescript/explicit-function-return-type": [
       "error",
@@ -133,6 +137,7 @@ export default defineConfig({
       rules: { "no-restricted-imports": ["error", { patterns }] },
     })),
     noAmbientState,
+    { files: ["**/*.test.ts"], rules: { "max-lines-per-function": "off" } },
     {
       // Tools read the default export of these files.
       files: ["*.config.ts", "test/*-reporter.ts"],
