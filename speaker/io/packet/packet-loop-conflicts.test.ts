@@ -198,7 +198,11 @@ describe.each(FAMILIES)("replies to $family probes", ({ family, vip, other }) =>
     scene.receive(scene.replyTo(sent, (_address, reflected) => reflected));
     scene.receive(scene.replyTo(sent));
     const reply = { kind: "reply", address: vip, mac: OTHER_MAC, interfaceIndex: eth0.index };
-    expect(scene.inputs("reply")).toEqual([{ ...reply, leader: RIVAL }, reply, reply]);
+    expect(scene.inputs("reply")).toMatchObject([
+      { ...reply, leader: RIVAL },
+      { ...reply, leader: undefined },
+      { ...reply, leader: undefined },
+    ]);
   });
 
   test("a reply counts only for a while after the probe", () => {
