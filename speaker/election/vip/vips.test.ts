@@ -103,6 +103,11 @@ describe("a leader", () => {
     expect(cluster.outputs("inUse", "reannounce")).toEqual([]);
   });
 
+  test("without a quorum reports no conflict for an announcement, which may be a speaker's", () => {
+    const cluster = withoutQuorum().tell("a", { kind: "announcement", address: VIP, mac: "x" });
+    expect(cluster.outputs("reannounce", "inUse")).toMatchObject([{ kind: "reannounce" }]);
+  });
+
   test.each([
     [{ kind: "announcement", address: VIP, mac: "x" }, ["reannounce", "inUse"]],
     [{ kind: "announcement", address: VIP, mac: "mac-b" }, ["reannounce"]],
