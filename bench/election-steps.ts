@@ -135,7 +135,7 @@ class Scene {
   /** Prints the longest step since the last call. */
   lap(what: string): void {
     printFigure({
-      bench: "agreement-steps",
+      bench: "election-steps",
       case: what,
       metric: "longest step",
       value: Math.round(this.#longestMs * 10) / 10,
@@ -143,7 +143,7 @@ class Scene {
       goal: GOAL,
     });
     printFigure({
-      bench: "agreement-steps",
+      bench: "election-steps",
       case: what,
       metric: "all steps",
       value: Math.round(this.#totalMs),
