@@ -24,7 +24,7 @@ function withOneAnswer(stage: Stage, ms: number, stepMs = 20): void {
     stage.run(stepMs);
     for (const address of stage.addresses()) {
       const answers = stage.cluster.answers(address);
-      if (answers.size < 2) since.delete(address);
+      if (answers.size < 2 || isHandedOver(stage, address)) since.delete(address);
       else since.set(address, since.get(address) ?? at);
       assert.ok(
         at - (since.get(address) ?? at) <= BOTH_MS,
@@ -32,6 +32,14 @@ function withOneAnswer(stage: Stage, ms: number, stepMs = 20): void {
       );
     }
   }
+}
+
+/** In a handover, both nodes forward the traffic. A checker limits its length. */
+function isHandedOver(stage: Stage, address: string): boolean {
+  const last = stage.cluster.story.findLast((event) => {
+    return "address" in event && event.address === address;
+  });
+  return last?.kind === "leads" && last.reason === "HandedOver";
 }
 
 /** Addresses that moved since `before`, and the nodes that had them. */
