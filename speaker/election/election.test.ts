@@ -34,7 +34,7 @@ describe("a speaker that starts", () => {
   test("gets a VIP from its first leader during the installation", () => {
     const cluster = new FakeCluster("ab").start("b").runUntil(3_000).start("a").runUntil(5_000);
     expect(cluster.moves()).toEqual([
-      "1105 b leads FirstInRank",
+      "2605 b leads FirstInRank",
       "4000 a leads HandedOver",
       "4000 b lost HandedOver",
     ]);

@@ -34,6 +34,10 @@ const unsynced = { info: { isSynced: false } };
 const routed = { info: routedInfoOf("x") };
 const noInterface = { info: { interfaces: [] } };
 const starting: Peer = { state: "left", info: "unpublished" };
+const isolated: Case = {
+  info: { hasQuorum: false },
+  peers: { a: { state: "unseen" }, b: { state: "unseen" } },
+};
 const twoRows = [rowOf(), rowOf("abcde", { address: SECOND_VIP })];
 const withoutA = [rowOf("bcde")];
 const nextHop = [rowOf("abcde", { order: ["b", "a", "c"] })];
@@ -173,6 +177,9 @@ test.each<[number, string, Case]>([
   [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} } }],
   [1_500, "after a starting speaker, for a new VIP", { peers: { a: starting } }],
   [0, "after a starting speaker, for a failover", { peers: { a: starting }, lastLeader: "b" }],
+  [0, "after an unseen speaker", { peers: { a: { state: "unseen" } } }],
+  [1_500, "after the first unseen speaker, without a quorum", isolated],
+  [0, "after unseen speakers, for a failover", { ...isolated, lastLeader: "b" }],
   [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
   [4_500, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
   [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],

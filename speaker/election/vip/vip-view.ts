@@ -216,12 +216,21 @@ export class VipView {
   /** Fitter nodes come first, and equally fit ones in order of rank. */
   #isAhead(node: string): boolean {
     if (node === this.#node) return false;
-    const isStarting =
-      this.#isExpected(node) && this.#around.membership.get(node)?.state === "left";
-    if (!this.isCandidate(node) && !(isStarting && this.isInitial)) return false;
-    const fitness = isStarting ? this.#fitness : this.#fitnessOf(node);
+    const mayTake = this.isInitial && this.#mayTakeUnseen(node);
+    if (!this.isCandidate(node) && !mayTake) return false;
+    const fitness = mayTake ? this.#fitness : this.#fitnessOf(node);
     if (fitness !== this.#fitness) return fitness > this.#fitness;
     return this.#vip.order.indexOf(node) < this.#vip.order.indexOf(this.#node);
+  }
+
+  /**
+   * A speaker that is still starting. Without a quorum, also the first in rank: it may run behind a
+   * closed port, and all nodes would announce the VIP at once.
+   */
+  #mayTakeUnseen(node: string): boolean {
+    const isStarting = this.#around.membership.get(node)?.state === "left";
+    const mayBeHidden = !this.hasQuorum && node === this.#vip.order[0];
+    return this.#isExpected(node) && (isStarting || mayBeHidden);
   }
 
   /** A member that has a pod, but has never published its claims. */

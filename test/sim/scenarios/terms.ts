@@ -15,7 +15,7 @@ const fullRestart: Scenario = {
       if (id !== survivor) faults.restart(stage.cluster, id, 500);
     }
     // In the first minute, leaders share with speakers that start.
-    stage.run(62_000);
+    stage.run(64_000);
     const before = stage
       .addresses()
       .map((address) => stage.leaders(address).filter((node) => node !== survivor)[0]);
