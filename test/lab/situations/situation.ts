@@ -41,7 +41,7 @@ export interface Outcome {
 export interface RunOptions {
   /** Time for the load balancer to recover, after `watchSeconds`. */
   readonly budgetMs: number;
-  /** Runs at the end, while the fault still lasts. */
+  /** Must pass before the fault starts, and at the end, while the fault still lasts. */
   readonly inspect?: (scene: Scene) => Promise<void>;
 }
 
@@ -89,6 +89,7 @@ async function play(scene: Scene, situation: Situation, options: RunOptions): Pr
   await scene.createServices();
   if (situation.fault) {
     await client.untilServed(SETUP_MS);
+    await eventually(async () => options.inspect?.(scene), { timeoutMs: SETUP_MS, what: "set-up" });
     scene.startClock();
   }
   const expectation = await situation.fault?.(scene);
