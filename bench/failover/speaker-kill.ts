@@ -47,6 +47,14 @@ async function kill(scene: Scene): Promise<{ gap: number; closed: number; others
   );
   const others = answers.filter(([, mac]) => mac !== undefined && mac !== own).length;
   const closed = (await connections.stop()).length;
+  // A new pod resets the kubelet's backoff, which would soon be longer than the hold.
+  const pod = [
+    "-l",
+    "app.kubernetes.io/component=speaker",
+    "--field-selector",
+    `spec.nodeName=${leader}`,
+  ];
+  await lab.kubectl(["delete", "pods", "-n", "metallb-system", ...pod]);
   await scene.whole();
   return { gap, closed, others };
 }
