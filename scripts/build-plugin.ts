@@ -2,6 +2,7 @@
 import { chmodSync } from "node:fs";
 import { resolve } from "node:path";
 import { build, type Metafile } from "esbuild";
+import type { PageFiles } from "../cli/page/page-server.ts";
 
 const common = {
   absWorkingDir: resolve(import.meta.dirname, ".."),
@@ -24,22 +25,11 @@ const NEEDS_NODE_22 =
  * @returns esbuild's lists of the files in the page and in the script
  */
 export async function buildPlugin(outfile: string): Promise<Metafile[]> {
-  const page = await build({
-    ...common,
-    entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"],
-    outdir: "page",
-    minify: true,
-    target: "es2024",
-    write: false,
-  });
-  const pageFile = (name: string): string =>
-    page.outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
+  const page = await buildPage();
   const script = await build({
     ...common,
     entryPoints: ["cli/main.ts"],
-    define: {
-      HERALD_PAGE: JSON.stringify({ script: pageFile("page.js"), style: pageFile("page.css") }),
-    },
+    define: { HERALD_PAGE: JSON.stringify(page.files) },
     outfile,
     platform: "node",
     // Whether Node treats a file without an extension as CommonJS depends on the package.json above
@@ -53,4 +43,19 @@ export async function buildPlugin(outfile: string): Promise<Metafile[]> {
   });
   chmodSync(outfile, 0o755);
   return [page.metafile, script.metafile];
+}
+
+/** Bundles the live page in memory. */
+export async function buildPage(): Promise<{ files: PageFiles; metafile: Metafile }> {
+  const { outputFiles, metafile } = await build({
+    ...common,
+    entryPoints: ["cli/page/browser/page.tsx", "cli/page/browser/page.css"],
+    outdir: "page",
+    minify: true,
+    target: "es2024",
+    write: false,
+  });
+  const textOf = (name: string): string =>
+    outputFiles.find(({ path }) => path.endsWith(name))?.text ?? "";
+  return { files: { script: textOf("page.js"), style: textOf("page.css") }, metafile };
 }

@@ -1,10 +1,8 @@
 /** `kubectl herald ui`: a live page in the browser, read with the user's own credentials. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, type ConnectionFlags, messageOf } from "../context.ts";
-import { LiveSnapshot } from "../page/live-snapshot.ts";
-import { startPageServer } from "../page/page-server.ts";
+import { startLivePage } from "../page/live-page.ts";
 import { readSnapshot } from "../read-snapshot.ts";
 
 interface UiFlags extends ConnectionFlags {
@@ -26,12 +24,8 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
     const { client, cluster } = this.connect(flags);
     // The first read finds the namespace, and explains errors.
     const { namespace } = await readSnapshot({ client, clock, namespace: flags.heraldNamespace });
-    const live = new LiveSnapshot({ client, clock, namespace });
-    await live.start();
-    const report = (): string =>
-      JSON.stringify({ ...explainCluster(live.read()), isConnected: live.isConnected, cluster });
-    const source = { version: () => live.version, report };
-    const { url } = await startPageServer(page, source, port).catch((error: unknown) => {
+    const options = { files: page, client, clock, namespace, cluster, port };
+    const { url } = await startLivePage(options).catch((error: unknown) => {
       throw new CliError(`${messageOf(error)} Choose another one with --port.`);
     });
     this.process.stdout.write(

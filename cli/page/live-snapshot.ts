@@ -28,6 +28,7 @@ export class LiveSnapshot {
   readonly #options: LiveSnapshotOptions;
   readonly #informers: ReadonlyMap<string, Informer<KubeObject>>;
   readonly #freshness: ApiFreshness;
+  readonly #waiting = new Set<() => void>();
   #changes = 0;
 
   constructor(options: LiveSnapshotOptions) {
@@ -36,6 +37,7 @@ export class LiveSnapshot {
     const common = { client, clock, random, log: createLogger("none") };
     const onChange = (): void => {
       this.#changes += 1;
+      for (const wake of this.#waiting) wake();
     };
     this.#informers = new Map(
       Object.entries(SNAPSHOT_SOURCES).map(([name, source]) => [
@@ -78,6 +80,18 @@ export class LiveSnapshot {
   /** Changes with every change of an object, and of `isConnected`. */
   get version(): number {
     return this.#changes;
+  }
+
+  /** Resolves when `version` changes, or when `signal` is aborted. */
+  nextChange(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#waiting.delete(wake);
+        resolve();
+      };
+      this.#waiting.add(wake);
+      signal.addEventListener("abort", wake, { once: true });
+    });
   }
 
   /** Whether the API server answers. If not, the snapshot is from before. */

@@ -1,20 +1,24 @@
 /**
  * Serves the live page on this machine only. The page itself contains no data. To read the report,
  * a request needs a key that only the address in the user's terminal has, because other users of
- * the machine can connect too.
+ * the machine can connect too. The key also prevents cross-site request forgery: it travels in a
+ * header, which a browser never adds by itself.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { createServer, type IncomingMessage } from "node:http";
+import type { Clock } from "../../lib/runtime/clock.ts";
 import {
   type HttpResponse,
   type HttpServer,
   listen,
   listenerOf,
+  type Route,
   SERVER_LIMITS,
   text,
 } from "../../lib/server/http-server.ts";
+import type { Playground } from "./playground.ts";
 
-/** What the browser loads. scripts/build.ts makes it from cli/page/browser/. */
+/** What the browser loads. scripts/build-plugin.ts makes it from cli/page/browser/. */
 export interface PageFiles {
   readonly script: string;
   readonly style: string;
@@ -24,8 +28,20 @@ export interface PageFiles {
 export interface ReportSource {
   /** Changes with the report. */
   readonly version: () => number;
+  /** Resolves when the version changes, or when `signal` is aborted. */
+  readonly nextChange: (signal: AbortSignal) => Promise<void>;
   /** As JSON. Called only for a new version. */
   readonly report: () => string;
+}
+
+export interface PageServerOptions {
+  readonly files: PageFiles;
+  readonly source: ReportSource;
+  readonly clock: Clock;
+  /** 0 picks a free one. */
+  readonly port: number;
+  /** Without it, the page is read-only. */
+  readonly playground?: Playground;
 }
 
 export interface PageServer extends HttpServer {
@@ -34,6 +50,10 @@ export interface PageServer extends HttpServer {
 }
 
 const HOST = "127.0.0.1";
+/** Any port is fine, because the user can forward one. */
+const LOCAL_HOST_HEADER = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
+/** Longest time that a request waits for a new report (milliseconds). */
+const LONG_POLL_MS = 10_000;
 const PAGE = `<!doctype html>
 <html lang="en">
   <meta charset="utf-8">
@@ -53,50 +73,80 @@ const HEADERS = {
   "referrer-policy": "no-referrer",
 } as const;
 
-/**
- * @param port 0 picks a free one.
- * @throws Error with a sentence when the port can't be used
- */
-export async function startPageServer(
-  { script, style }: PageFiles,
-  { version, report }: ReportSource,
-  port: number,
-): Promise<PageServer> {
+/** @throws Error with a sentence when the port can't be used */
+export async function startPageServer(options: PageServerOptions): Promise<PageServer> {
+  const { files, port, playground } = options;
   const key = randomBytes(24).toString("base64url");
-  const file = (type: string, body: string) => (): HttpResponse => ({
-    code: 200,
-    type: `${type}; charset=utf-8`,
-    body,
-    headers: HEADERS,
-  });
-  let latest = { etag: "", body: "" };
-  const data = ({ headers }: IncomingMessage): HttpResponse => {
-    if (!isEqual(headers.authorization ?? "", `Bearer ${key}`)) {
-      return text(401, "Open the address that 'kubectl herald ui' prints.\n");
-    }
-    const etag = `"${version()}"`;
-    if (headers["if-none-match"] === etag) return { ...text(304, ""), headers: HEADERS };
-    if (latest.etag !== etag) latest = { etag, body: report() };
-    return {
-      code: 200,
-      type: "application/json",
-      body: latest.body,
-      headers: { ...HEADERS, etag },
-    };
-  };
+  const guarded = (route: Route): Route => onlyLocal(withKey(key, route));
   const routes = new Map([
-    ["/", file("text/html", PAGE)],
-    ["/page.js", file("text/javascript", script)],
-    ["/page.css", file("text/css", style)],
-    ["/report", data],
+    ["/", onlyLocal(() => ok("text/html", PAGE))],
+    ["/page.js", onlyLocal(() => ok("text/javascript", files.script))],
+    ["/page.css", onlyLocal(() => ok("text/css", files.style))],
+    ["/report", guarded(reportRoute(options))],
   ]);
+  const actions = new Map<string, Route>();
+  if (playground !== undefined) {
+    const state: Route = () => ok("application/json", JSON.stringify(playground.state()));
+    routes.set("/playground", guarded(state));
+    actions.set("/unplug", guarded(nodeAction((node) => playground.unplug(node))));
+    actions.set("/plug-in", guarded(nodeAction((node) => playground.plugIn(node))));
+  }
   const server = await listen({
     purpose: "the page",
     host: HOST,
     port,
-    server: createServer(SERVER_LIMITS, listenerOf(routes)),
+    server: createServer(SERVER_LIMITS, listenerOf(routes, actions)),
   });
   return { ...server, url: `http://${HOST}:${server.port}/#${key}` };
+}
+
+/** A long poll: a page that has the current report gets its answer when there is a new one. */
+function reportRoute({ source, clock }: PageServerOptions): Route {
+  const currentEtag = (): string => `"${source.version()}"`;
+  let latest = { etag: "", body: "" };
+  return async ({ headers }) => {
+    const known = headers["if-none-match"];
+    if (known === currentEtag()) {
+      const timeout = new AbortController();
+      const timer = clock.after(LONG_POLL_MS, () => timeout.abort());
+      await source.nextChange(timeout.signal);
+      timer.cancel();
+    }
+    const etag = currentEtag();
+    if (known === etag) return { ...text(304, ""), headers: HEADERS };
+    if (latest.etag !== etag) latest = { etag, body: source.report() };
+    return { ...ok("application/json", latest.body), headers: { ...HEADERS, etag } };
+  };
+}
+
+function nodeAction(act: (node: string) => Promise<void>): Route {
+  return async (request) => {
+    await act(parameterOf(request, "node"));
+    return ok("text/plain", "ok\n");
+  };
+}
+
+function parameterOf({ url = "" }: IncomingMessage, name: string): string {
+  return new URL(url, `http://${HOST}`).searchParams.get(name) ?? "";
+}
+
+function ok(type: string, body: string): HttpResponse {
+  return { code: 200, type: `${type}; charset=utf-8`, body, headers: HEADERS };
+}
+
+/** Prevents DNS rebinding, in which another site points its own name at this machine. */
+function onlyLocal(route: Route): Route {
+  return (request) =>
+    LOCAL_HOST_HEADER.test(request.headers.host ?? "")
+      ? route(request)
+      : text(403, `This page is only served as ${HOST} or localhost.\n`);
+}
+
+function withKey(key: string, route: Route): Route {
+  return (request) =>
+    isEqual(request.headers.authorization ?? "", `Bearer ${key}`)
+      ? route(request)
+      : text(401, "Open the full address from your terminal, with the part after the #.\n");
 }
 
 function isEqual(given: string, expected: string): boolean {

@@ -54,7 +54,7 @@ export interface HttpResponse {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-type Route = (request: IncomingMessage) => HttpResponse | Promise<HttpResponse>;
+export type Route = (request: IncomingMessage) => HttpResponse | Promise<HttpResponse>;
 
 /** A response in plain text. */
 export function text(code: number, body: string): HttpResponse {
@@ -69,11 +69,23 @@ function checked(checks: Readonly<Record<string, HealthCheck>>): HttpResponse {
   return problems.length === 0 ? text(200, "ok\n") : text(503, problems.join(""));
 }
 
-/** Serves GET and HEAD on these paths. Everything else gets 404 or 405. */
-export function listenerOf(routes: ReadonlyMap<string, Route>): RequestListener {
+/** Serves GET and HEAD on `routes`, and POST on `actions`. Everything else gets 404 or 405. */
+export function listenerOf(
+  routes: ReadonlyMap<string, Route>,
+  actions: ReadonlyMap<string, Route> = new Map(),
+): RequestListener {
+  const byMethod = new Map([
+    ["GET", routes],
+    ["HEAD", routes],
+    ["POST", actions],
+  ]);
   return async (request, response) => {
     const [path = ""] = (request.url ?? "").split("?", 1);
-    const { code, type, body, headers } = await respondTo(request, routes.get(path));
+    const route = byMethod.get(request.method ?? "")?.get(path);
+    const { code, type, body, headers } = await respondTo(
+      request,
+      route ?? (routes.has(path) ? onlyGet : notFound),
+    );
     response.writeHead(code, {
       ...headers,
       "content-type": type,
@@ -86,12 +98,10 @@ export function listenerOf(routes: ReadonlyMap<string, Route>): RequestListener 
   };
 }
 
-async function respondTo(
-  request: IncomingMessage,
-  route: Route | undefined,
-): Promise<HttpResponse> {
-  if (route === undefined) return text(404, "not found\n");
-  if (request.method !== "GET" && request.method !== "HEAD") return text(405, "only GET\n");
+const onlyGet: Route = () => text(405, "only GET\n");
+const notFound: Route = () => text(404, "not found\n");
+
+async function respondTo(request: IncomingMessage, route: Route): Promise<HttpResponse> {
   try {
     return await route(request);
   } catch (error) {

@@ -8,9 +8,9 @@ export type LiveReport = ClusterReport & {
 };
 
 /** Time between two requests (milliseconds). */
-const INTERVAL_MS = 1000;
+const INTERVAL_MS = 100;
 /** Longest wait for an answer (milliseconds). */
-const TIMEOUT_MS = 10_000;
+const TIMEOUT_MS = 30_000;
 
 /**
  * Polls for the report until the page is closed. The key is in the fragment of the URL, which
