@@ -19,7 +19,11 @@ import { sameTerms } from "./allocator/sharing.ts";
 import { ADDRESS_ASSIGNED, conditionOf } from "./reconcile/conditions.ts";
 import { planService, type ServicePlan, type WaitingRequest } from "./reconcile/service-plan.ts";
 import { readServiceRequest } from "./reconcile/service-request.ts";
-import { type ServiceStatusPatch, statusAddresses } from "./reconcile/service-status.ts";
+import {
+  forAnyVersion,
+  type ServiceStatusPatch,
+  statusAddresses,
+} from "./reconcile/service-status.ts";
 
 /** Maximum backoff per Service (milliseconds). A longer one would delay recovery from an outage. */
 const MAX_BACKOFF_MS = 10_000;
@@ -50,6 +54,7 @@ const WRITES_MS = 10_000;
  * Users change one object at a time, and the next change may resolve a conflict. So after a change,
  * a Service with an address isn't reconciled for QUIET_MS, and keeps an address that it may no
  * longer have for GRACE_PERIOD_MS. Each change extends the grace period, up to MAX_GRACE_PERIOD_MS.
+ * An intruder gets neither: see `#isIntruder`.
  */
 const QUIET_MS = 1_000;
 export const GRACE_PERIOD_MS = 30_000;
@@ -220,6 +225,16 @@ export class ServiceReconciler {
     return versionOf(service) < (this.#writes.get(key)?.version ?? 0n);
   }
 
+  /**
+   * Whether the Service shows an address that it may not share with another namespace. It can get
+   * that namespace's traffic, so nothing that its owner does may delay the removal of the address.
+   */
+  #isIntruder(service: Service): boolean {
+    const { allocator, lbClass } = this.#options;
+    const parsed = readServiceRequest(service, lbClass, {});
+    return "request" in parsed && allocator.isIntruding(parsed.request, statusAddresses(service));
+  }
+
   async #process(key: string): Promise<WorkResult> {
     const { clock, namespaceLabels } = this.#options;
     while (this.#pause !== undefined) await this.#pause;
@@ -231,7 +246,8 @@ export class ServiceReconciler {
       return "done";
     }
     const now = clock.now();
-    if (now < this.#quietUntil && statusAddresses(service).length > 0) {
+    const isIntruder = this.#isIntruder(service);
+    if (!isIntruder && now < this.#quietUntil && statusAddresses(service).length > 0) {
       return { kind: "retryAfter", ms: this.#quietUntil - now };
     }
     const plan = this.#timed(() => this.#plan(service, labels, now));
@@ -241,11 +257,14 @@ export class ServiceReconciler {
       return this.#nextCheck(key, now);
     }
     const { count, until } = this.#writes.get(key) ?? { count: 0, until: 0 };
-    if (count >= MAX_WRITES && now < until) {
+    // The write that gave an intruder the address may have been the last regular one.
+    const maxWrites = isIntruder ? MAX_WRITES + 1 : MAX_WRITES;
+    if (count >= maxWrites && now < until) {
       this.#reportContestedStatus(service);
       return { kind: "retryAfter", ms: until - now };
     }
-    const updated = await this.#write(service, plan.patch);
+    const patch = isIntruder ? forAnyVersion(plan.patch, service) : plan.patch;
+    const updated = await this.#write(service, patch);
     const isSamePeriod = now < until;
     this.#writes.set(key, {
       version: versionOf(updated),
@@ -326,7 +345,7 @@ export class ServiceReconciler {
       lbClass,
       now: rfc3339Seconds(clock.wallMs()),
       namespaceLabels,
-      isInGracePeriod: now < this.#endOfGracePeriod(since),
+      isInGracePeriod: !this.#isIntruder(service) && now < this.#endOfGracePeriod(since),
     };
     let plan = planService(service, context);
     if (plan.waiting !== undefined && this.#trySwap(plan.waiting)) {

@@ -109,6 +109,15 @@ export class Allocator {
     return this.#occupancy.on(address).isLeftByOthers(service);
   }
 
+  /** Whether the Service shows an address that it may not share with another namespace. */
+  isIntruding({ service, sharing }: KeepRequest, shown: readonly IpAddress[]): boolean {
+    return shown.some((address) => {
+      const occupants = this.#occupancy.on(address);
+      const mayStay = occupants.isHeldBy(service) && this.#canStay(address, service, sharing);
+      return !mayStay && occupants.isHeldByOtherNamespace(service);
+    });
+  }
+
   /** Why the Service can't have the address because of others; undefined when it could. */
   #refusalAt(
     address: IpAddress,

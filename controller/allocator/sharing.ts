@@ -37,6 +37,10 @@ function sameGroup(a: SharingTerms | undefined, b: SharingTerms | undefined): bo
   return a?.key === b?.key && a?.backend === b?.backend;
 }
 
+function namespaceOf(service: string): string {
+  return service.slice(0, service.indexOf("/"));
+}
+
 /**
  * The Services on one address. Thousands may share it, so no operation iterates over all of them.
  * In a conflict, the Service that took a port, key, or backend last loses.
@@ -50,6 +54,8 @@ export class Occupants {
   readonly #ports = new Map<string, string>();
   /** Holders with a port that another one uses. */
   readonly #crowded = new Set<string>();
+  /** By namespace: the number of holders. */
+  readonly #namespaces = new Map<string, number>();
 
   /** How many Services hold the address or are leaving it. */
   get size(): number {
@@ -84,6 +90,7 @@ export class Occupants {
   hold(service: string, terms: SharingTerms | undefined): void {
     this.#freePorts(service);
     this.#leavers.delete(service);
+    if (!this.#holders.has(service)) this.#countHolder(service, 1);
     if (!sameGroup(this.#holders.get(service), terms)) this.#holders.delete(service);
     this.#holders.set(service, terms);
     // It takes its ports before the Services that wait for them.
@@ -99,10 +106,17 @@ export class Occupants {
 
   remove(service: string): void {
     this.#freePorts(service);
-    this.#holders.delete(service);
+    if (this.#holders.delete(service)) this.#countHolder(service, -1);
     this.#leavers.delete(service);
     this.#crowded.delete(service);
     for (const other of this.#crowded) this.#takePorts(other);
+  }
+
+  #countHolder(service: string, change: 1 | -1): void {
+    const namespace = namespaceOf(service);
+    const count = (this.#namespaces.get(namespace) ?? 0) + change;
+    if (count > 0) this.#namespaces.set(namespace, count);
+    else this.#namespaces.delete(namespace);
   }
 
   #freePorts(service: string): void {
@@ -124,6 +138,11 @@ export class Occupants {
 
   isHeldBy(service: string): boolean {
     return this.#holders.has(service);
+  }
+
+  /** Whether a holder is in another namespace than this Service. */
+  isHeldByOtherNamespace(service: string): boolean {
+    return this.#namespaces.size > Number(this.#namespaces.has(namespaceOf(service)));
   }
 
   /** Whether another Service is leaving the address. */

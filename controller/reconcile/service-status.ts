@@ -31,6 +31,7 @@ const NOT_ANNOUNCED_YET: NewCondition = {
 export interface ServiceStatusPatch {
   readonly metadata: {
     readonly resourceVersion?: string;
+    readonly uid?: string;
     readonly annotations?: Readonly<Record<string, string | null>>;
   };
   readonly status: {
@@ -88,6 +89,15 @@ export function statusPatch(
       ...(conditions === undefined ? {} : { conditions: nullIfEmpty(conditions) }),
     },
   };
+}
+
+/** The same patch, but it also applies if the Service has changed since. */
+export function forAnyVersion(
+  { metadata: { resourceVersion: _version, ...metadata }, status }: ServiceStatusPatch,
+  { metadata: { uid } }: Service,
+): ServiceStatusPatch {
+  // The UID keeps the patch from applying to a new Service with the same name.
+  return { metadata: { ...metadata, ...(uid === undefined ? {} : { uid }) }, status };
 }
 
 /** In a merge patch, null removes the field. */

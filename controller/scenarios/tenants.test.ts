@@ -1,0 +1,92 @@
+/** A tenant shares an IP with another namespace, and tries to get that namespace's traffic. */
+import { expect, it } from "vitest";
+import { namespaces, type Service, services } from "../../lib/kube/objects.ts";
+import { World } from "./world-fake.ts";
+
+const SHARED = "10.0.0.1";
+const KEY = "metallb.io/allow-shared-ip";
+const THIEF = { namespace: "tenant", name: "thief" };
+/** Much shorter than the quiet period after a change (milliseconds). */
+const AT_ONCE_MS = 100;
+
+/** The thief is the older Service, and has port 81. default/web has port 80. */
+async function sharedAddress(): Promise<World> {
+  const world = new World();
+  world.client.put(namespaces, { metadata: { name: THIEF.namespace } });
+  world.pool("p", [`${SHARED}/32`]);
+  world.service("web", { annotations: { [KEY]: "k" }, spec: { ports: [{ port: 80 }] } });
+  const { spec } = world.get("web");
+  world.client.put(services, {
+    metadata: { ...THIEF, annotations: { [KEY]: "k" }, creationTimestamp: "2025-01-01T00:00:00Z" },
+    spec: { ...spec, ports: [{ port: 81 }] },
+  });
+  await world.lead();
+  await world.settle(20_000);
+  expect([addressOfThief(world), world.ip("web")]).toEqual([SHARED, SHARED]);
+  return world;
+}
+
+function addressOfThief(world: World): string | undefined {
+  return world.client.peek(services, THIEF)?.status?.loadBalancer?.ingress?.[0]?.ip;
+}
+
+function changeThief(world: World, spec: Service["spec"], annotations?: object): void {
+  const thief = world.client.peek(services, THIEF) as Service;
+  world.client.put(services, {
+    ...thief,
+    metadata: { ...thief.metadata, ...(annotations && { annotations: { ...annotations } }) },
+    spec: { ...thief.spec, ...spec },
+  });
+}
+
+const PORT_80 = { ports: [{ port: 80 }] };
+
+it.each<[string, Service["spec"], object?]>([
+  ["takes the port", PORT_80],
+  ["takes the port, and changes its sharing key", PORT_80, { [KEY]: "other" }],
+  ["takes the port, and removes its sharing key", PORT_80, {}],
+  ["takes the port, and requests a missing pool", PORT_80, { "metallb.io/address-pool": "none" }],
+  ["takes the port, and makes an invalid request", { ...PORT_80, loadBalancerIP: "x" }],
+  ["draws the VIP to its own nodes", { externalTrafficPolicy: "Local", selector: { app: "a" } }],
+])("a tenant that %s loses the IP at once", async (_, spec, annotations) => {
+  const world = await sharedAddress();
+  changeThief(world, spec, annotations);
+  await world.settle(AT_ONCE_MS);
+  expect([addressOfThief(world), world.ip("web")]).toEqual([undefined, SHARED]);
+  await world.settle(60_000);
+  expect([addressOfThief(world), world.ip("web")]).toEqual([undefined, SHARED]);
+});
+
+it("a tenant can't keep the port by using up the writes of its Service", async () => {
+  const world = await sharedAddress();
+  for (let turn = 0; turn < 20; turn++) {
+    // With the first annotation, it loses the IP. With the second one, it gets the IP back.
+    changeThief(world, {}, { [KEY]: turn % 2 === 0 ? "other" : "k" });
+    await world.settle(AT_ONCE_MS);
+  }
+  changeThief(world, PORT_80);
+  await world.settle(AT_ONCE_MS);
+  expect(addressOfThief(world)).toBeUndefined();
+});
+
+it("a tenant can't keep the port by changing its Service before each write", async () => {
+  const world = await sharedAddress();
+  const patch = world.client.patch.bind(world.client);
+  let changes = 0;
+  world.client.patch = (type, ...rest) => {
+    if (type.plural === "services" && addressOfThief(world) !== undefined && changes < 100) {
+      changeThief(world, { ports: [{ port: 80 }, { port: 1000 + changes++ }] });
+    }
+    return patch(type, ...rest);
+  };
+  changeThief(world, PORT_80);
+  await world.settle(AT_ONCE_MS);
+  expect([addressOfThief(world), changes]).toEqual([undefined, 1]);
+});
+
+it("Services of two namespaces keep their shared IP while its pool is replaced", async () => {
+  const world = await sharedAddress();
+  world.dropPool("p");
+  await world.settle(20_000);
+  expect([addressOfThief(world), world.ip("web")]).toEqual([SHARED, SHARED]);
+});
