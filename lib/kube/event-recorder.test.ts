@@ -4,7 +4,14 @@ import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { FakeKubeClient } from "./client-fake.ts";
 import { KubeError } from "./client.ts";
-import { EventRecorder, maxQueuedEvents, referenceTo, repeatWindowMs } from "./event-recorder.ts";
+import {
+  eventBurst,
+  EventRecorder,
+  eventRefillMs,
+  maxQueuedEvents,
+  referenceTo,
+  repeatWindowMs,
+} from "./event-recorder.ts";
 import { type EventBody, events, nodes, services } from "./objects.ts";
 
 const assigned: EventBody = {
@@ -103,11 +110,28 @@ describe("EventRecorder", () => {
     expect(client.peekAll(events).map(({ reason }) => reason)).toEqual(["IPAllocated", "Next"]);
   });
 
+  test("a flood about one object is limited, and doesn't hide other events", async () => {
+    const { client, clock, recorder } = setUp();
+    const flood = async (): Promise<number> => {
+      for (let index = 0; index < 1_500; index++) {
+        recorder.event(reference, { ...assigned, message: `${clock.now()} ${index}` });
+      }
+      await recorder.flush();
+      return client.peekAll(events).length;
+    };
+    expect(await flood()).toBe(eventBurst);
+    await clock.advance(eventRefillMs);
+    expect(await flood()).toBe(eventBurst + 1);
+    recorder.event(reference, { ...assigned, reason: "Other" });
+    recorder.event({ ...reference, name: "other" }, assigned);
+    expect(await flood()).toBe(eventBurst + 3);
+  });
+
   test("an outage bounds the queue, sends one request at a time, and catches up", async () => {
     const { client, clock, recorder } = setUp();
     client.outage(true);
     for (let index = 0; index < maxQueuedEvents + 500; index += 1) {
-      recorder.event(reference, { ...assigned, message: String(index) });
+      recorder.event({ ...reference, name: String(index) }, assigned);
     }
     await clock.advance(10_000);
     expect(client.calls.length).toBeLessThanOrEqual(11);

@@ -34,6 +34,14 @@ export const maxQueuedEvents = 10_000;
 const maxRememberedEvents = 4_096;
 /** A repeat within this time raises the count of the first event (milliseconds). */
 export const repeatWindowMs = 600_000;
+/**
+ * The rate limit for each object and reason, with the numbers of client-go's spam filter. Hosts on
+ * the network and tenants can cause events, and must not be able to fill etcd with them.
+ */
+export const eventBurst = 25;
+export const eventRefillMs = 300_000;
+/** Most rate limits that are remembered. */
+const maxBuckets = 20_000;
 const maxMessageLength = 1_024;
 /** Time between two attempts while the API server is overloaded or unreachable (milliseconds). */
 const retryMs = 1_000;
@@ -47,12 +55,14 @@ interface Entry {
   isCreated: boolean;
 }
 
-/** Counts repeats of an event, as client-go's recorder does. */
+/** Counts repeats of an event and limits their rate, as client-go's recorder does. */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
   /** By object, type, reason and message. The entry with the oldest repeat comes first. */
   readonly #entries = new Map<string, Entry>();
   readonly #queue = new Set<Entry>();
+  /** By object and reason: when its token bucket is full again. The oldest entry is first. */
+  readonly #fullAt = new Map<string, number>();
   #writing: Promise<void> | undefined;
 
   constructor(options: EventRecorderOptions) {
@@ -62,14 +72,16 @@ export class EventRecorder {
   /** Records an event; `reference` comes from `referenceTo`. */
   event(reference: ObjectReference, { type, reason, message }: EventBody): void {
     const { clock } = this.#options;
-    const body = { type, reason, message: message.slice(0, maxMessageLength) };
-    const key = JSON.stringify([
+    const subject = JSON.stringify([
       reference.kind,
       reference.namespace,
       reference.name,
       reference.uid,
-      ...Object.values(body),
+      reason,
     ]);
+    if (!this.#takeToken(subject)) return;
+    const body = { type, reason, message: message.slice(0, maxMessageLength) };
+    const key = `${subject} ${type} ${body.message}`;
     let entry = this.#entries.get(key);
     if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) {
       entry = { event: this.#newEvent(reference, body), repeatedMs: 0, isCreated: false };
@@ -88,6 +100,18 @@ export class EventRecorder {
   /** Resolves when all events have been written or dropped. During an outage that may take long. */
   async flush(): Promise<void> {
     await this.#writing;
+  }
+
+  /** Returns false if the subject has had too many events. */
+  #takeToken(subject: string): boolean {
+    const now = this.#options.clock.now();
+    const fullAt = Math.max(now, this.#fullAt.get(subject) ?? now) + eventRefillMs;
+    if (fullAt > now + eventBurst * eventRefillMs) return false;
+    this.#fullAt.delete(subject);
+    this.#fullAt.set(subject, fullAt);
+    const [oldest = ""] = this.#fullAt.keys();
+    if (this.#fullAt.size > maxBuckets) this.#fullAt.delete(oldest);
+    return true;
   }
 
   #newEvent(reference: ObjectReference, body: EventBody): CountedEvent {

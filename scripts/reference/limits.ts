@@ -2,6 +2,7 @@
 
 import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
+import { eventBurst, eventRefillMs } from "../../lib/kube/event-recorder.ts";
 import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_EXCLUDE_ENTRIES } from "../../speaker/exclude-interfaces.ts";
 import { MAX_MEMBERSHIPS } from "../../speaker/io/packet/solicited-groups.ts";
@@ -43,6 +44,11 @@ const LIMITS: readonly {
     limit: MAX_CONDITION_MESSAGE,
     unit: "characters",
     effect: "The rest is cut off",
+  },
+  {
+    what: "Events with the same reason that one pod of Herald records about one object",
+    limit: eventBurst,
+    effect: `One more every ${eventRefillMs / 60_000} minutes. The others are dropped`,
   },
 ];
 
