@@ -10,6 +10,9 @@ permissions:
   contents: read
 
 jobs:
+  audit:
+    uses: ./.github/workflows/audit.yaml
+
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
