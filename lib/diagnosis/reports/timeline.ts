@@ -1,11 +1,19 @@
 /** The failover history: when nodes became the leader of a Service, and why. */
-import { ANOTHER_NODE } from "../../placement/leader-reasons.ts";
+import { ANOTHER_NODE, describeLeaderReason } from "../../placement/leader-reasons.ts";
 
 export interface TimelineEntry {
   /** RFC 3339. */
   readonly at: string;
   /** "namespace/name". */
   readonly service: string;
+  /** The previous leader. Absent if there was none, or if it isn't known. */
+  readonly from?: string;
+  /** The new leader. */
+  readonly to: string;
+  /** As in a ServiceL2Status, such as "LeaderDead" or "HandedOver". */
+  readonly reason: string;
+  /** After a failover: at most this long, no node answered ARP and NDP for the VIP. */
+  readonly interruptionMs?: number;
   /** What happened, and why. */
   readonly message: string;
 }
@@ -32,6 +40,7 @@ export function timelineOf(
     return changes.map((change, index) => ({
       at: change.at,
       service,
+      ...detailsOf(change, changes[index - 1]?.node),
       message: describeChange(change, changes[index - 1]?.node),
     }));
   });
@@ -51,6 +60,21 @@ function leaderChangesIn(history: History): LeaderChange[] {
     const [, node, cause = ""] = ANNOUNCING.exec(message) ?? [];
     return node === undefined ? [] : [{ at, node, cause }];
   });
+}
+
+function detailsOf(
+  { node, cause }: LeaderChange,
+  previous: string | undefined,
+): Pick<TimelineEntry, "from" | "to" | "reason" | "interruptionMs"> {
+  const reasons = ["LeaderDead", "HandedOver", "LeaderNotFresh", "GroupMerged"];
+  const reason = reasons.find((each) => cause.startsWith(describeLeaderReason(each)));
+  const [, seconds] = /at most ([\d.]+) seconds/.exec(cause) ?? [];
+  return {
+    ...(previous === undefined || previous === node ? {} : { from: previous }),
+    to: node,
+    reason: reason ?? "FirstInRank",
+    ...(seconds === undefined ? {} : { interruptionMs: Math.round(Number(seconds) * 1000) }),
+  };
 }
 
 function describeChange({ node, cause }: LeaderChange, previous: string | undefined): string {
