@@ -32,6 +32,7 @@ import type { SpeakerOptions, ThreadListener } from "./speaker-options.ts";
 import { AnnouncedServices } from "./status/announced-services.ts";
 import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
+import { DeadNodes } from "./status/dead-nodes.ts";
 import { EventLog } from "./status/event-log.ts";
 import { LeaderStatuses, serviceOf } from "./status/leader-statuses.ts";
 import { registerSpeakerMetrics } from "./status/metrics.ts";
@@ -39,6 +40,7 @@ import { NetworkEvents } from "./status/network-events.ts";
 import { nodeLabelValue } from "./status/node-label.ts";
 import { PoolWarnings } from "./status/pool-warnings.ts";
 import { ServiceEvents } from "./status/service-events.ts";
+import { SpeakerStatusWriter } from "./status/speaker-status-writer.ts";
 import { StatusObjects, type StatusObjectsOptions } from "./status/status-objects.ts";
 import { ConfigReconciler } from "./table/config-reconciler.ts";
 import { MetalLbSpeakers } from "./table/metallb-speakers.ts";
@@ -79,6 +81,7 @@ interface Reporters {
   readonly configurationState: ConfigurationStateWriter;
   /** Reports the configuration errors of one protocol. */
   readonly reportProblems: (problems: readonly string[], part: "layer2" | "bgp") => void;
+  readonly speakerStatus: SpeakerStatusWriter;
   readonly serviceEvents: ServiceEvents;
   readonly statuses: StatusObjects;
   readonly leaderStatuses: LeaderStatuses;
@@ -97,7 +100,7 @@ export interface Components
   extends
     Reconcilers,
     Pick<Context, "thread" | "leaders" | "speakerPods">,
-    Pick<Reporters, "configurationState" | "statuses"> {
+    Pick<Reporters, "configurationState" | "speakerStatus" | "statuses"> {
   readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
   readonly bgp: BgpAnnouncer;
   readonly metalLbSpeakers: MetalLbSpeakers;
@@ -133,7 +136,8 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
 
   routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
   const eventLog = new EventLog(log, metrics.registry);
-  listeners.push(eventLog, networkEvents, announced, tester, counters, bgp);
+  const deadNodes = new DeadNodes(options.clock, reporters.speakerStatus);
+  listeners.push(deadNodes, eventLog, networkEvents, announced, tester, counters, bgp);
   listeners.push(hooks, ...options.listeners);
 
   return {
@@ -143,6 +147,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     leaders: context.leaders,
     speakerPods: context.speakerPods,
     configurationState: reporters.configurationState,
+    speakerStatus: reporters.speakerStatus,
     statuses: reporters.statuses,
     bgp,
     metalLbSpeakers,
@@ -215,6 +220,7 @@ function createReporters(context: Context): Reporters {
       const result = configurationState.report(problems, part);
       metrics.configStale.set(result === "Valid" ? 0 : 1);
     },
+    speakerStatus: new SpeakerStatusWriter(statusOptions),
     serviceEvents,
     statuses,
     leaderStatuses,

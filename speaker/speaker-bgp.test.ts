@@ -207,14 +207,18 @@ describe("a speaker with a BGP peer", () => {
   it("deletes the sessions of a dead node, which reports them again if it lives", async () => {
     const { clock, threads, speakers } = cluster;
     const nodesOf = (): unknown[] => states().map((state) => (state as { node: string }).node);
-    threads.get("node1")?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000 });
+    threads
+      .get("node1")
+      ?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000, isObserved: true });
     await clock.advance(500);
     expect(nodesOf()).toEqual(["node1"]);
     await clock.advance(3_000);
     expect(nodesOf()).toEqual(["node1", "node2"]);
     void speakers.get("node2")?.stop();
     await clock.advance(3_000);
-    threads.get("node1")?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000 });
+    threads
+      .get("node1")
+      ?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000, isObserved: true });
     await clock.advance(3_000);
     expect(nodesOf()).toEqual(["node1"]);
   });

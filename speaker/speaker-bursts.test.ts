@@ -65,7 +65,9 @@ it("only a few speakers delete a dead node's session states, to spare the API se
     for (const node of dead) {
       thread.tell({ kind: "member", node, state: "alive", before: undefined });
     }
-    for (const node of dead) thread.tell({ kind: "nodeDead", node, silentForMs: 1_000 });
+    for (const node of dead) {
+      thread.tell({ kind: "nodeDead", node, silentForMs: 1_000, isObserved: true });
+    }
   }
   await clock.advance(3_000);
   const deletions = api.calls.filter(
@@ -89,7 +91,9 @@ it("deletes nothing for the BGPPeers of other nodes when a node dies", async () 
     });
   }
   await clock.advance(3_000);
-  threads.get("node1")?.tell({ kind: "nodeDead", node: "dead", silentForMs: 1_000 });
+  threads
+    .get("node1")
+    ?.tell({ kind: "nodeDead", node: "dead", silentForMs: 1_000, isObserved: true });
   await clock.advance(3_000);
   assert.equal(
     api.calls.filter(({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates")

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { nodes, type Pod, pods, serviceL2Statuses } from "../lib/kube/objects.ts";
+import { nodes, type Pod, pods, serviceL2Statuses, speakerStatuses } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -173,13 +173,28 @@ describe("Speaker with membership", () => {
     expect(speakers.get("node1")?.readiness()).toBeUndefined();
   });
 
+  it("publishes the death of a node that it observes, until the node is back", async () => {
+    const { api, clock, threads } = await started({ membership: true });
+    const reported = async (): Promise<unknown> => {
+      await clock.advance(1);
+      return api.peekAll(speakerStatuses).find(({ metadata }) => metadata.name === "node1")?.status;
+    };
+    const death = { kind: "nodeDead", silentForMs: 940 } as const;
+    const since = new Date(clock.wallMs() - 940).toISOString();
+    threads.get("node1")?.tell({ ...death, node: "node2", isObserved: true });
+    threads.get("node1")?.tell({ ...death, node: "node3", isObserved: false });
+    expect(await reported()).toEqual({ deadNodes: [{ node: "node2", since }] });
+    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "dead" });
+    expect(await reported()).toEqual({ deadNodes: [] });
+  });
+
   it("logs and counts members, dead nodes, and why addresses move", async () => {
     const { threads } = await started({ membership: true });
     const thread = threads.get("node1");
     thread?.tell({ kind: "member", node: "node2", state: "alive", before: undefined });
     thread?.tell({ kind: "member", node: "node3", state: "alive", before: undefined });
     thread?.tell({ kind: "member", node: "node2", state: "away", before: "alive" });
-    thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 203.4 });
+    thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 203.4, isObserved: true });
     thread?.tell({ kind: "member", node: "node2", state: "dead", before: "away" });
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
     thread?.tell({

@@ -113,10 +113,24 @@ export class Speaker {
       handsOver,
     });
     this.#abort.abort();
-    const { stoppables, statuses, configurationState, informers, leaders, watchers } =
-      this.#components;
+    const {
+      stoppables,
+      statuses,
+      speakerStatus,
+      configurationState,
+      informers,
+      leaders,
+      watchers,
+    } = this.#components;
     for (const each of stoppables) each.stop();
-    const apiUsers = [statuses, configurationState, ...informers, leaders, ...watchers];
+    const apiUsers = [
+      statuses,
+      speakerStatus,
+      configurationState,
+      ...informers,
+      leaders,
+      ...watchers,
+    ];
     const stopping = apiUsers.map((each) => each.stop());
     await this.#components.bgp.stop({ keepsRoutes: !handsOver });
     await this.#components.thread.stop({ handsOver });
@@ -158,6 +172,7 @@ export class Speaker {
     if (podName !== undefined) await this.#findOwner(podName);
     if (this.#abort.signal.aborted) return;
     this.#components.configurationState.start();
+    this.#components.speakerStatus.start();
     await Promise.all([this.#firstTableApplied.promise, this.#firstSettled.promise]);
     this.#components.statuses.start();
   }

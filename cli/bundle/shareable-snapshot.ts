@@ -40,6 +40,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     l2Statuses: clean(snapshot.l2Statuses),
     bgpStatuses: clean(snapshot.bgpStatuses),
     bgpSessions: clean(snapshot.bgpSessions),
+    speakerStatuses: clean(snapshot.speakerStatuses),
     configurationStates: clean(snapshot.configurationStates),
     pods: [...podsOf(snapshot.pods, "controller"), ...podsOf(snapshot.pods, "speaker")].map(podOf),
     events: clean(

@@ -6,6 +6,7 @@ import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
+import type { DeadNode } from "../../lib/placement/speaker-status.ts";
 import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import { optionalText } from "../flags.ts";
@@ -14,6 +15,8 @@ import { readSnapshot } from "../read-snapshot.ts";
 import { serviceArgument, serviceKey } from "../service-argument.ts";
 
 interface ServiceDetails extends ServiceReport {
+  /** The nodes of the cluster that are down. */
+  readonly downNodes: readonly DeadNode[];
   readonly backup?: BackupReport;
   readonly tcpPort?: number;
 }
@@ -39,7 +42,8 @@ export const explainCommand = buildCommand<ExplainFlags, [wanted: string], CliCo
       data: found.length === 1 ? (found[0] ?? {}) : found,
       text: () => found.map((service) => describe(service, report.at)).join("\n"),
     });
-    if (found.some(({ problem }) => problem !== undefined)) this.process.exitCode = PROBLEMS_FOUND;
+    const fails = found.some(({ problem, lostPods }) => (problem ?? lostPods) !== undefined);
+    if (fails) this.process.exitCode = PROBLEMS_FOUND;
   },
   parameters: {
     flags: {
@@ -66,6 +70,7 @@ function detailsOf(report: ServiceReport, view: ClusterView): ServiceDetails {
   return {
     ...report,
     ...(backup === undefined ? {} : { backup }),
+    downNodes: [...view.downNodes].map(([node, since]) => ({ node, since })),
     ...(hasTcpPort ? { tcpPort: sample.port } : {}),
   };
 }
@@ -89,6 +94,9 @@ function describe(details: ServiceDetails, now: string): string {
   }
   for (const { node, peers } of details.bgp) {
     lines.push(`BGP:     ${node} announces it to ${listOf(peers)}`);
+  }
+  for (const { node, since } of details.downNodes) {
+    lines.push(`Down:    ${node} stopped answering ${timeSince(since, now)} ago`);
   }
   if (tcpPort !== undefined) {
     lines.push(`Try it:  nc -vz ${addresses[0] ?? ""} ${tcpPort}`);

@@ -13,8 +13,8 @@ import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
-/** Longest wait for the BGP sessions, which clusters with MetalLB's CRDs don't have. */
-const SESSIONS_WITHIN_MS = 1_000;
+/** Longest wait for the kinds that clusters with MetalLB's CRDs don't have (milliseconds). */
+const OPTIONAL_WITHIN_MS = 1_000;
 
 export interface LiveSnapshotOptions {
   readonly client: KubeClient;
@@ -61,16 +61,16 @@ export class LiveSnapshot {
     this.#freshness.start();
     await Promise.all(this.#required().map((informer) => informer.whenSynced()));
     await Promise.race([
-      this.#informers.get("bgpSessions")?.whenSynced(),
-      sleep(this.#options.clock, SESSIONS_WITHIN_MS),
+      Promise.all([...this.#informers.values()].map((informer) => informer.whenSynced())),
+      sleep(this.#options.clock, OPTIONAL_WITHIN_MS),
     ]);
   }
 
   /** The informers of the kinds that every cluster has. */
   #required(): readonly Informer<KubeObject>[] {
-    return [...this.#informers].flatMap(([name, informer]) =>
-      name === "bgpSessions" ? [] : [informer],
-    );
+    return Object.entries(SNAPSHOT_SOURCES)
+      .filter(([, { isOptional }]) => isOptional !== true)
+      .flatMap(([name]) => this.#informers.get(name) ?? []);
   }
 
   async stop(): Promise<void> {

@@ -248,6 +248,7 @@ export const bfdProfiles = metallb("bfdprofiles", "BFDProfile");
 export const serviceL2Statuses = metallb("servicel2statuses", "ServiceL2Status");
 export const serviceBgpStatuses = metallb("servicebgpstatuses", "ServiceBGPStatus");
 export const bgpSessionStates = metallb("bgpsessionstates", "BGPSessionState");
+export const speakerStatuses = metallb("speakerstatuses", "SpeakerStatus");
 export const configurationStates = metallb("configurationstates", "ConfigurationState");
 
 /** "namespace/name", or "name" for cluster-scoped kinds. */

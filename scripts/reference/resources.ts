@@ -38,6 +38,7 @@ const ORDER = [
   "IPAddressPool",
   "L2Advertisement",
   "ServiceL2Status",
+  "SpeakerStatus",
   "ConfigurationState",
   "BGPPeer",
   "BGPAdvertisement",

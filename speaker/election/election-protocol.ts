@@ -158,7 +158,13 @@ export type MemberOutput =
   /** The node's kernel answers, but its speaker has been silent for long. Or that has ended. */
   | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
   /** Neither the node's speaker nor its kernel answers. */
-  | { readonly kind: "nodeDead"; readonly node: string; readonly silentForMs: number };
+  | {
+      readonly kind: "nodeDead";
+      readonly node: string;
+      readonly silentForMs: number;
+      /** This node is one of its observers. The others only verified a rumor. */
+      readonly isObserved: boolean;
+    };
 
 export type ElectionOutput =
   | VipOutput

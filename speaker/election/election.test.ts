@@ -102,9 +102,21 @@ describe("a failure", () => {
     const cluster = FakeCluster.settled("abc").powerOff("a").runUntil(6_000);
     expect(cluster.moves()).toEqual(["4240 b leads LeaderDead"]);
     expect(cluster.outputs("nodeDead")).toMatchObject([
-      { on: "b", node: "a", silentForMs: 940 },
+      { on: "b", node: "a", silentForMs: 940, isObserved: true },
       { on: "c", node: "a", silentForMs: 940 },
     ]);
+  });
+
+  test("of the node ends when its kernel answers again, even without a speaker", () => {
+    const cluster = FakeCluster.settled("ab").powerOff("a").runUntil(6_000).forgetOutputs();
+    cluster.tell("b", { kind: "kernelAlive", address: addressOf("a") });
+    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "dead" }]);
+  });
+
+  test("of the node ends when its pod is gone", () => {
+    const cluster = FakeCluster.settled("ab").powerOff("a").runUntil(6_000).forgetOutputs();
+    cluster.tell("b", listOf("b"));
+    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "dead" }]);
   });
 
   test("of only the speaker moves the VIP after 4 s, and is reported 5 s later", () => {

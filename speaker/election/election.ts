@@ -92,8 +92,9 @@ export class Election implements Elector {
         gossip.send(relay, { kind: "pingReq", sequence, target }, gossip.recordsAbout(target));
       },
       probeKernel: ({ address }) => emit({ kind: "probeKernel", address }),
-      failed: (member, { isDown, silentForMs }) => {
-        if (isDown) emit({ kind: "nodeDead", node: member.node, silentForMs });
+      failed: ({ node: name }, { isDown, silentForMs }) => {
+        const isObserved = this.#detector.observed.has(name);
+        if (isDown) emit({ kind: "nodeDead", node: name, silentForMs, isObserved });
       },
     });
     const isReceiving = (now: Instant): boolean => detector.isReceiving(now);

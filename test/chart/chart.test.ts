@@ -170,7 +170,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
 
   it("keeps every definition when it is uninstalled", () => {
     const definitions = renderedObjects().filter(({ kind }) => kind === "CustomResourceDefinition");
-    expect(definitions).toHaveLength(10);
+    expect(definitions).toHaveLength(11);
     for (const { metadata } of definitions) {
       expect(metadata.annotations).toMatchObject({ "helm.sh/resource-policy": "keep" });
     }

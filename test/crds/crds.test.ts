@@ -22,6 +22,7 @@ const PLURALS = [
   "l2advertisements",
   "servicebgpstatuses",
   "servicel2statuses",
+  "speakerstatuses",
 ];
 const found = findApiServerBinaries();
 

@@ -23,8 +23,10 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
   const faulty = speakers.filter((pod) => faultOf(pod) !== undefined);
   const explained = new Set(faulty.flatMap(({ spec }) => spec?.nodeName ?? []));
   // A pod without a node doesn't say which node it was meant for.
-  const isExplained = ({ name, speaker }: NodeReport): boolean =>
-    explained.has(name) || (speaker === "missing" && faulty.length > explained.size);
+  const isExplained = ({ name, speaker, down }: NodeReport): boolean =>
+    down !== undefined ||
+    explained.has(name) ||
+    (speaker === "missing" && faulty.length > explained.size);
   const missing = nodes.filter((node) => node.speaker !== "ready" && !isExplained(node));
   if (missing.some(({ speaker }) => speaker === "missing") && arePodsForbidden(view)) {
     return [forbidden(namespace)];

@@ -10,7 +10,7 @@ export interface ClusterParts {
   /** Herald's own namespace. */
   readonly namespace: string;
   readonly nodes: readonly NodeInfo[];
-  /** Names of the nodes that Kubernetes reports as not ready. */
+  /** Names of the nodes that Kubernetes reports as not ready, or that are known to be down. */
   readonly notReady: ReadonlySet<string>;
   /** Without the resources that have errors. */
   readonly config: Config;

@@ -11,6 +11,7 @@ import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-
 import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
 import { ClusterInfo, type ClusterParts } from "./cluster-info.ts";
+import { type DownNodes, downNodesOf } from "./down-nodes.ts";
 import { isVouchedFor, mayBeProxied } from "./restarts.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { speakersOf } from "./speaker-settings.ts";
@@ -32,6 +33,8 @@ export interface ServiceEntry extends ServiceState {
 export interface ClusterView {
   readonly snapshot: Snapshot;
   readonly cluster: ClusterInfo;
+  /** In `cluster`, these nodes and their speakers aren't ready, whatever Kubernetes says. */
+  readonly downNodes: DownNodes;
   /**
    * Errors in the configuration. Speakers can still use the version of an object before its error,
    * which a snapshot doesn't contain.
@@ -51,8 +54,7 @@ const UNKNOWN_SESSION = { state: "Unknown", bfd: "Unknown", lastError: "" };
 
 export function viewOf(snapshot: Snapshot): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
-  const notReady = new Set(snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name));
-  const speakers = speakersOf(snapshot.pods);
+  const { notReady, speakers, downNodes } = livenessOf(snapshot);
   const config = parseConfig({
     pools: snapshot.pools,
     l2Advertisements: snapshot.l2Advertisements,
@@ -83,11 +85,29 @@ export function viewOf(snapshot: Snapshot): ClusterView {
   return {
     snapshot,
     cluster,
+    downNodes,
     errors: [...config.errors, ...bgp.errors],
     services,
     table,
     leaders: leadersOf(leaders, table),
     events: eventsBySubject([...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents]),
+  };
+}
+
+/** Which nodes and speakers work, by what Kubernetes and the speakers know together. */
+function livenessOf(
+  snapshot: Snapshot,
+): Pick<ClusterParts, "speakers" | "notReady"> & Pick<ClusterView, "downNodes"> {
+  const speakers = speakersOf(snapshot.pods);
+  const voted = downNodesOf(snapshot.speakerStatuses, speakers.ready);
+  const names = new Set(snapshot.nodes.map(({ metadata }) => metadata.name));
+  const downNodes = new Map([...voted].filter(([node]) => names.has(node)));
+  const notReady = snapshot.nodes.filter(isNotReady).map(({ metadata }) => metadata.name);
+  const ready = [...speakers.ready].filter((node) => !downNodes.has(node));
+  return {
+    downNodes,
+    notReady: new Set([...notReady, ...downNodes.keys()]),
+    speakers: { ...speakers, ready: new Set(ready) },
   };
 }
 

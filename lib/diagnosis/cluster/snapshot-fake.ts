@@ -38,6 +38,7 @@ export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
     l2Statuses: [l2Status("web", "node1")],
     bgpStatuses: [],
     bgpSessions: [],
+    speakerStatuses: [],
     configurationStates: [],
     pods: [
       pod("controller", "node1"),
@@ -186,6 +187,12 @@ export function session(from: string, bgpStatus: string, lastError = ""): Custom
       lastError,
     },
   );
+}
+
+/** The SpeakerStatus of a node that has declared these nodes dead. */
+export function reportsDead(reporter: string, ...dead: string[]): CustomResource {
+  const deadNodes = dead.map((name) => ({ node: name, since: "2026-01-01T11:59:57.000Z" }));
+  return resource(reporter, {}, { deadNodes });
 }
 
 export function event(kind: string, name: string, reason: string, message: string): CoreEvent {

@@ -23,6 +23,7 @@ import {
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
+  speakerStatuses,
 } from "../../kube/objects.ts";
 
 /** Objects as the API server returns them, in any order. Diagnosis never changes them. */
@@ -39,6 +40,7 @@ export interface SnapshotLists {
   readonly l2Statuses: readonly CustomResource[];
   readonly bgpStatuses: readonly CustomResource[];
   readonly bgpSessions: readonly CustomResource[];
+  readonly speakerStatuses: readonly CustomResource[];
   readonly configurationStates: readonly CustomResource[];
   /** Herald's own pods. */
   readonly pods: readonly Pod[];
@@ -64,6 +66,8 @@ export interface SnapshotSource {
    */
   readonly scope: "cluster" | "own" | "default";
   readonly fieldSelector?: string;
+  /** Clusters with MetalLB's CRDs don't have this kind. */
+  readonly isOptional?: true;
 }
 
 /**
@@ -94,7 +98,8 @@ export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSour
   communities: { type: communities, scope: "own" },
   l2Statuses: { type: serviceL2Statuses, scope: "own" },
   bgpStatuses: { type: serviceBgpStatuses, scope: "own" },
-  bgpSessions: { type: bgpSessionStates, scope: "own" },
+  bgpSessions: { type: bgpSessionStates, scope: "own", isOptional: true },
+  speakerStatuses: { type: speakerStatuses, scope: "own", isOptional: true },
   configurationStates: { type: configurationStates, scope: "own" },
   pods: { type: pods, scope: "own" },
   events: { type: events, scope: "cluster", fieldSelector: "involvedObject.kind=Service" },

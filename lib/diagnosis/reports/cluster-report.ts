@@ -6,6 +6,7 @@
 import { annotationProblems } from "../checks/annotation-problems.ts";
 import { classProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
+import { downNodeProblems } from "../checks/down-node-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
 import { nextHopProblems } from "../checks/next-hop-problems.ts";
 import { poolProblems } from "../checks/pool-problems.ts";
@@ -48,6 +49,7 @@ export function reportOf(view: ClusterView): ClusterReport {
   const pools = snapshot.pools.map((pool) => poolReport(pool, view));
   const nodes = nodeReports(view);
   const problems = [
+    ...downNodeProblems(view, services),
     ...configurationProblems(view),
     ...programProblems(view, nodes),
     ...serviceProblems(view, services),

@@ -7,8 +7,10 @@ import { describeObstacles } from "../reachability/node-obstacles.ts";
 
 export interface NodeReport {
   readonly name: string;
-  /** As Kubernetes reports it. Herald's speakers find out by themselves whether a node is alive. */
+  /** As Kubernetes reports it, which takes 50 seconds to notice a failure. */
   readonly ready: boolean;
+  /** The speakers have declared it dead. `since`: when it stopped answering (RFC 3339). */
+  readonly down?: { readonly since: string };
   readonly speaker: "ready" | "notReady" | "missing";
   /** Services ("namespace/name") and next hops whose layer 2 leader is this node. */
   readonly leads: readonly string[];
@@ -20,7 +22,9 @@ export interface NodeReport {
 
 const ANYWHERE: Serving = { any: true, nodes: new Map(), ending: new Map() };
 
-export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterView): NodeReport[] {
+export function nodeReports(view: ClusterView): NodeReport[] {
+  const { snapshot, services, downNodes } = view;
+  const { parts } = view.cluster;
   const { speakers, config, bgp } = parts;
   const advertisements = [...config.l2Advertisements, ...bgp.advertisements];
   const entries = [...services.values()];
@@ -42,10 +46,13 @@ export function nodeReports({ snapshot, cluster: { parts }, services }: ClusterV
             advertisements,
             settings: speakers.settings,
           });
-    const obstacle = speaker === "ready" ? blocked : "no speaker is ready there";
+    const since = downNodes.get(name);
+    const whyNoSpeaker = since === undefined ? "no speaker is ready there" : "the node is down";
+    const obstacle = speaker === "ready" ? blocked : whyNoSpeaker;
     return {
       name,
       ready: !isNotReady(node),
+      ...(since === undefined ? {} : { down: { since } }),
       speaker,
       leads: [
         ...(led.get(name) ?? []).map(({ info: { key } }) => key),

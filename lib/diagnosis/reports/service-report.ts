@@ -14,6 +14,7 @@ import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 import { splitAdvice, type Explanation } from "../explanation.ts";
 import type { Proof } from "../reachability/connection-result.ts";
 import { explainLeaderless } from "../reachability/leaderless.ts";
+import { describeLostPods, type LostPods, lostPodsOf } from "../reachability/lost-pods.ts";
 import { pendingFix } from "../reachability/pending-fix.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
@@ -37,6 +38,8 @@ export interface ServiceReport {
   readonly summary: string;
   /** Why it isn't reachable. */
   readonly problem?: Explanation;
+  /** Ready pods on nodes that are down. Connections to them fail. Absent if there are none. */
+  readonly lostPods?: LostPods;
   /** The layer 2 leader. */
   readonly layer2?: Layer2Report;
   /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
@@ -76,22 +79,27 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     reason: event.reason ?? "",
     message: event.message ?? "",
   }));
+  const lostPods = lostPodsOf(entry, view.downNodes);
   return {
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
-    ...stateOf(entry, view, events),
+    ...withLostPods(stateOf(entry, view, events), lostPods),
     ...(leader === undefined ? {} : { layer2: layer2Report(leader, history) }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history,
   };
 }
 
-function stateOf(
-  entry: ServiceEntry,
-  view: ClusterView,
-  events: readonly CoreEvent[],
-): Pick<ServiceReport, "state" | "proof" | "summary" | "problem"> {
+type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lostPods">;
+
+/** A test from before the node's death proves nothing. */
+function withLostPods(before: State, lostPods: LostPods | undefined): State {
+  if (lostPods === undefined || before.problem !== undefined) return before;
+  return { state: "announced", proof: "untested", summary: describeLostPods(lostPods), lostPods };
+}
+
+function stateOf(entry: ServiceEntry, view: ClusterView, events: readonly CoreEvent[]): State {
   const reachability = reachabilityOf(entry, view.cluster);
   if (reachability !== undefined && reachability.kind !== "unreachable") {
     return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };

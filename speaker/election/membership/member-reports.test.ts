@@ -57,7 +57,7 @@ test.each<[Condition, boolean, number]>([
 ])("a speaker that was %s (node down: %s) is unreachable after %i ms", (before, isDown, ms) => {
   const reporter = new Reporter(before);
   reporter.declare("dead", isDown);
-  expect(reporter.kernelAnswers(1_000)).toEqual([]);
+  expect(reporter.kernelAnswers(1_000)).toMatchObject(isDown ? [{ state: "away" }] : []);
   expect(reporter.kernelAnswers(999 + ms)).toEqual([]);
   expect(reporter.kernelAnswers(1_000 + ms, "b")).toEqual([]);
   expect(reporter.kernelAnswers(1_000 + ms)).toEqual([unreachable]);

@@ -25,9 +25,7 @@ export class MemberReports {
   changed(member: Member, wasRunning: boolean, now: Instant): void {
     const { node } = member;
     const state = peerStateOf(member);
-    const before = this.#states.get(node);
-    this.#states.set(node, state);
-    if (state !== before) this.#emit({ kind: "member", node, state, before });
+    this.#setState(node, state);
     this.#endUnreachable(node);
     if (state === "away" && member.state === "dead" && wasRunning) {
       this.#unreachableAt.set(node, now + UNREACHABLE_AFTER_MS.member);
@@ -37,6 +35,7 @@ export class MemberReports {
   kernelAnswered(address: string, now: Instant): void {
     for (const { node, state, address: own } of this.#membership.all()) {
       if (state !== "dead" || own !== address) continue;
+      this.#endDeath(node);
       const reportAt = this.#unreachableAt.get(node) ?? now + UNREACHABLE_AFTER_MS.absent;
       this.#unreachableAt.set(node, now < reportAt ? reportAt : Infinity);
       if (now >= reportAt) this.#emit({ kind: "unreachable", node, isUnreachable: true });
@@ -45,7 +44,19 @@ export class MemberReports {
 
   forget(node: string): void {
     this.#endUnreachable(node);
+    this.#endDeath(node);
     this.#states.delete(node);
+  }
+
+  #setState(node: string, state: PeerState): void {
+    const before = this.#states.get(node);
+    this.#states.set(node, state);
+    if (state !== before) this.#emit({ kind: "member", node, state, before });
+  }
+
+  /** The node is no longer known to be down: its kernel answers, or nobody probes it any more. */
+  #endDeath(node: string): void {
+    if (this.#states.get(node) === "dead") this.#setState(node, "away");
   }
 
   #endUnreachable(node: string): void {

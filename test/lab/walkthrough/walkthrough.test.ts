@@ -48,6 +48,7 @@ const KINDS = [
   "l2advertisements",
   "servicebgpstatuses",
   "servicel2statuses",
+  "speakerstatuses",
 ];
 
 describeOnLab("the walkthrough", { name: "walk", nodes: 3 }, (lab) => {

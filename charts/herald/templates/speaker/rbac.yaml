@@ -71,6 +71,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [bgpsessionstates/status, servicebgpstatuses/status]
     verbs: [patch]
+  # Report dead nodes.
+  - apiGroups: [metallb.io]
+    resources: [speakerstatuses]
+    verbs: [create, patch]
   {{- $secrets := .Values.speaker.passwordSecrets }}
   {{- if or $secrets (kindIs "invalid" $secrets) }}
   # Read the passwords of BGP peers.

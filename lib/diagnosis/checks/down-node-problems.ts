@@ -1,0 +1,34 @@
+/** Nodes that the speakers have declared dead. */
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Problem } from "../problem.ts";
+import type { ServiceReport } from "../reports/service-report.ts";
+import { countOf, listOf } from "../wording.ts";
+
+/** One finding for all nodes that are down. It's an error while clients are affected. */
+export function downNodeProblems(view: ClusterView, services: readonly ServiceReport[]): Problem[] {
+  const down = [...view.downNodes.keys()].toSorted();
+  if (down.length === 0) return [];
+  const isOne = down.length === 1;
+  const names = listOf(down);
+  const affected = services.filter(({ lostPods }) => lostPods !== undefined);
+  return [
+    {
+      severity: affected.length > 0 ? "error" : "warning",
+      subject: { kind: isOne ? "Node" : "Nodes", name: names },
+      reason: "NodeDown",
+      message:
+        `${names} ${isOne ? "is" : "are"} down: the other nodes get no answer, not even from ` +
+        `the kernel.${describeAffected(affected.map(({ service }) => service))}`,
+      nextStep: `Check the power and the network of the ${isOne ? "node" : "nodes"}.`,
+      command: isOne ? `kubectl describe node ${names}` : "kubectl get nodes",
+    },
+  ];
+}
+
+function describeAffected(services: readonly string[]): string {
+  if (services.length === 0) return "";
+  return (
+    ` Pods there still count as ready, so connections to ${countOf(services.length, "Service")} ` +
+    `fail until Kubernetes notices: ${listOf(services)}.`
+  );
+}

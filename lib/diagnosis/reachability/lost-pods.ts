@@ -1,0 +1,35 @@
+/** Pods that Kubernetes still sends connections to, although their node is down. */
+import type { DownNodes } from "../cluster/down-nodes.ts";
+import { countOf, listOf } from "../wording.ts";
+import type { ServiceState } from "./service-state.ts";
+
+export interface LostPods {
+  /** The nodes that are down and have ready pods of the Service, sorted. */
+  readonly nodes: readonly string[];
+  /** Number of ready endpoints on those nodes, and on all nodes. */
+  readonly lost: number;
+  readonly ready: number;
+}
+
+/** Undefined if no connection goes to a node that is down. */
+export function lostPodsOf(
+  { info, serving }: Pick<ServiceState, "info" | "serving">,
+  downNodes: DownNodes,
+): LostPods | undefined {
+  const countOn = (names: readonly string[]): number =>
+    names.reduce((sum, node) => sum + (serving.nodes.get(node) ?? 0), 0);
+  const nodes = [...downNodes.keys()].filter((node) => serving.nodes.has(node)).toSorted();
+  const lost = countOn(nodes);
+  const ready = countOn([...serving.nodes.keys()]);
+  // With the policy Local, the VIP moves to a node that uses only its own pods.
+  const isAvoided = info.localTraffic && lost < ready;
+  return lost === 0 || isAvoided ? undefined : { nodes, lost, ready };
+}
+
+export function describeLostPods({ nodes, lost, ready }: LostPods): string {
+  const where = `${listOf(nodes)}, which ${nodes.length === 1 ? "is" : "are"} down`;
+  return (
+    `${lost} of ${countOf(ready, "ready endpoint")} ${lost === 1 ? "is" : "are"} on ${where}, ` +
+    `so ${lost < ready ? "some" : "all"} connections fail.`
+  );
+}

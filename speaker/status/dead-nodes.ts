@@ -1,0 +1,33 @@
+/** Publishes the verdicts of the failure detector, as `deadNodes` of this node's SpeakerStatus. */
+import { type DeadNode, MAX_DEAD_NODES } from "../../lib/placement/speaker-status.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
+
+export class DeadNodes {
+  readonly #clock: Clock;
+  readonly #writer: Pick<SpeakerStatusWriter, "update">;
+  readonly #dead = new Map<string, DeadNode>();
+
+  constructor(clock: Clock, writer: Pick<SpeakerStatusWriter, "update">) {
+    this.#clock = clock;
+    this.#writer = writer;
+  }
+
+  take(message: FromPacketThread): void {
+    // Only the observers report, or else one death would cause a write on every node.
+    if (message.kind === "nodeDead" && message.isObserved) {
+      const { node, silentForMs } = message;
+      const since = new Date(this.#clock.wallMs() - silentForMs).toISOString();
+      this.#dead.set(node, { node, since });
+      this.#publish();
+    }
+    if (message.kind === "member" && message.state !== "dead" && this.#dead.delete(message.node)) {
+      this.#publish();
+    }
+  }
+
+  #publish(): void {
+    this.#writer.update({ deadNodes: [...this.#dead.values()].slice(-MAX_DEAD_NODES) });
+  }
+}
