@@ -105,8 +105,24 @@ spec:
                       type: string
                     result:
                       description: >-
-                        Machine-readable result. "Connected" means that the Service is reachable.
+                        Machine-readable result. "Connected" means that the Service is reachable, and
+                        "Partial" that only some connections work.
                       type: string
                     mac:
                       description: MAC address of another host that uses the Service's IP.
                       type: string
+                    connections:
+                      description: >-
+                        What became of the test's connections. Updated when the result or the share
+                        that works changes.
+                      type: object
+                      properties:
+                        attempts:
+                          description: Number of connections that the speaker tried.
+                          type: integer
+                        connected:
+                          description: Number of connections that a pod accepted.
+                          type: integer
+                        refused:
+                          description: Number of connections that were refused.
+                          type: integer

@@ -129,7 +129,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const reporters = createReporters(context);
   const { announced, networkEvents, poolWarnings } = reporters;
   const bgp = createBgpAnnouncer(context, reporters);
-  const tester = createConnectionTester(context);
+  const tester = createConnectionTester(context, reporters);
   const reconcilers = createReconcilers(context, reporters, bgp, tester);
   const metalLbSpeakers = createMetalLbSpeakers(context, reconcilers);
   const counters = registerMetrics(context, announced, bgp);
@@ -267,12 +267,15 @@ function createBgpAnnouncer(context: Context, reporters: Reporters): BgpAnnounce
   });
 }
 
-function createConnectionTester({ options, table, leaders }: Context): ConnectionTester {
+function createConnectionTester(
+  { options, table }: Context,
+  { leaderStatuses }: Reporters,
+): ConnectionTester {
   return new ConnectionTester({
     ...options,
     registry: options.metrics.registry,
     table,
-    statuses: leaders,
+    leads: (service) => leaderStatuses.leads(service),
   });
 }
 

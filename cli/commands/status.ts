@@ -83,6 +83,8 @@ function summaryOf({ problems, services, nodes }: ClusterReport): string {
 
   const announced = inState("announced");
   if (announced > 0) parts.push(`${announced} ${be(announced)} announced but unverified`);
+  const degraded = inState("degraded");
+  if (degraded > 0) parts.push(`${degraded} ${be(degraded)} degraded`);
   const starting = inState("starting");
   if (starting > 0) parts.push(`${starting} ${be(starting)} starting`);
 

@@ -29,7 +29,7 @@ export const TRANSIENT_MS = 30_000;
  * second, so the condition gives the cause after at most 10 seconds.
  */
 export const LEADERLESS_MS = 8_000;
-/** Debounce time for an address that another node is about to probe. */
+/** Debounce time for a state that the next connection test can end. */
 const TEST_MS = 10_000;
 
 const LEADERLESS_REASONS: readonly UnreachableReason[] = [
@@ -94,6 +94,8 @@ export function settleMs(
   const known = conditionOf(status?.conditions, ANNOUNCED);
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced } = reachability;
+    // A rolling update or the death of a node can fail some connections for a few seconds.
+    if (reason === "SomeConnectionsFail") return TEST_MS;
     // Speakers report only failures that last.
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.

@@ -125,10 +125,25 @@ describe("the condition metallb.io/Announced", () => {
     client.put(serviceL2Statuses, l2Status("web", "node1"));
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toBe(
-      "True Reachable: node1 announces 10.0.0.1 over layer 2. node2 connected to port 80.",
+      "True Reachable: node1 announces 10.0.0.1 over layer 2. " +
+        "node2 connected to port 80 in 32 of 32 attempts.",
     );
     await scene.pass(10 * TRANSIENT_MS);
     expect(scene.patches).toBe(1);
+  });
+
+  it("reports that some connections fail, unless the next test finds them working", async () => {
+    const { client } = await begin();
+    const counts = { attempts: 32, connected: 20, refused: 12 };
+    const partial = l2Status("web", "node1", "FirstInRank", "Partial", counts);
+    client.put(serviceL2Statuses, partial);
+    await scene.pass(8_000);
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(TRANSIENT_MS);
+    expect([scene.condition, scene.patches]).toEqual([expect.stringMatching(/^True/), 1]);
+    client.put(serviceL2Statuses, partial);
+    await scene.pass(TRANSIENT_MS);
+    expect(scene.condition).toMatch(/^False SomeConnectionsFail: Only 20 of 32 connections/);
   });
 
   it("works with the CRDs of MetalLB 0.14, which lack ServiceBGPStatus", async () => {

@@ -14,6 +14,15 @@ export class ObjectsByService<T extends KubeObject> {
     this.#serviceOf = serviceOf;
   }
 
+  /** Number of Services with an object. */
+  get size(): number {
+    return this.#objects.size;
+  }
+
+  services(): Iterable<string> {
+    return this.#objects.keys();
+  }
+
   of(service: string): readonly T[] {
     return [...(this.#objects.get(service)?.values() ?? [])];
   }

@@ -38,6 +38,9 @@ class Scene {
   /** The nodes that began a test, in order. */
   readonly tests: string[] = [];
   readonly testers: ConnectionTester[];
+  readonly registries = NODES.map(() => createSharedMetrics().registry);
+  /** The nodes that know that they are the leader. */
+  leaders = ["node1"];
 
   /** @param key of the Service, or of a next hop */
   constructor(key = "default/web", address = "10.0.0.80") {
@@ -72,8 +75,8 @@ class Scene {
         ...common,
         node,
         table,
-        statuses,
-        registry: createSharedMetrics().registry,
+        leads: () => this.leaders.includes(node),
+        registry: this.registries[index] ?? expect.unreachable(),
         defaultGateways: () => [],
         openTestSockets: () => {
           this.tests.push(node);
@@ -111,6 +114,14 @@ class Scene {
     });
   }
 
+  patchStatus(fields: object): void {
+    const object = this.client.peekAll(serviceL2Statuses)[0] ?? expect.unreachable();
+    this.client.put(serviceL2Statuses, {
+      ...object,
+      status: { ...Object(object.status), ...fields },
+    });
+  }
+
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 100) await this.clock.advance(100);
   }
@@ -118,7 +129,7 @@ class Scene {
 
 it("one speaker tests the Service, and confirms a failure", async () => {
   const scene = new Scene();
-  await scene.pass(20_000);
+  await scene.pass(8_000);
   expect(scene.tests).toHaveLength(2);
   expect(new Set(scene.tests).size).toBe(1);
   expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
@@ -129,8 +140,44 @@ it("one speaker tests the Service, and confirms a failure", async () => {
 it("retests soon after a failure, because applications can start to listen late", async () => {
   const scene = new Scene();
   await scene.pass(60_000);
-  expect(scene.tests.length).toBeGreaterThanOrEqual(3);
-  expect(scene.tests.length).toBeLessThanOrEqual(4);
+  expect(scene.tests.length).toBe(4);
+});
+
+it("tests a Service that works at least once a minute", async () => {
+  const scene = new Scene();
+  scene.patchStatus({ test: { from: "node2", result: "Connected" } });
+  await scene.pass(65_000);
+  expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).toMatchObject({
+    test: { result: "NoHost" },
+  });
+});
+
+it("doesn't test before the status names the leader", async () => {
+  const scene = new Scene();
+  scene.patchStatus({ node: undefined });
+  await scene.pass(20_000);
+  expect(scene.tests).toEqual([]);
+});
+
+it("writes no result if the tester has taken over the address", async () => {
+  const scene = new Scene();
+  await scene.pass(1_200);
+  scene.leaders = [...scene.tests];
+  await scene.pass(20_000);
+  expect(scene.tests).toHaveLength(1);
+  expect(scene.client.peekAll(serviceL2Statuses)[0]?.status).not.toHaveProperty("test");
+});
+
+it("only the tester exports the share of the connections that work", async () => {
+  const scene = new Scene();
+  const connections = { attempts: 32, connected: 8, refused: 0 };
+  scene.patchStatus({ test: { from: "node3", result: "Partial", connections } });
+  await scene.pass(100);
+  const texts = await Promise.all(scene.registries.map((registry) => registry.metrics()));
+  const samples = texts.map(
+    (text) => /success_ratio\{service="default\/web"\} (.*)/.exec(text)?.[1],
+  );
+  expect(samples).toEqual([undefined, undefined, "0.25", undefined]);
 });
 
 it("tests again if the pods change during a test", async () => {
@@ -140,8 +187,8 @@ it("tests again if the pods change during a test", async () => {
   for (const tester of scene.testers) {
     tester.endpointsChanged({ kind: "updated", object: slice, previous: slice });
   }
-  await scene.pass(20_000);
-  expect(scene.tests).toHaveLength(4);
+  await scene.pass(8_000);
+  expect(scene.tests).toHaveLength(3);
 });
 
 it("doesn't take an unused address of a pool for a next hop without a node", async () => {
@@ -161,7 +208,6 @@ it("tests a new Service soon, however many others fail", async () => {
   const clock = new FakeClock();
   const table = new AddressTable();
   const tested: string[] = [];
-  const objects = new Map<string, CustomResource>();
   const common = {
     client: new FakeKubeClient(),
     clock,
@@ -173,7 +219,7 @@ it("tests a new Service soon, however many others fail", async () => {
     ...common,
     node: "node2",
     table,
-    statuses: { get: (key) => objects.get(key) },
+    leads: () => false,
     registry: createSharedMetrics().registry,
     defaultGateways: () => [],
     openTestSockets: (_index, target) => {
@@ -214,7 +260,6 @@ it("tests a new Service soon, however many others fail", async () => {
       },
       status: { node: "node1" },
     };
-    objects.set(`${namespace}/${name}`, object);
     tester.statusChanged({ kind: "added", object });
   };
   // These speakers test most of the Services.

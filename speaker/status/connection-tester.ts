@@ -3,13 +3,15 @@
  * ServiceL2Status. All speakers choose the same tester for a Service, so they need no messages for
  * this. The result is a diagnosis, and never moves an address.
  *
- * A Service is tested soon after a change, and otherwise rarely. A status without a result
- * triggers a test.
+ * A Service is tested soon after a change, and otherwise about once a minute. A status without a
+ * result triggers a test.
  */
 import type { Histogram, Registry } from "prom-client";
+import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
-import { type Change, type Informer } from "../../lib/kube/informer.ts";
+import type { Change } from "../../lib/kube/informer.ts";
+import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import {
   type CustomResource,
   type EndpointSlice,
@@ -19,6 +21,11 @@ import {
 } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import type { AddressTable } from "../../lib/placement/address-table.ts";
+import {
+  type ConnectionCounts,
+  isSimilarShare,
+  shareOf,
+} from "../../lib/placement/connection-counts.ts";
 import { isNextHop, routedTo } from "../../lib/placement/next-hops.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { rank } from "../../lib/placement/rank.ts";
@@ -31,7 +38,7 @@ import { SysError } from "../linux/sys-error.ts";
 import type { TestOutcome, TestResult } from "../probes/connection-test/connection-test.ts";
 import { runTest, type TestSystem } from "../probes/connection-test/run-test.ts";
 import { serviceOf } from "./leader-statuses.ts";
-import { registerTestDurations } from "./metrics.ts";
+import { registerTestDurations, registerTestShares } from "./metrics.ts";
 
 /** Time from a new leader to the test (milliseconds). */
 const NEW_MS = 1_000;
@@ -40,28 +47,27 @@ const NEW_MS = 1_000;
  * such a change.
  */
 const CHANGED_MS = 2_500;
-/** Time between two tests without a change. */
-const INTERVAL_MS = 600_000;
+/** Time between two tests without a change. It grows with the number of Services, to save CPU. */
+const INTERVAL_MS = { shortest: 60_000, perService: 1_000, longest: 600_000 } as const;
 /**
- * Time to the next test after a transient failure, for example when an application doesn't listen
- * yet, or kube-proxy is slow.
+ * Time to the next test after a failure, which often ends without a change in the cluster: an
+ * application starts to listen, or kube-proxy catches up. A new failure is the most likely to end.
  */
-const FAILED_MS = 30_000;
-const TRANSIENT: readonly TestResult[] = [
-  "Refused",
-  "NotForwarded",
-  "NoHost",
-  "OtherHost",
-  "Circle",
-  "Silence",
-];
+const FAILED_MS = { new: 5_000, known: 30_000 } as const;
+/** Results that call for no early test. */
+const STABLE: readonly TestResult[] = ["Connected", "NoRoute", "OtherNetwork"];
 /**
- * A failure counts if a second test has the same result. It can be a move of the address, or a pod
- * that restarts. The second test of a new leader ends after `WAIT_AT_MOST_MS` (forwarding-wait.ts),
- * for which a leader may not answer.
+ * Time to the test that confirms a new result, which can be a move of the address, a pod that
+ * restarts, or luck. The second test of a new leader ends after `WAIT_AT_MOST_MS`
+ * (forwarding-wait.ts), for which a leader may not answer.
  */
 const CONFIRM_MS = 1_000;
-const NEEDS_CONFIRMATION: readonly TestResult[] = ["Refused", "NoHost", "OtherHost", "NoRoute"];
+/** Most tests in a row. If no two of them agree, the last one counts. */
+const MAX_ROUNDS = 4;
+/** Connections per test. If one of five pods fails, 99% of the tests notice. */
+const ATTEMPTS = 32;
+/** Packets per test of a next hop, or of a routing loop. One answer is enough. */
+const PROBES = 3;
 /** Most tests of all speakers together. */
 const TESTS_PER_SECOND = 20;
 /**
@@ -82,15 +88,24 @@ export interface ConnectionTesterOptions extends TestSystem {
   /** Name of this node. */
   readonly node: string;
   readonly table: Pick<AddressTable, "announcementOf">;
-  readonly statuses: Pick<Informer<CustomResource>, "get">;
+  /** Whether this node is the leader of the Service. The status objects can lag behind. */
+  readonly leads: (service: string) => boolean;
 }
 
 /** The fields of a ServiceL2Status. Another program could have written any content. */
 interface LeaderStatus {
   readonly node?: string;
+  readonly since?: string;
   readonly mac?: string;
   readonly interfaces?: readonly unknown[];
-  readonly test?: { readonly result?: string; readonly mac?: string };
+  readonly test?: TestStatus;
+}
+
+interface TestStatus {
+  readonly from?: string;
+  readonly result?: string;
+  readonly mac?: string;
+  readonly connections?: ConnectionCounts;
 }
 
 export class ConnectionTester {
@@ -99,8 +114,7 @@ export class ConnectionTester {
   readonly #durations: Histogram<"result">;
   /** The next test of each Service with a leader. */
   readonly #due = new Deadlines();
-  /** The leader's status object of each Service: "namespace/name". */
-  readonly #statuses = new Map<string, string>();
+  readonly #statuses = new ObjectsByService<CustomResource>(serviceOf);
   readonly #running = new Set<string>();
   /** The other nodes whose speakers are running. */
   readonly #others = new Set<string>();
@@ -112,6 +126,7 @@ export class ConnectionTester {
   constructor(options: ConnectionTesterOptions) {
     this.#options = options;
     this.#durations = registerTestDurations(options.registry);
+    registerTestShares(options.registry, () => this.#shares());
   }
 
   stop(): void {
@@ -129,21 +144,16 @@ export class ConnectionTester {
   }
 
   /** Takes a change of any ServiceL2Status. */
-  statusChanged({ kind, object }: Change<CustomResource>): void {
-    const service = serviceOf(object);
-    if (service === undefined) return;
-    const { name, namespace = "" } = object.metadata;
-    const key = `${namespace}/${name}`;
-    if (kind !== "deleted") {
-      this.#statuses.set(service, key);
-      if (statusOf(object).test === undefined) {
+  statusChanged(change: Change<CustomResource>): void {
+    for (const service of this.#statuses.apply(change)) {
+      const object = this.#leaderOf(service);
+      if (object === undefined) {
+        this.#due.clear(service);
+      } else if (statusOf(object).test === undefined) {
         this.#test(service, NEW_MS);
       } else if (this.#due.get(service) === undefined) {
-        this.#test(service, INTERVAL_MS * this.#options.random.next());
+        this.#test(service, this.#intervalMs() * this.#options.random.next());
       }
-    } else if (this.#statuses.get(service) === key) {
-      this.#statuses.delete(service);
-      this.#due.clear(service);
     }
   }
 
@@ -159,8 +169,38 @@ export class ConnectionTester {
     if (previous !== undefined && service !== undefined) this.#retest(service);
   }
 
+  /** The status of the latest leader. A new object has no status for a moment. */
+  #leaderOf(service: string): CustomResource | undefined {
+    return this.#statuses
+      .of(service)
+      .filter((object) => statusOf(object).node !== undefined)
+      .toSorted((a, b) => compareText(statusOf(a).since ?? "", statusOf(b).since ?? ""))
+      .at(-1);
+  }
+
+  /** Whether the object is still that of the leader, and the leader is another node. */
+  #isCurrent(service: string, { metadata }: CustomResource): boolean {
+    if (this.#isStopped || this.#options.leads(service)) return false;
+    const current = this.#leaderOf(service)?.metadata;
+    return current?.name === metadata.name && current.uid === metadata.uid;
+  }
+
+  *#shares(): Iterable<[string, number]> {
+    for (const service of this.#statuses.services()) {
+      const { from, result, connections } = statusOf(this.#leaderOf(service)).test ?? {};
+      if (from !== this.#options.node || isNextHop(service) || result === "OtherNetwork") continue;
+      if (result === "Connected") yield [service, 1];
+      else yield [service, connections === undefined ? 0 : shareOf(connections)];
+    }
+  }
+
+  #intervalMs(): number {
+    const { shortest, perService, longest } = INTERVAL_MS;
+    return Math.min(Math.max(shortest, this.#statuses.size * perService), longest);
+  }
+
   #retest(service: string, inMs = CHANGED_MS): void {
-    if (this.#statuses.has(service)) this.#test(service, inMs);
+    if (this.#leaderOf(service) !== undefined) this.#test(service, inMs);
   }
 
   #test(service: string, inMs: number): void {
@@ -178,15 +218,14 @@ export class ConnectionTester {
   }
 
   #work(): void {
-    const { clock, statuses } = this.#options;
-    const now = clock.now();
+    const now = this.#options.clock.now();
     for (;;) {
       const service = this.#due.takeDue(now);
       if (service === undefined) break;
       // A change during a running test can invalidate its result, so test again soon.
       const isRunning = this.#running.has(service);
-      this.#due.set(service, now + (isRunning ? CHANGED_MS : INTERVAL_MS));
-      const object = statuses.get(this.#statuses.get(service) ?? "");
+      this.#due.set(service, now + (isRunning ? CHANGED_MS : this.#intervalMs()));
+      const object = this.#leaderOf(service);
       if (object === undefined || isRunning) continue;
       const speakers = [this.#options.node, ...this.#others];
       if (testerOf(service, speakers, statusOf(object).node) !== this.#options.node) continue;
@@ -198,16 +237,14 @@ export class ConnectionTester {
   }
 
   async #run(service: string, object: CustomResource): Promise<void> {
-    const { clock, log } = this.#options;
+    const { log } = this.#options;
     this.#running.add(service);
     try {
-      let outcome = await this.#connect(service, statusOf(object));
-      if (outcome !== undefined && NEEDS_CONFIRMATION.includes(outcome.result)) {
-        await sleep(clock, CONFIRM_MS);
-        outcome = await this.#connect(service, statusOf(object));
-      }
-      if (outcome !== undefined) this.#followUp(service, outcome);
-      await this.#write(object, outcome);
+      const outcome = await this.#confirmed(service, object);
+      if (!this.#isCurrent(service, object)) return;
+      const written = statusOf(this.#leaderOf(service)).test;
+      if (outcome !== undefined) this.#followUp(service, outcome, written);
+      if (isNews(outcome, written, this.#options.node)) await this.#write(object, outcome);
     } catch (error) {
       // A diagnosis must never end the speaker.
       const isExpected = error instanceof SysError || error instanceof KubeError;
@@ -221,18 +258,38 @@ export class ConnectionTester {
     }
   }
 
+  /** Tests until the result is the expected one, or the same twice in a row. */
+  async #confirmed(service: string, object: CustomResource): Promise<TestOutcome | undefined> {
+    const status = statusOf(object);
+    const expected = status.test?.result ?? "Connected";
+    let outcome: TestOutcome | undefined;
+    for (let round = 0; round < MAX_ROUNDS; round += 1) {
+      if (round > 0) await sleep(this.#options.clock, CONFIRM_MS);
+      if (!this.#isCurrent(service, object)) break;
+      const previous = outcome?.result;
+      outcome = await this.#connect(service, status);
+      if (outcome === undefined || [expected, previous].includes(outcome.result)) break;
+    }
+    return outcome;
+  }
+
   /** Records the duration of a test, and schedules an early retest if the result can change. */
-  #followUp(service: string, { result, durationMs = 0 }: TestOutcome): void {
+  #followUp(
+    service: string,
+    { result, durationMs = 0 }: TestOutcome,
+    written: TestStatus | undefined,
+  ): void {
     if (isNextHop(service)) {
       // Herald isn't notified when the configuration of a router changes.
-      this.#retest(service, FAILED_MS);
+      this.#retest(service, FAILED_MS.known);
       return;
     }
     this.#durations.observe({ result }, durationMs / 1000);
-    if (!TRANSIENT.includes(result)) return;
+    if (STABLE.includes(result)) return;
     // If all Services fail, retests use at most half of the rate, so that new Services don't wait.
     const allRetestsMs = (this.#statuses.size * 1000) / TESTS_PER_SECOND;
-    this.#retest(service, Math.max(FAILED_MS, 2 * allRetestsMs));
+    const soonMs = result === written?.result ? FAILED_MS.known : FAILED_MS.new;
+    this.#retest(service, Math.max(soonMs, 2 * allRetestsMs));
   }
 
   /** The first failure of the Service's addresses. Undefined if a test can't prove anything. */
@@ -255,6 +312,7 @@ export class ConnectionTester {
         target: parseIpAddress(address),
         port: sample.port,
         leader: leaderOf(index),
+        attempts: ATTEMPTS,
       };
       outcome = (await runTest(tested, this.#interfaces, this.#options)) ?? outcome;
       if (outcome !== undefined && outcome.result !== "Connected") return outcome;
@@ -270,7 +328,7 @@ export class ConnectionTester {
    */
   async #testNextHop(hop: string, leader: string | undefined): Promise<TestOutcome | undefined> {
     let outcome = await runTest(
-      { target: parseIpAddress(hop), port: UNUSED_PORT, leader },
+      { target: parseIpAddress(hop), port: UNUSED_PORT, leader, attempts: PROBES },
       this.#interfaces,
       this.#options,
     );
@@ -280,7 +338,7 @@ export class ConnectionTester {
       const target = routedTo(hop, this.config, this.#options.random.next());
       if (target === undefined) return undefined;
       outcome = await runTest(
-        { target, port: UNUSED_PORT, leader: undefined, hops: LOOP_PROBE_TTL },
+        { target, port: UNUSED_PORT, leader: undefined, attempts: PROBES, hops: LOOP_PROBE_TTL },
         this.#interfaces,
         this.#options,
       );
@@ -290,26 +348,32 @@ export class ConnectionTester {
     return outcome?.result === "NoHost" ? undefined : outcome;
   }
 
-  /** Writes only a new result, unless the leader has changed meanwhile. */
-  async #write(tested: CustomResource, outcome: TestOutcome | undefined): Promise<void> {
-    const { client, node, statuses } = this.#options;
-    const { name, namespace = "" } = tested.metadata;
-    const object = statuses.get(`${namespace}/${name}`);
-    if (this.#isStopped) return;
-    if (object === undefined || object.metadata.uid !== tested.metadata.uid) return;
-    const { test } = statusOf(object);
-    if (test?.result === outcome?.result && (test?.mac ?? undefined) === outcome?.mac) return;
-    const result =
-      outcome === undefined
-        ? null
-        : { from: node, result: outcome.result, mac: outcome.mac ?? null };
+  async #write({ metadata }: CustomResource, outcome: TestOutcome | undefined): Promise<void> {
+    const { client, node } = this.#options;
+    const { name, namespace = "" } = metadata;
+    // A merge patch removes a field with null.
+    const { result, mac = null, connections = null } = outcome ?? {};
+    const test = result === undefined ? null : { from: node, result, mac, connections };
     await client.patch(
       serviceL2Statuses,
       { namespace, name },
-      { status: { test: result } },
+      { status: { test } },
       { subresource: "status" },
     );
   }
+}
+
+/** Whether the outcome of a test from this node is worth a write. */
+function isNews(
+  outcome: TestOutcome | undefined,
+  written: TestStatus | undefined,
+  node: string,
+): boolean {
+  if (outcome === undefined || written === undefined) return outcome !== written;
+  const { result, mac, connections } = outcome;
+  if (written.from !== node || written.result !== result || written.mac !== mac) return true;
+  if (connections === undefined || written.connections === undefined) return false;
+  return !isSimilarShare(shareOf(connections), shareOf(written.connections));
 }
 
 /** The speaker that tests the Service. All speakers compute the same one, and never the leader. */
@@ -322,6 +386,7 @@ function testerOf(
   return rank(service, candidates)[0];
 }
 
-function statusOf({ status }: CustomResource): LeaderStatus {
+function statusOf(object: CustomResource | undefined): LeaderStatus {
+  const status = object?.status;
   return typeof status === "object" && status !== null ? status : {};
 }

@@ -73,6 +73,11 @@ export class LeaderStatuses {
     return undefined;
   }
 
+  /** Whether this node is the leader of the Service, whatever the objects say yet. */
+  leads(service: string): boolean {
+    return this.#statuses.has(objectName("l2", this.#node, service));
+  }
+
   /** Takes a change of any ServiceL2Status. */
   changed(change: Change<CustomResource>): void {
     this.#found.apply(change);
@@ -82,7 +87,7 @@ export class LeaderStatuses {
     const own = objectName("l2", this.#node, service);
     // During a split brain, two leaders delete each other's objects. The delay limits the rate.
     const isOtherLeader = name !== own && change.kind !== "deleted";
-    if (isOtherLeader && this.#statuses.has(own)) {
+    if (isOtherLeader && this.leads(service)) {
       this.#statuses.correct(name, GATHER_MS);
     }
   }

@@ -114,6 +114,27 @@ export function registerTestDurations(registry: Registry): Histogram<"result"> {
   });
 }
 
+/** @param shares for each Service ("namespace/name") whose latest result is from this node */
+export function registerTestShares(
+  registry: Registry,
+  shares: () => Iterable<readonly [service: string, share: number]>,
+): void {
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_connection_test_success_ratio",
+      help:
+        "Share of the connections that worked when this node tested a Service, from 0 to 1. " +
+        "One lost connection counts as none.",
+      labelNames: ["service"],
+      registers: [],
+      collect() {
+        this.reset();
+        for (const [service, share] of shares()) this.set({ service }, share);
+      },
+    }),
+  );
+}
+
 function registerAddressCounters(options: SpeakerMetricsOptions): void {
   const rows = [
     {

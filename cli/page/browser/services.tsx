@@ -57,6 +57,7 @@ export function Services({ rows }: { readonly rows: readonly Row[] }): JSX.Eleme
 const STATES: Readonly<Record<string, string>> = {
   reachable: "Reachable",
   announced: "Announced",
+  degraded: "Degraded",
   unreachable: "Unreachable",
   starting: "Starting",
   pending: "No address",

@@ -2,6 +2,7 @@
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
+import { CHECK_POD_NETWORK } from "../reachability/partial-failure.ts";
 import { isOnPurpose } from "../reachability/result.ts";
 import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
 
@@ -26,9 +27,7 @@ export function serviceProblems(
             subject,
             reason: "ConnectionTimeout",
             message: summary,
-            nextStep:
-              "Check the NetworkPolicies in the namespace of the Service, " +
-              "and the firewalls of the nodes.",
+            nextStep: CHECK_POD_NETWORK,
             command: `kubectl get networkpolicies --namespace ${namespace}`,
           },
         ];

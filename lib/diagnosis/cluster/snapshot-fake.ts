@@ -147,8 +147,14 @@ export function l2Status(
   leader: string,
   reason = "FirstInRank",
   result = "Connected",
+  connections = { attempts: 32, connected: 32, refused: 0 },
 ): CustomResource {
-  const test = { from: leader === "node2" ? "node3" : "node2", result, mac: "02:00:00:00:00:99" };
+  const test = {
+    from: leader === "node2" ? "node3" : "node2",
+    result,
+    mac: "02:00:00:00:00:99",
+    connections,
+  };
   return resource(
     `l2-${serviceName}`,
     {},

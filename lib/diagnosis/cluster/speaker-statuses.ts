@@ -3,6 +3,7 @@
  * so nothing is assumed.
  */
 import type { CustomResource } from "../../kube/objects.ts";
+import type { ConnectionCounts } from "../../placement/connection-counts.ts";
 
 /** A ServiceL2Status: the layer 2 leader of a Service. */
 export interface LeaderStatus {
@@ -28,6 +29,8 @@ export interface ConnectionTestStatus {
   readonly result: string;
   /** Of another machine with the address, or "". */
   readonly mac: string;
+  /** All 0 if no connection was tried. */
+  readonly connections: ConnectionCounts;
 }
 
 /** A ServiceBGPStatus: a node that announces a Service to BGP peers. */
@@ -75,9 +78,18 @@ function connectionTestStatus(
   test: Readonly<Record<string, unknown>>,
 ): ConnectionTestStatus | undefined {
   const { from, result, mac } = test;
-  return result === undefined
-    ? undefined
-    : { from: textOf(from), result: textOf(result), mac: textOf(mac) };
+  if (result === undefined) return undefined;
+  const { attempts, connected, refused } = fieldsOf(test["connections"]);
+  return {
+    from: textOf(from),
+    result: textOf(result),
+    mac: textOf(mac),
+    connections: {
+      attempts: numberOf(attempts),
+      connected: numberOf(connected),
+      refused: numberOf(refused),
+    },
+  };
 }
 
 export function routeStatus(resource: CustomResource): RouteStatus {

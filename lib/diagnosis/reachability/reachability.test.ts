@@ -381,3 +381,25 @@ describe("a Service that another node has tested", () => {
     ]);
   });
 });
+
+describe("a Service where only some connections work", () => {
+  const everywhere = [endpoints("web", "node1", "node2", "node3")];
+  const local = [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })];
+
+  it.each<[string, number, number, Partial<Snapshot>, RegExp]>([
+    ["the pod network", 9, 0, {}, /only the pods on the leader, node1, answer\. Check .* VXLAN/],
+    ["pods that refuse", 21, 11, {}, /Some pods refuse .* readiness probe/],
+    ["a pod that doesn't answer", 22, 0, {}, /some pods don't answer.* Check the pods and their/],
+    ["no pod network with the policy Local", 9, 0, { services: local }, /the link of node1\.$/],
+  ])("suspects %s", (_cause, connected, refused, changes, expected) => {
+    const counts = { attempts: 32, connected, refused };
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", "Partial", counts)];
+    const { services, healthy } = explainCluster(
+      snapshotWith({ l2Statuses, endpointSlices: everywhere, ...changes }),
+    );
+    const { state, problem } = services[0] ?? {};
+    expect([healthy, state, problem?.reason]).toEqual([false, "degraded", "SomeConnectionsFail"]);
+    expect(problem?.message).toContain(`Only ${connected} of 32 connections from node2`);
+    expect(`${problem?.message} ${problem?.nextStep}`).toMatch(expected);
+  });
+});

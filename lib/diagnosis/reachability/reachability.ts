@@ -58,7 +58,7 @@ export function reachabilityOf(
   }
   const pool = poolOfService(info, cluster)?.name ?? "";
   const editPool = `kubectl edit ipaddresspool ${pool} --namespace ${cluster.parts.namespace}`;
-  const verdict = verdictOf(info, leader, {
+  const verdict = verdictOf(state, leader, {
     otherSpeakers: [...ready].filter((node) => node !== leader.node).length,
     editPool,
   });

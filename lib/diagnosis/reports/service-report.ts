@@ -27,11 +27,11 @@ export interface ServiceReport {
   readonly pool?: string;
   /**
    * `reachable`: a connection from another node worked. `announced`: a node announces the address,
-   * and nothing proves more. `unreachable`: no node announces the address, or clients fail.
-   * `starting`: the same, but the Service is new and waits for its pods. `pending`: it has no
-   * address.
+   * and nothing proves more. `degraded`: only some connections work. `unreachable`: no node
+   * announces the address, or clients fail. `starting`: the same, but the Service is new and waits
+   * for its pods. `pending`: it has no address.
    */
-  readonly state: "reachable" | "announced" | "unreachable" | "starting" | "pending";
+  readonly state: "reachable" | "announced" | "degraded" | "unreachable" | "starting" | "pending";
   /** Whether a test shows that clients reach it. Absent if they don't. */
   readonly proof?: Proof;
   /** The state as a sentence. */
@@ -113,6 +113,7 @@ function stateOf(entry: ServiceEntry, view: ClusterView, events: readonly CoreEv
     explanation ?? reachability ?? explainPending(entry.object, view);
   const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
   if (reachability === undefined) return { state: "pending", summary: message, problem };
+  if (reason === "SomeConnectionsFail") return { state: "degraded", summary: message, problem };
   const state = isStarting(reason, entry, view) ? "starting" : "unreachable";
   return { state, summary: message, problem };
 }

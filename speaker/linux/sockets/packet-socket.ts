@@ -37,6 +37,9 @@ export interface PacketSocket {
   close(): void;
 }
 
+/** The interface index of a socket that receives from every interface. It can't send. */
+export const ALL_INTERFACES = 0;
+
 const ETHER_TYPE_ARP = 0x0806;
 const ETHER_TYPE_IPV4 = 0x0800;
 const ETHER_TYPE_IPV6 = 0x86dd;

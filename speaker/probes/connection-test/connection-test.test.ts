@@ -24,7 +24,7 @@ interface Host {
   readonly says?: number | string;
   /** The packet was forwarded too often. */
   readonly expired?: true;
-  /** Number of frames for it that get lost. */
+  /** Number of SYNs for it that get lost. */
   readonly loses?: number;
   /** It's a leader, and this is the MAC address in its token. */
   readonly identity?: string;
@@ -68,6 +68,7 @@ function run(
       port: 80,
       router: router === undefined || router === "none" ? router : parseIpAddress(router),
       leader: LEADER,
+      attempts: 32,
     },
     via,
     seededRandom(1),
@@ -93,9 +94,12 @@ function run(
         continue;
       }
       if (!macAddressToBytes(own).every((byte, index) => byte === frame[index])) continue;
-      if (frame[tcp + 13] === RST) resets += 1;
+      if (frame[tcp + 13] === RST) {
+        resets += 1;
+        continue;
+      }
       lost.set(mac, (lost.get(mac) ?? 0) + 1);
-      if (says === undefined || frame[tcp + 13] === RST || (lost.get(mac) ?? 0) <= loses) continue;
+      if (says === undefined || (lost.get(mac) ?? 0) <= loses) continue;
       const length = isIpv6 ? 16 : 4;
       if (typeof says === "string") {
         const icmp = new Uint8Array(tcp + 8 + frame.length - 14);
@@ -135,18 +139,27 @@ describe.each([
   ["IPv4", IPV4],
   ["IPv6", IPV6],
 ])("a connection test over %s", (_family, network) => {
-  it.each<[string, Host[], unknown]>([
+  it.each<[string, Host[], object]>([
     [
       "the leader answers",
       [{ mac: LEADER, says: SYN_ACK }],
-      { result: "Connected", durationMs: 1 },
+      { result: "Connected", durationMs: 1, connections: { attempts: 32, connected: 32 } },
     ],
     [
       "the first packet is lost",
       [{ mac: LEADER, says: SYN_ACK, loses: 1 }],
-      { result: "Connected", durationMs: 1_001 },
+      { result: "Connected", durationMs: 1, connections: { connected: 31 } },
     ],
-    ["the pods refuse", [{ mac: LEADER, says: RST }], { result: "Refused" }],
+    [
+      "two of three connections get no answer",
+      [{ mac: LEADER, says: SYN_ACK, loses: 21 }],
+      { result: "Partial", connections: { attempts: 32, connected: 11, refused: 0 } },
+    ],
+    [
+      "the pods refuse",
+      [{ mac: LEADER, says: RST }],
+      { result: "Refused", connections: { refused: 32 } },
+    ],
     [
       "the leader has no rule for the address",
       [{ mac: LEADER, says: network.own.replace(/2$/, "1") }],
@@ -181,7 +194,7 @@ describe.each([
     ],
     ["no machine answers", [], { result: "NoHost" }],
   ])("%s", (_name, hosts, expected) => {
-    expect(run(hosts, network).result).toEqual(expected);
+    expect(run(hosts, network).result).toMatchObject(expected);
   });
 
   it("detects a routing loop", () => {
@@ -189,17 +202,17 @@ describe.each([
     expect(
       run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router)
         .result,
-    ).toEqual({ result: "Circle" });
+    ).toMatchObject({ result: "Circle" });
     expect(
       run([{ mac: ROUTER, says: router.replace(/^\d+/, "99"), expired: true }], network, router)
         .result,
-    ).toEqual({ result: "Silence" });
+    ).toMatchObject({ result: "Silence" });
   });
 });
 
 describe("a connection test", () => {
-  it("ends the connection at once, and waits for answers of other machines", () => {
-    expect(run([{ mac: LEADER, says: SYN_ACK }])).toMatchObject({ resets: 1, ms: 401 });
+  it("ends each connection at once, and waits for answers of other machines", () => {
+    expect(run([{ mac: LEADER, says: SYN_ACK }])).toMatchObject({ resets: 32, ms: 401 });
   });
 
   it("connects through the router to an address of another network", () => {
@@ -207,19 +220,21 @@ describe("a connection test", () => {
     expect(run([leader, { mac: ROUTER, says: SYN_ACK }], IPV4, "10.0.0.254").result).toMatchObject({
       result: "Connected",
     });
-    expect(run([leader, { mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({
+    expect(
+      run([leader, { mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result,
+    ).toMatchObject({
       result: "NoRoute",
     });
-    expect(run([leader], IPV4, "none").result).toEqual({ result: "NoRoute" });
-    expect(run([leader, { mac: ROUTER }], IPV4, "10.0.0.254").result).toEqual({
+    expect(run([leader], IPV4, "none").result).toMatchObject({ result: "NoRoute" });
+    expect(run([leader, { mac: ROUTER }], IPV4, "10.0.0.254").result).toMatchObject({
       result: "Silence",
     });
   });
 
   it("proves nothing on a node that isn't in the network of the leader", () => {
-    expect(run([{ mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toEqual({
+    expect(run([{ mac: ROUTER, says: "10.0.0.254" }], IPV4, "10.0.0.254").result).toMatchObject({
       result: "OtherNetwork",
     });
-    expect(run([], IPV4, "none").result).toEqual({ result: "OtherNetwork" });
+    expect(run([], IPV4, "none").result).toMatchObject({ result: "OtherNetwork" });
   });
 });

@@ -1,15 +1,19 @@
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 /**
  * Connects to the address of a Service as a client would. It resolves the address with ARP or
- * NDP, and sends a TCP SYN to every host that replies. No application notices the test, because it
- * never completes the handshake. RFC 826, RFC 4861, and RFC 9293.
+ * NDP, and sends TCP SYNs to every host that replies. No application notices the test, because it
+ * never completes a handshake. RFC 826, RFC 4861, and RFC 9293.
  *
  *     resolve (up to 3 times) --(no answer)--> NoHost
  *         |
- *     connect (up to 3 times) --(silence)--> Silence
+ *     connect (many times) --(silence)--> Silence
  *         |
- *     Connected, Refused, NotForwarded, or OtherHost
+ *     Connected, Partial, Refused, NotForwarded, or OtherHost
+ *
+ * Each SYN has its own source port, so the leader picks a pod for each. None is retransmitted,
+ * because it could reach another pod, and hide the one that fails.
  */
-import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import type { ConnectionCounts } from "../../../lib/placement/connection-counts.ts";
 import {
   decodeNeighborReply,
   encodeNeighborRequest,
@@ -40,6 +44,8 @@ export interface TestedAddress {
    * leader's token is right too, because a bond or a Wi-Fi bridge can rewrite MAC addresses.
    */
   readonly leader: string | undefined;
+  /** How many connections to try, at most 32. */
+  readonly attempts: number;
   /** See `Attempt`. By default, as many as clients allow. */
   readonly hops?: number;
 }
@@ -54,6 +60,7 @@ export interface TestingInterface {
 /**
  * The result of a test. `OtherNetwork` and `Silence` prove nothing.
  *
+ * - `Partial`: some connections work, and others fail.
  * - `NoHost`: no host has the address.
  * - `OtherHost`: a host other than the leader has it.
  * - `NotForwarded`: the leader reports that it can't reach a pod.
@@ -64,6 +71,7 @@ export interface TestingInterface {
  */
 export type TestResult =
   | "Connected"
+  | "Partial"
   | "Refused"
   | "NotForwarded"
   | "NoHost"
@@ -79,6 +87,8 @@ export interface TestOutcome {
   readonly mac?: string;
   /** From the first packet of the connection to its answer. */
   readonly durationMs?: number;
+  /** Undefined unless a host has the address, and no other one. */
+  readonly connections?: ConnectionCounts;
 }
 
 export type TestInput =
@@ -90,11 +100,12 @@ const REQUESTS_AT_MS: readonly number[] = [0, 200, 500];
 /** How long replies from further hosts count. */
 const LISTEN_MS = 400;
 const NO_HOST_AFTER_MS = 1_000;
-/**
- * When to connect to a machine that has answered. Each attempt has a new port, because a firewall
- * can remember the former one.
- */
-const ATTEMPTS_AT_MS: readonly number[] = [0, 1_000, 2_000];
+/** SYNs go out in small bursts, so that they don't overflow the backlog of a listener. */
+const BURST = { size: 4, everyMs: 40 } as const;
+/** How long to wait for the remaining answers. After this time, a client retransmits its SYN. */
+const LOST_AFTER_MS = 1_000;
+/** Every network loses a packet now and then. */
+const TOLERATED_LOSSES = 1;
 /**
  * A node without a rule for the Service looks for its address on the network for 3 seconds, and
  * then reports that it's unreachable.
@@ -108,18 +119,34 @@ const MAX_HOSTS = 4;
  */
 const CONTROL_ADDRESS = "198.18.77.77";
 
+/** A SYN that was sent. */
+interface Connection {
+  readonly sentAt: Instant;
+  answer: (TcpAnswer & { readonly at: Instant }) | undefined;
+}
+
 interface Host {
   readonly mac: MacAddress;
-  readonly since: Instant;
-  attempts: number;
-  answer: TcpAnswer | undefined;
-  answeredAt: Instant;
+  readonly connections: Connection[];
 }
 
 /** When to send the next SYN to the host. Infinity if there is none to send. */
-function nextAttemptAt({ answer, since, attempts }: Host): Instant {
-  if (answer !== undefined) return Infinity;
-  return since + (ATTEMPTS_AT_MS[attempts] ?? Infinity);
+function nextAttemptAt({ connections }: Host, attempts: number): Instant {
+  if (connections.length >= attempts) return Infinity;
+  return (connections.at(-BURST.size)?.sentAt ?? -Infinity) + BURST.everyMs;
+}
+
+/** When the host has answered all SYNs, or has had enough time. */
+function doneAt({ connections }: Host, attempts: number): Instant {
+  const last = connections[attempts - 1];
+  if (last === undefined) return Infinity;
+  const answered = connections.filter(({ answer }) => answer !== undefined).length;
+  if (answered === attempts) return last.sentAt;
+  return last.sentAt + (answered === 0 ? SILENCE_AFTER_MS : LOST_AFTER_MS);
+}
+
+function answeredWith(host: Host | undefined, kind: TcpAnswer["kind"]): Connection[] {
+  return host?.connections.filter(({ answer }) => answer?.kind === kind) ?? [];
 }
 
 /** Returns the frames to send. `outcome` is set when the test is over. */
@@ -137,7 +164,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   /** The leader answers for the target on this network. */
   #isLeaderHere = false;
   readonly #attempts = new Map<number, Attempt>();
-  readonly #hostOf = new Map<number, Host>();
+  /** By source port. */
+  readonly #sent = new Map<number, { readonly host: Host; readonly connection: Connection }>();
   #began: Instant | undefined;
   #requests = 0;
   #port: number;
@@ -155,7 +183,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const frames = input.kind === "frame" ? this.#read(input.bytes, now) : [];
     if (now >= this.#nextRequestAt(this.#began)) frames.push(...this.#resolve());
     for (const host of this.#hosts.values()) {
-      if (now >= nextAttemptAt(host)) frames.push(this.#connect(host));
+      while (now >= nextAttemptAt(host, this.#address.attempts)) {
+        frames.push(this.#connect(host, now));
+      }
     }
     if (now >= this.#endsAt()) this.outcome ??= this.#conclude();
     return frames;
@@ -164,7 +194,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   nextTimeout(): Instant | undefined {
     if (this.outcome !== undefined) return undefined;
     if (this.#began === undefined) return -Infinity;
-    const attempts = [...this.#hosts.values()].map(nextAttemptAt);
+    const attempts = [...this.#hosts.values()].map((host) =>
+      nextAttemptAt(host, this.#address.attempts),
+    );
     return Math.min(this.#endsAt(), this.#nextRequestAt(this.#began), ...attempts);
   }
 
@@ -178,9 +210,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (hosts.length === 0) return began + NO_HOST_AFTER_MS;
     return Math.max(
       began + LISTEN_MS,
-      ...hosts.map(({ answer, answeredAt, since }) =>
-        answer === undefined ? since + SILENCE_AFTER_MS : answeredAt,
-      ),
+      ...hosts.map((host) => doneAt(host, this.#address.attempts)),
     );
   }
 
@@ -198,8 +228,9 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     );
   }
 
-  #connect(host: Host): Uint8Array {
-    host.attempts += 1;
+  #connect(host: Host, now: Instant): Uint8Array {
+    const connection = { sentAt: now, answer: undefined };
+    host.connections.push(connection);
     this.#port += 1;
     const { target, port, hops } = this.#address;
     const attempt = {
@@ -211,22 +242,21 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
       sequence: Math.floor(this.#random.next() * 2 ** 32),
     };
     this.#attempts.set(this.#port, attempt);
-    this.#hostOf.set(this.#port, host);
+    this.#sent.set(this.#port, { host, connection });
     return encodeTcpFrame(attempt, SYN, { from: this.#via.mac, to: host.mac });
   }
 
   #read(bytes: Uint8Array, now: Instant): Uint8Array[] {
     const answer = decodeTcpAnswer(bytes, this.#attempts);
-    const host = answer === undefined ? undefined : this.#hostOf.get(answer.sourcePort);
+    const sent = answer === undefined ? undefined : this.#sent.get(answer.sourcePort);
     const attempt = answer === undefined ? undefined : this.#attempts.get(answer.sourcePort);
-    if (answer === undefined || host === undefined || attempt === undefined) {
-      this.#readNeighborReply(bytes, now);
+    if (answer === undefined || sent === undefined || attempt === undefined) {
+      this.#readNeighborReply(bytes);
       return [];
     }
-    if (host.answer === undefined) {
-      host.answer = answer;
-      host.answeredAt = now;
-    }
+    const { host, connection } = sent;
+    if (connection.answer !== undefined) return [];
+    connection.answer = { ...answer, at: now };
     if (answer.kind !== "connected") return [];
     // The kernel also resets the connection, unless a firewall prevents that.
     const reset = { ...attempt, sequence: (attempt.sequence + 1) >>> 0 };
@@ -234,7 +264,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   }
 
   /** Reads the frame if it is an ARP reply or a neighbor advertisement. */
-  #readNeighborReply(bytes: Uint8Array, now: Instant): void {
+  #readNeighborReply(bytes: Uint8Array): void {
     const { target, router } = this.#address;
     const found = decodeNeighborReply(bytes, target.family === "IPv6");
     if (found === undefined || found.ethernetDestination !== this.#via.mac) return;
@@ -243,13 +273,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (address === formatIpAddress(target)) this.#noteLeader(found);
     if (router === "none" || address !== formatIpAddress(router ?? target)) return;
     if (this.#hosts.has(found.mac) || this.#hosts.size >= MAX_HOSTS) return;
-    this.#hosts.set(found.mac, {
-      mac: found.mac,
-      since: now,
-      attempts: 0,
-      answer: undefined,
-      answeredAt: now,
-    });
+    this.#hosts.set(found.mac, { mac: found.mac, connections: [] });
   }
 
   #noteLeader({ mac, token }: NeighborReply): void {
@@ -267,7 +291,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
   }
 
   #conclude(): TestOutcome {
-    const { leader, router, target } = this.#address;
+    const { leader, router } = this.#address;
     const isDirect = router === undefined;
     const hosts = [...this.#hosts.values()].filter(
       ({ mac }) => !isDirect || this.#isLeader(mac) || !this.#proxies.has(mac),
@@ -278,21 +302,38 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (otherHost !== undefined) return { result: "OtherHost", mac: otherHost.mac };
     const [host] = hosts;
     if (isDirect && host === undefined) return { result: "NoHost" };
-    if (host?.answer?.kind === "connected") {
-      return { result: "Connected", durationMs: host.answeredAt - host.since };
+    if (host === undefined) return { result: this.#failureOf(host) };
+    const connected = answeredWith(host, "connected");
+    const connections = {
+      attempts: host.connections.length,
+      connected: connected.length,
+      refused: answeredWith(host, "refused").length,
+    };
+    const [first] = connected;
+    if (first?.answer === undefined) return { result: this.#failureOf(host), connections };
+    const isWhole = connections.attempts - connections.connected <= TOLERATED_LOSSES;
+    const durationMs = first.answer.at - first.sentAt;
+    return { result: isWhole ? "Connected" : "Partial", durationMs, connections };
+  }
+
+  /** Why no connection worked. `host` is undefined if no router has answered. */
+  #failureOf(host: Host | undefined): TestResult {
+    const { router, target } = this.#address;
+    const isDirect = router === undefined;
+    const answers = host?.connections.flatMap(({ answer }) => answer ?? []) ?? [];
+    if (answers.some(({ kind }) => kind === "refused")) return "Refused";
+    const expired = answers.flatMap((answer) => (answer.kind === "expired" ? answer.from : []));
+    if (expired.length > 0) {
+      const isOnLink = (lastHop: string): boolean =>
+        ownAddressFor(this.#via.subnets, parseIpAddress(lastHop)) !== undefined;
+      return expired.some(isOnLink) ? "Circle" : "Silence";
     }
-    if (host?.answer?.kind === "refused") return { result: "Refused" };
-    if (host?.answer?.kind === "expired") {
-      const lastHop = parseIpAddress(host.answer.from);
-      const isOnLink = ownAddressFor(this.#via.subnets, lastHop) !== undefined;
-      return { result: isOnLink ? "Circle" : "Silence" };
-    }
-    if (!isDirect && !this.#isLeaderHere) return { result: "OtherNetwork" };
+    if (!isDirect && !this.#isLeaderHere) return "OtherNetwork";
     // A NetworkPolicy that rejects connections answers with the address of the Service.
     const isUnreachable =
       router === "none" ||
-      (host?.answer !== undefined && host.answer.from !== formatIpAddress(target));
-    if (!isUnreachable) return { result: "Silence" };
-    return { result: isDirect ? "NotForwarded" : "NoRoute" };
+      answers.some((answer) => "from" in answer && answer.from !== formatIpAddress(target));
+    if (!isUnreachable) return "Silence";
+    return isDirect ? "NotForwarded" : "NoRoute";
   }
 }

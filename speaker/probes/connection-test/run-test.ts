@@ -20,14 +20,14 @@ export interface TestSystem {
   readonly random: Random;
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
   /**
-   * One socket for ARP or NDP, and one for the target's replies to TCP.
+   * One socket for ARP or NDP, one for TCP, and any others that receive the target's replies.
    *
    * @throws SysError
    */
   readonly openTestSockets: (
     interfaceIndex: number,
     target: IpAddress,
-  ) => readonly [neighbors: PacketSocket, tcp: PacketSocket];
+  ) => readonly [neighbors: PacketSocket, tcp: PacketSocket, ...others: PacketSocket[]];
 }
 
 /** First and longest polling interval. A reply usually arrives within a millisecond. */

@@ -11,7 +11,7 @@ import { LivePage } from "../observers/live-page.ts";
 import { WITHIN, eventsOf, expectAddress, serviceOf } from "../observers/observe.ts";
 import { CHECKOUT, NODE, programPath, searchPath } from "../programs.ts";
 import { advertisement } from "../resources.ts";
-import { CLIENTS_FAIL, FAULTS, GOOD, LATE } from "./faults.ts";
+import { CLIENTS_FAIL, FAULTS, GOOD, LATE, SPREAD } from "./faults.ts";
 
 interface Finding {
   readonly reason: string;
@@ -68,6 +68,17 @@ function gone(lab: Lab, name: string): Promise<void> {
     ...WITHIN,
     what: `the end of ${name}`,
   });
+}
+
+function testEndsWith(lab: Lab, service: string, code: number, says: RegExp): Promise<void> {
+  return eventually(
+    async () => {
+      const result = await lab.herald(["test", service]);
+      assert.deepEqual([result.code, result.stderr], [code, ""], result.stdout);
+      assert.match(result.stdout, says);
+    },
+    { ...WITHIN, what: `kubectl herald test ends with ${code}` },
+  );
 }
 
 /** Changes the filter of the lab's switch. */
@@ -237,20 +248,16 @@ describeOnLab(
       assert.deepEqual(await page.close(), []);
       // Nothing changes in the cluster when another machine takes an address later. So the user
       // asks for a test.
-      const testEndsWith = (code: number, says: RegExp): Promise<void> =>
-        eventually(
-          async () => {
-            const result = await lab().herald(["test", "first"]);
-            assert.deepEqual([result.code, result.stderr], [code, ""], result.stdout);
-            assert.match(result.stdout, says);
-          },
-          { ...WITHIN, what: `kubectl herald test ends with ${code}` },
-        );
-      await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
+      await testEndsWith(lab(), "first", 0, /^1 of 1 Service is reachable\.\n/);
       await takes("172.20.247.1");
-      await testEndsWith(1, /ERROR {2}Service default\/first: AddressConflict\n.*02:/);
+      await testEndsWith(
+        lab(),
+        "first",
+        1,
+        /ERROR {2}Service default\/first: AddressConflict\n.*02:/,
+      );
       await lab().exec(CLIENT, ["ip", "address", "flush", "dev", "eth0", "to", "172.20.240.0/20"]);
-      await testEndsWith(0, /^1 of 1 Service is reachable\.\n/);
+      await testEndsWith(lab(), "first", 0, /^1 of 1 Service is reachable\.\n/);
       await nft(lab(), "delete table bridge filtered\n");
       await lab().kubectl(["delete", "services", ...CLIENTS_FAIL.map(({ name }) => name)]);
       await lab().kubectl([
@@ -261,6 +268,39 @@ describeOnLab(
         "outside",
         "unplugged",
       ]);
+    });
+
+    test("reports the share of connections that a broken pod network fails", async () => {
+      await lab().apply(SPREAD.join("\n---\n"));
+      const condition = async (): Promise<string> => {
+        const { conditions = [] } = (await serviceOf(lab(), "spread")).status;
+        const { reason, message } = conditions.find(({ type }) => type.endsWith("Announced")) ?? {};
+        return `${reason}: ${message}`;
+      };
+      const conditionBecomes = (expected: RegExp): Promise<void> =>
+        eventually(async () => assert.match(await condition(), expected), {
+          ...WITHIN,
+          what: `the condition ${expected}`,
+        });
+      await conditionBecomes(/^Reachable: .* in 3[12] of 32 attempts/);
+      // As when a firewall closes the port of VXLAN: only the pod on the leader answers.
+      const rule = "POSTROUTING -t mangle -o eth0 -d 10.244.0.0/16 -j DROP".split(" ");
+      const changeFirewalls = async (action: "-I" | "-D"): Promise<void> => {
+        for (const node of ["node1", "node2"]) {
+          const { code, stderr } = await lab().exec(node, ["iptables", action, ...rule]);
+          assert.equal(code, 0, stderr);
+        }
+      };
+      await changeFirewalls("-I");
+      try {
+        await testEndsWith(lab(), "spread", 1, /Only \d+ of 32 connections from node\d/);
+        assert.match((await found(lab(), "SomeConnectionsFail spread")).nextStep, /VXLAN/);
+        await conditionBecomes(/^SomeConnectionsFail: Only \d+ of 32/);
+      } finally {
+        await changeFirewalls("-D");
+      }
+      await testEndsWith(lab(), "spread", 0, /^1 of 1 Service is reachable/);
+      await lab().kubectl(["delete", "-f", "-", "--wait=false"], { input: SPREAD.join("\n---\n") });
     });
 
     test("names an error in a resource", async () => {

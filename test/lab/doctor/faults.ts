@@ -4,7 +4,7 @@
  */
 import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
-import { app, service, type AppOptions } from "../walkthrough/manifests.ts";
+import { app, deployment, service, type AppOptions } from "../walkthrough/manifests.ts";
 
 export interface Fault {
   /** The finding's reason, and the name of its subject. */
@@ -37,6 +37,17 @@ export const GOOD: readonly string[] = [
 export const LATE: readonly string[] = [
   ...announced("used", ["172.20.248.1-172.20.248.9"]),
   web("late", "used"),
+];
+
+/** A Service with one pod on each node. */
+export const SPREAD: readonly string[] = [
+  ...["node1", "node2"].map((nodeName) =>
+    deployment({ name: "spread", replicas: 1, nodeName }).replace(
+      "name: spread",
+      `name: spread-${nodeName}`,
+    ),
+  ),
+  service({ name: "spread", ...fromPool("a-main") }),
 ];
 
 export const FAULTS: readonly Fault[] = [
