@@ -4,6 +4,7 @@
 # Both the publishers and conda-forge have these versions.
 kubernetes_version=v1.34.3
 helm_version=v3.19.0
+helm4_version=v4.2.0
 metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
 
 # --- Kubernetes and helm ------------------------------------------------------------------
@@ -22,6 +23,9 @@ get_kubernetes() {
 }
 
 setup_helm() { provide "helm-$helm_version" get_helm helm; }
+
+# Only tests need it. They run the chart with both major versions.
+setup_helm4() { (helm_version=$helm4_version && setup_helm); }
 
 get_helm() {
   local scratch=$1 archive=helm-$helm_version-linux-$architecture.tar.gz
