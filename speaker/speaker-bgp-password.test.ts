@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { bgpPeers, secrets } from "../lib/kube/objects.ts";
+import { KubeError } from "../lib/kube/client.ts";
+import { bgpPeers, configurationStates, secrets } from "../lib/kube/objects.ts";
 import {
   PEER_SPEC as spec,
   sessionStates,
@@ -10,6 +11,8 @@ import { Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
 const states = (): unknown[] => sessionStates(cluster);
+const configurationState = (): unknown =>
+  cluster.api.peek(configurationStates, { namespace, name: "speaker-node1" })?.status;
 
 beforeEach(async () => {
   cluster = await startBgpCluster();
@@ -47,6 +50,41 @@ describe("a speaker whose BGP peer has a password", () => {
     expect(passwords()).toEqual(["one", "two"]);
     await cluster.clock.advance(8_000);
     expect(passwords()).toEqual(["two", "two"]);
+  });
+
+  it("reports an invalid configuration while the Secret has the wrong type", async () => {
+    const secret = { metadata: { name: "router", namespace }, data: { password: btoa("s3cret") } };
+    cluster.api.put(secrets, { ...secret, type: "Opaque" });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, passwordSecret: { name: "router" } },
+    });
+    await cluster.clock.advance(3_000);
+    expect(configurationState()).toMatchObject({
+      result: "Invalid",
+      errorSummary: expect.stringContaining(
+        'BGPPeer "router": spec.passwordSecret: There is no Secret router of type',
+      ),
+    });
+    cluster.api.put(secrets, { ...secret, type: "kubernetes.io/basic-auth" });
+    await cluster.clock.advance(3_000);
+    expect(configurationState()).toMatchObject({ result: "Valid" });
+  });
+
+  it("reports an invalid configuration if it can't read the Secret for 5 seconds", async () => {
+    const error = new KubeError({ code: 403, reason: "Forbidden", message: "forbidden" });
+    cluster.api.failNext({ verb: "list", plural: "secrets", times: 1_000, error });
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, passwordSecret: { name: "router" } },
+    });
+    await cluster.clock.advance(3_000);
+    expect(configurationState()).toMatchObject({ result: "Valid" });
+    await cluster.clock.advance(4_000);
+    expect(configurationState()).toMatchObject({
+      result: "Invalid",
+      errorSummary: expect.stringContaining("speaker.passwordSecrets"),
+    });
   });
 
   it("waits for the Secret with the password", async () => {

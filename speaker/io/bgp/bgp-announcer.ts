@@ -282,7 +282,6 @@ export class BgpAnnouncer {
       pools: this.#options.pools.list(),
     };
     const { config: bgp, errors } = parseBgp(ofNode(resources, labels), [labels], this.#config);
-    this.#options.onProblems(errors.map(describeFieldError));
     this.#config = bgp;
     const peers = [...bgp.peers.values()].filter(({ nodeSelectors }) =>
       matchesAny(nodeSelectors, labels),
@@ -291,6 +290,7 @@ export class BgpAnnouncer {
     const services = peers.length === 0 ? [] : view.services;
     this.#announcements = this.#timing.choose(services, { ...view, bgp });
     this.#passwords.replace(peers);
+    this.#options.onProblems([...errors, ...this.#passwords.errors(peers)].map(describeFieldError));
     const plans = new Map<string, SessionPlan>();
     this.#ownPeers = new Map();
     for (const peer of peers) {

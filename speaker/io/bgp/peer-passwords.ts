@@ -3,8 +3,10 @@
  * so that the chart can limit the speakers to these Secrets.
  */
 import { type BgpPeer, MAX_PASSWORD_BYTES } from "../../../lib/config/bgp-peer.ts";
+import type { FieldError } from "../../../lib/config/config.ts";
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { type Secret, secrets } from "../../../lib/kube/objects.ts";
+import type { Timer } from "../../../lib/runtime/clock.ts";
 
 export interface PeerPasswordsOptions extends Pick<
   InformerOptions<Secret>,
@@ -15,18 +17,30 @@ export interface PeerPasswordsOptions extends Pick<
   readonly onChange: () => void;
 }
 
-/** `problem`: why the password isn't known. A sentence for the user. */
+/**
+ * `problem`: why the password isn't known. A sentence for the user. `isLoading`: the Secret was
+ * requested a moment ago, so the problem may be none.
+ */
 export type PeerPassword =
   | { readonly text?: string; readonly problem?: undefined }
-  | { readonly problem: string };
+  | { readonly problem: string; readonly isLoading?: boolean };
 
 /** What MetalLB expects of a Secret with a password. */
 const PASSWORD_SECRET_TYPE = "kubernetes.io/basic-auth";
+/** A Secret that can't be read within this time is an error of the configuration (milliseconds). */
+const LOAD_WITHIN_MS = 5_000;
+
+interface WatchedSecret {
+  readonly informer: Informer<Secret>;
+  /** When the Secret should have been read (the clock's `now`). */
+  readonly dueAt: number;
+  readonly timer: Timer;
+}
 
 export class PeerPasswords {
   readonly #options: PeerPasswordsOptions;
   /** By name of the Secret. */
-  readonly #watched = new Map<string, Informer<Secret>>();
+  readonly #watched = new Map<string, WatchedSecret>();
 
   constructor(options: PeerPasswordsOptions) {
     this.#options = options;
@@ -39,22 +53,28 @@ export class PeerPasswords {
         password?.kind === "secret" && this.#isOwn(password) ? [password.name] : [],
       ),
     );
-    for (const [name, informer] of this.#watched) {
+    for (const [name, { informer, timer }] of this.#watched) {
       if (names.has(name)) continue;
+      timer.cancel();
       void informer.stop();
       this.#watched.delete(name);
     }
     for (const name of names) {
-      if (this.#watched.has(name)) continue;
-      const informer = new Informer({
-        ...this.#options,
-        type: secrets,
-        fieldSelector: `metadata.name=${name},type=${PASSWORD_SECRET_TYPE}`,
-      });
-      this.#watched.set(name, informer);
-      informer.start();
-      void informer.whenSynced().then(this.#options.onChange);
+      if (!this.#watched.has(name)) this.#watched.set(name, this.#watch(name));
     }
+  }
+
+  #watch(name: string): WatchedSecret {
+    const { clock, onChange } = this.#options;
+    const informer = new Informer({
+      ...this.#options,
+      type: secrets,
+      fieldSelector: `metadata.name=${name},type=${PASSWORD_SECRET_TYPE}`,
+    });
+    informer.start();
+    void informer.whenSynced().then(onChange);
+    const dueAt = clock.now() + LOAD_WITHIN_MS;
+    return { informer, dueAt, timer: clock.after(LOAD_WITHIN_MS, onChange) };
   }
 
   of({ password }: BgpPeer): PeerPassword {
@@ -65,9 +85,10 @@ export class PeerPasswords {
     if (!this.#isOwn(password)) {
       return { problem: `Secret ${name} must be in namespace ${namespace}.` };
     }
-    const informer = this.#watched.get(name);
+    const { informer, dueAt = 0 } = this.#watched.get(name) ?? {};
     if (informer?.isSynced !== true) {
       return {
+        isLoading: this.#options.clock.now() < dueAt,
         problem:
           `This node can't read Secret ${name} yet. ` +
           "Check that speaker.passwordSecrets allows it.",
@@ -92,6 +113,16 @@ export class PeerPasswords {
       };
     }
     return { text };
+  }
+
+  /** One error for each of these peers whose password can't be used. */
+  errors(peers: readonly BgpPeer[]): FieldError[] {
+    return peers.flatMap((peer) => {
+      const password = this.of(peer);
+      if (password.problem === undefined || password.isLoading === true) return [];
+      const message = password.problem;
+      return { kind: "BGPPeer", name: peer.name, path: "spec.passwordSecret", message };
+    });
   }
 
   stop(): void {
