@@ -42,6 +42,7 @@ import {
   serviceL2Statuses,
   services,
 } from "../../lib/kube/objects.ts";
+import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { isNextHop } from "../../lib/placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
@@ -110,7 +111,7 @@ export class AnnouncedReporter {
   readonly #informers: readonly Pick<Informer<KubeObject>, "start" | "stop" | "whenSynced">[];
   readonly #pending = new Map<string, Pending>();
   /** Our last write of each Service. */
-  readonly #written = new Map<string, { readonly text: string; readonly version: string }>();
+  readonly #written = new Map<string, { readonly text: string; readonly version: bigint }>();
   #config: Config | undefined;
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
@@ -219,8 +220,10 @@ export class AnnouncedReporter {
     };
   }
 
-  #serviceChanged({ kind, object }: Change<Service>): void {
+  #serviceChanged(change: Change<Service>): void {
+    const { kind, object } = change;
     const key = keyOf(object);
+    if (wasRestored(change)) this.#written.delete(key);
     if (kind === "deleted") {
       this.#pending.delete(key);
       this.#written.delete(key);
@@ -245,7 +248,7 @@ export class AnnouncedReporter {
     const service = cache.get(key);
     const written = this.#written.get(key);
     // The next change of the cache queues the Service again.
-    if (service === undefined || (written !== undefined && isOlder(service, written.version))) {
+    if (service === undefined || versionOf(service) < (written?.version ?? 0n)) {
       return "done";
     }
     const reachability = this.#reachabilityOf(key, service);
@@ -272,7 +275,7 @@ export class AnnouncedReporter {
         subresource: "status",
         type: "strategic",
       });
-      this.#written.set(key, { text, version: updated.metadata.resourceVersion ?? "" });
+      this.#written.set(key, { text, version: versionOf(updated) });
       this.#pending.delete(key);
       const event = announcedEvent(reachability, condition);
       if (event !== undefined) recorder.event(referenceTo(services, service), event);
@@ -356,13 +359,4 @@ export class AnnouncedReporter {
       if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
     }
   }
-}
-
-/** Whether the cache has yet to receive this version, which we wrote. */
-function isOlder({ metadata: { resourceVersion = "" } }: Service, version: string): boolean {
-  return (
-    /^\d+$/.test(resourceVersion) &&
-    /^\d+$/.test(version) &&
-    BigInt(resourceVersion) < BigInt(version)
-  );
 }

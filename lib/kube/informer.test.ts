@@ -73,7 +73,7 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("the cache survives an outage, and the watch resumes without a new list", async () => {
+  test("the cache survives an outage, and is listed again, in case of a restore", async () => {
     const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
@@ -85,7 +85,21 @@ describe("Informer", () => {
     client.put(services, service("b"));
     await clock.advance(10_000);
     expect(reported).toEqual(["added a", "added b"]);
-    expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(1);
+    expect(client.calls.slice(-2).map(({ verb }) => verb)).toEqual(["list", "watch"]);
+    await informer.stop();
+  });
+
+  test.each([
+    ["resumes if a proxy cuts it", 0, "Unreachable", ["watch"]],
+    ["resumes if the API server is busy", 429, "TooManyRequests", ["watch"]],
+    ["is followed by a list if it falls silent", 0, "Silent", ["list", "watch"]],
+  ])("a working watch %s", async (_, code, reason, calls) => {
+    const { client, clock, informer } = setUp();
+    informer.start();
+    await clock.advance(50_000);
+    client.endWatches(new KubeError({ code, reason, message: "ended" }));
+    await clock.advance(1_000);
+    expect(client.calls.slice(2).map(({ verb }) => verb)).toEqual(calls);
     await informer.stop();
   });
 
@@ -326,7 +340,7 @@ describe("Informer", () => {
     await informer.stop();
   });
 
-  test("reconnect resumes a watch that hangs, and ends a wait", async () => {
+  test("reconnect replaces a watch that hangs, and ends a wait", async () => {
     const { client, clock, informer, reported } = setUp();
     client.put(services, service("a"));
     informer.start();
@@ -344,7 +358,7 @@ describe("Informer", () => {
     await clock.advance(0);
     expect(reported).toEqual(["added a", "added b", "added c"]);
     expect(informer.isFollowing).toBe(true);
-    expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(1);
+    expect(client.calls.filter(({ verb }) => verb === "list")).toHaveLength(2);
 
     client.outage(true);
     await clock.advance(60_000);

@@ -1,6 +1,8 @@
 /**
  * An informer: a cache of one kind of object, kept up to date by list and watch. It keeps its
- * content during an outage, and reports the differences afterwards.
+ * content during an outage. Afterwards, it lists again and reports the differences, because etcd
+ * may have been restored from a backup. The API server doesn't report that: it accepts a watch
+ * from a version in the future, and then skips changes.
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -64,6 +66,8 @@ export class Informer<T extends KubeObject> {
   #cache = new Map<string, T>();
   #isSynced = false;
   #isFollowing = false;
+  /** The resourceVersion from which the next watch resumes. Undefined: list first. */
+  #version: string | undefined;
   #failures = 0;
   /** Whether the log has a warning about the current failures. */
   #isWarned = false;
@@ -102,11 +106,9 @@ export class Informer<T extends KubeObject> {
     await this.#running;
   }
 
-  /**
-   * Ends the current list, watch or wait, and continues from the same version. For a caller that
-   * knows that the connection is dead.
-   */
+  /** Ends the current list, watch or wait, and lists again. For a caller that knows of an outage. */
   reconnect(): void {
+    this.#version = undefined;
     this.#setFollowing(false);
     this.#attempt.abort();
   }
@@ -141,22 +143,21 @@ export class Informer<T extends KubeObject> {
 
   async #run(): Promise<void> {
     const { client, clock, type } = this.#options;
-    let version: string | undefined;
     while (!this.#abort.signal.aborted) {
       this.#attempt = new AbortController();
       const { signal } = this.#attempt;
       let openedMs = Infinity;
       let failure: unknown;
       try {
-        version ??= await this.#relist(signal);
+        const resourceVersion = this.#version ?? (await this.#relist(signal));
         const onOpen = (): void => {
           openedMs = clock.now();
           this.#opened(signal);
         };
-        const options: WatchOptions = { ...this.#list, resourceVersion: version, signal, onOpen };
+        const options: WatchOptions = { ...this.#list, resourceVersion, signal, onOpen };
         for await (const event of client.watch(type, options)) {
           if (signal.aborted) break;
-          version = this.#apply(event) ?? version;
+          this.#version = this.#apply(event) ?? this.#version;
           // A watch that delivers an event works, even if it is short.
           openedMs = -Infinity;
         }
@@ -167,8 +168,7 @@ export class Informer<T extends KubeObject> {
       const worked = clock.now() - openedMs >= shortWatchMs;
       if (worked) this.#failures = 0;
       if (worked && failure === undefined) continue;
-      const endedAtOnce = openedMs !== Infinity && !worked;
-      if (endedAtOnce || needsRelist(failure)) version = undefined;
+      if (!canResume(failure, worked)) this.#version = undefined;
       await this.#waitAfterFailure(failure, signal);
     }
     this.#setFollowing(false);
@@ -199,6 +199,7 @@ export class Informer<T extends KubeObject> {
       signal,
     );
     signal.throwIfAborted();
+    this.#version = resourceVersion;
     const before = this.#cache;
     this.#cache = new Map(items.map((object) => [keyOf(object), object]));
     this.#isSynced = true;
@@ -309,10 +310,11 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> 
 }
 
 /**
- * Whether to list again instead of resuming the watch. Resuming helps when the API server was
- * overloaded or unreachable. Any other error would come again: an event that can't be read, a
- * version that is too old, or one that a restored etcd doesn't know.
+ * Whether the next watch can resume without a list. It can if the API server was only busy, or if
+ * a working watch was cut, as proxies do with idle connections. Anything else is an outage, or an
+ * error that would come again, such as a version that is too old.
  */
-function needsRelist(failure: unknown): boolean {
-  return !(failure instanceof KubeError) || ![0, 429, 502, 503].includes(failure.code);
+function canResume(failure: unknown, didWatchWork: boolean): boolean {
+  if (!(failure instanceof KubeError)) return false;
+  return failure.code === 429 || (didWatchWork && failure.reason === "Unreachable");
 }

@@ -395,6 +395,11 @@ export class Lab {
     return this.cluster.startApiServer();
   }
 
+  /** Returns a function that restores the backup. */
+  backUpEtcd(): () => Promise<void> {
+    return this.cluster.backUpEtcd();
+  }
+
   /** Waits until the Node's Ready condition has this status. */
   async waitForNode(node: string, ready: "True" | "Unknown", timeoutMs = 120_000): Promise<void> {
     // `kubectl wait` fails at once if the Node isn't registered yet.

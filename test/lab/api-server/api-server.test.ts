@@ -138,8 +138,44 @@ describeOnLab(
         { ...WITHIN, what: "one ServiceL2Status each" },
       );
     });
+
+    test("after an etcd restore, restored and new Services work, and lost ones end", async () => {
+      const create = (name: string): Promise<unknown> =>
+        lab().apply(service({ name, backend: "shared" }));
+      await lab().apply(CONFIGURATION + deployment({ name: "shared" }));
+      await create("kept");
+      await create("deleted");
+      await expectAnswersMatchStatus(lab(), ["kept", "deleted"]);
+      const before = await addressesOfAll(lab());
+      const restore = lab().backUpEtcd();
+
+      // The versions must not catch up during this test.
+      await lab().kubectl(["create", "--filename", "-"], { input: configMaps(500) });
+      await create("lost");
+      const lost = await expectAddress(lab(), "lost");
+      await answeringLeader(lab(), "lost", lost);
+      await lab().kubectl(["delete", "service", "deleted", "-n", "default"]);
+      await expectSilence(lab(), before.get("deleted") ?? "");
+      await restore();
+
+      await expectSilence(lab(), lost);
+      await create("new");
+      await expectAnswersMatchStatus(lab(), ["kept", "deleted", "new"]);
+      const after = await addressesOfAll(lab());
+      for (const [name, address] of before) assert.equal(after.get(name), address, name);
+    });
   },
 );
+
+/** A manifest of empty ConfigMaps. Each one advances the revision of etcd. */
+function configMaps(count: number): string {
+  const items = Array.from({ length: count }, (_, index) => ({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: `busy-${index}`, namespace: "default" },
+  }));
+  return JSON.stringify({ apiVersion: "v1", kind: "List", items });
+}
 
 /** The same node answered all the time. */
 async function expectSteady(

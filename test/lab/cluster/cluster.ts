@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import type { KubeletCommand } from "../kubelet/main.ts";
@@ -8,6 +8,7 @@ import {
   startApiServer,
   startControlPlane,
   startControllerManager,
+  startEtcd,
   startKubeProxy,
   stopApiServer,
 } from "./control-plane.ts";
@@ -177,6 +178,33 @@ export class Cluster {
   async startApiServer(): Promise<void> {
     await startApiServer(this.folder, this.state, this.processes);
     startControllerManager(this.folder, this.state, this.processes);
+  }
+
+  /**
+   * Backs up etcd.
+   *
+   * @returns a function that restores the backup without a revision bump, and restarts the
+   *   components of Kubernetes, but not Herald
+   */
+  backUpEtcd(): () => Promise<void> {
+    const { folder, state, processes } = this;
+    const backup = `${folder.etcd}-backup`;
+    const etcd = processes.find("etcd");
+    if (!etcd || !signalProcess(etcd, "SIGSTOP")) throw new Error("etcd isn't running");
+    cpSync(folder.etcd, backup, { recursive: true });
+    signalProcess(etcd, "SIGCONT");
+    return async () => {
+      await this.stopApiServer();
+      await processes.stop("etcd", 0);
+      rmSync(folder.etcd, { recursive: true });
+      renameSync(backup, folder.etcd);
+      startEtcd(folder, state, processes);
+      await this.startApiServer();
+      for (const node of nodeNames(state.nodeCount)) {
+        await processes.stop(`kube-proxy-${node}`, 0);
+        startKubeProxy(folder, state, processes, node);
+      }
+    };
   }
 
   /**

@@ -24,16 +24,20 @@ export async function startControlPlane(
   processes: ProcessTable,
 ): Promise<void> {
   writeCredentials(folder);
-  const namespace = namespaceOf(state.name, CONTROL_HOST);
-  processes.start({
-    name: "etcd",
-    namespace,
-    argv: etcdArgv(folder),
-    env: { ETCD_UNSUPPORTED_ARCH: process.arch },
-  });
+  startEtcd(folder, state, processes);
   await startApiServer(folder, state, processes);
   writeKubeconfig({ folder, path: folder.kubeconfig, token: readToken(folder) });
   startControllerManager(folder, state, processes);
+}
+
+/** Starts etcd with the data in the lab's directory. */
+export function startEtcd(folder: LabFolder, state: LabState, processes: ProcessTable): void {
+  processes.start({
+    name: "etcd",
+    namespace: namespaceOf(state.name, CONTROL_HOST),
+    argv: etcdArgv(folder),
+    env: { ETCD_UNSUPPORTED_ARCH: process.arch },
+  });
 }
 
 /** Starts the controller manager, which waits for the API server by itself. */
