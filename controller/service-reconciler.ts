@@ -9,6 +9,7 @@ import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../lib/kube/event-recorder.ts";
 import { type Change, type Informer } from "../lib/kube/informer.ts";
 import { type EventBody, keyOf, type Service, services } from "../lib/kube/objects.ts";
+import { versionOf, wasRestored } from "../lib/kube/resource-version.ts";
 import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../lib/runtime/clock.ts";
@@ -93,7 +94,7 @@ export class ServiceReconciler {
   readonly #options: ServiceReconcilerOptions;
   readonly #queue: WorkQueue;
   readonly #waiting = new Map<string, Waiting>();
-  /** Waiting Services for which an address may have become free, the oldest first. */
+  /** Waiting Services for which an address may have become free, in serving order. */
   readonly #unserved = new Set<string>();
   #isServing = false;
   /** Set while the rest of the program has its turn. */
@@ -146,30 +147,50 @@ export class ServiceReconciler {
    * one. Call it before any address is assigned.
    */
   adoptAll(): void {
-    const { allocator, lbClass } = this.#options;
-    this.#hadPools ||= allocator.pools.size > 0;
+    this.#hadPools ||= this.#options.allocator.pools.size > 0;
     const wasRefused = ({ status }: Service): boolean =>
       conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.reason === "RequestRefused";
     const byPrecedence = (a: Service, b: Service): number =>
       Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b);
     for (const service of this.#options.services.list().sort(byPrecedence)) {
-      const key = keyOf(service);
-      const shown = statusAddresses(service);
-      const parsed = readServiceRequest(service, lbClass, {});
-      if (parsed.kind === "foreign") {
-        // Herald can have assigned these before its own class changed, and may get the Service
-        // back.
-        const unused = shown.filter((address) => allocator.occupantsOf(address, 1).length === 0);
-        allocator.guard(key, unused);
-        continue;
-      }
-      // An outdated Service may show an address that another one has now.
-      const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
-      if ("request" in parsed && allocator.holding(key) === undefined) {
-        allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool });
-      }
-      allocator.guard(key, shown);
+      this.#adopt(service);
+      this.#noteRequest(service);
     }
+  }
+
+  #noteRequest(service: Service): void {
+    const { allocator, lbClass } = this.#options;
+    const parsed = readServiceRequest(service, lbClass, {});
+    allocator.noteRequest(keyOf(service), parsed.kind === "wanted" ? parsed.request.addresses : []);
+  }
+
+  /** Their keys by age, but requests for an address first: the others can take any address. */
+  #inServingOrder(unordered: readonly Service[]): string[] {
+    const { allocator } = this.#options;
+    const keys = unordered.toSorted(compareByAge).map(keyOf);
+    return [
+      ...keys.filter((key) => allocator.hasOpenRequest(key)),
+      ...keys.filter((key) => !allocator.hasOpenRequest(key)),
+    ];
+  }
+
+  #adopt(service: Service): void {
+    const { allocator, lbClass } = this.#options;
+    const key = keyOf(service);
+    const shown = statusAddresses(service);
+    const parsed = readServiceRequest(service, lbClass, {});
+    if (parsed.kind === "foreign") {
+      // Herald can have assigned these before its own class changed, and may get the Service back.
+      const unused = shown.filter((address) => allocator.occupantsOf(address, 1).length === 0);
+      allocator.guard(key, unused);
+      return;
+    }
+    // An outdated Service may show an address that another one has now.
+    const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
+    if ("request" in parsed && allocator.holding(key) === undefined) {
+      allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool });
+    }
+    allocator.guard(key, shown);
   }
 
   /** Call it when the user changes the configuration, because more changes may follow. */
@@ -180,19 +201,19 @@ export class ServiceReconciler {
   }
 
   /**
-   * Requeues all Services, or those of a namespace: first those that hold an address, then
-   * the others, each group by age.
+   * Requeues all Services, or those of a namespace: first those that hold an address, then the
+   * others.
    */
   reprocess(namespace?: string): void {
     const { allocator } = this.#options;
     const all = this.#options.services
       .list()
-      .filter(({ metadata }) => metadata.namespace === (namespace ?? metadata.namespace))
-      .sort(compareByAge);
-    for (const service of all) {
-      if (allocator.holding(keyOf(service)) !== undefined) this.#queue.add(keyOf(service));
+      .filter(({ metadata }) => metadata.namespace === (namespace ?? metadata.namespace));
+    const keys = this.#inServingOrder(all);
+    for (const key of keys) {
+      if (allocator.holding(key) !== undefined) this.#queue.add(key);
     }
-    for (const service of all) this.#queue.add(keyOf(service));
+    for (const key of keys) this.#queue.add(key);
   }
 
   /** Requeues one Service. */
@@ -201,15 +222,17 @@ export class ServiceReconciler {
   }
 
   /** Call it for every change of the cache after `run`. */
-  onChange({ kind, object, previous }: Change<Service>): void {
+  onChange(change: Change<Service>): void {
+    const { kind, object, previous } = change;
     const key = keyOf(object);
-    // After a backup of etcd was restored, versions are lower than before.
-    const wasRestored = previous !== undefined && versionOf(object) < versionOf(previous);
-    if (kind === "deleted" || wasRestored) this.#writes.delete(key);
+    if (kind === "deleted" || wasRestored(change)) this.#writes.delete(key);
+    // A restore of etcd can bring back a deleted Service, with its addresses.
+    if (kind === "added" && formerPool(object.metadata) !== undefined) this.#adopt(object);
     if (kind === "updated" && userFieldsOf(object) !== userFieldsOf(previous)) {
       this.extendGracePeriods();
     }
     if (kind !== "deleted") {
+      this.#noteRequest(object);
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
       this.#queue.add(key);
       return;
@@ -413,11 +436,11 @@ export class ServiceReconciler {
     if (freed.length > 0) void this.#serveWaiting();
   }
 
-  /** Gives the waiting Services what has become free, the oldest first. */
+  /** Gives the waiting Services what has become free. */
   async #serveWaiting(): Promise<void> {
     const { allocator, onPoolUse } = this.#options;
-    const waiting = [...this.#waiting.values()].sort((a, b) => compareByAge(a.service, b.service));
-    for (const { service } of waiting) this.#unserved.add(keyOf(service));
+    const waiting = [...this.#waiting.values()].map(({ service }) => service);
+    for (const key of this.#inServingOrder(waiting)) this.#unserved.add(key);
     if (this.#isServing) return;
     this.#isServing = true;
     for (const key of this.#unserved) {
@@ -453,7 +476,7 @@ export class ServiceReconciler {
   }
 }
 
-/** The order in which Services are served. For `Array.sort`. */
+/** The oldest first. For `Array.sort`. */
 function compareByAge(a: Service, b: Service): number {
   const { creationTimestamp: ageA = "" } = a.metadata;
   const { creationTimestamp: ageB = "" } = b.metadata;
@@ -464,12 +487,4 @@ function compareByAge(a: Service, b: Service): number {
 /** What the user can change about a Service. */
 function userFieldsOf({ metadata, spec }: Service): string {
   return JSON.stringify([spec, metadata.labels, readServiceAnnotations(metadata)]);
-}
-
-/**
- * Resource versions of one kind are comparable as numbers. Kubernetes guarantees this since 1.35,
- * and etcd always did it.
- */
-function versionOf({ metadata: { resourceVersion = "" } }: Service): bigint {
-  return /^[0-9]+$/.test(resourceVersion) ? BigInt(resourceVersion) : 0n;
 }

@@ -38,6 +38,7 @@ import {
   refuseUnknownPool,
   refuseWithoutPools,
 } from "./refusals.ts";
+import { Requested } from "./requested.ts";
 import { sameTerms, type SharingTerms } from "./sharing.ts";
 
 const FAMILIES: readonly IpFamily[] = ["IPv4", "IPv6"];
@@ -56,6 +57,7 @@ export class Allocator {
   readonly #occupancy = new Occupancy();
   /** The Services whose addresses are no longer in any pool. They will need new ones. */
   readonly #orphans = new Set<string>();
+  readonly #requested = new Requested();
   readonly avoided = new Avoided();
 
   /** Replaces the pools. Services keep their addresses until their next request. */
@@ -153,6 +155,19 @@ export class Allocator {
     this.#hold(service, adopted, sharing, former);
   }
 
+  /** Notes the addresses that a Service requests, so that others don't get them by chance. */
+  noteRequest(service: string, addresses: readonly IpAddress[]): void {
+    const missing = addresses.filter((address) => !includesAddress(this.#held(service), address));
+    for (const former of this.#requested.replace(service, missing)) {
+      this.#pools.rangeOf(former)?.reconsider(former.value);
+    }
+  }
+
+  /** Whether the Service requests an address that it doesn't hold, according to `noteRequest`. */
+  hasOpenRequest(service: string): boolean {
+    return this.#requested.isWaiting(service);
+  }
+
   /** Why the Service can't have these addresses (by default its own), or undefined if it can. */
   validate(
     request: KeepRequest & Pick<AllocationRequest, "pool">,
@@ -233,6 +248,7 @@ export class Allocator {
 
   /** The Service was deleted: frees all its addresses at once and returns them. */
   release(service: string): readonly IpAddress[] {
+    this.noteRequest(service, []);
     this.leave(service);
     return this.settle(service);
   }
@@ -453,7 +469,11 @@ export class Allocator {
     return found;
   }
 
-  /** The lowest address that can be shared, or else a free one, or else an avoided one. */
+  /**
+   * The lowest address that can be shared, or else a free one. The last resort is an address that
+   * another Service requests, and then an avoided one. So a request that can't be met never makes
+   * another Service wait.
+   */
   #lowest(
     pool: Pool,
     family: IpFamily,
@@ -468,18 +488,18 @@ export class Allocator {
     // Services that had an address come before those that never had one.
     const orphans = this.#orphans.has(service) ? 0 : this.#orphansFor(pool);
     if (orphans > 0 && this.#pools.count(pool, family).available <= orphans) return undefined;
+    const isTaken = (address: IpAddress): boolean =>
+      this.#occupancy.isInUse(address) || this.avoided.has(address);
     for (const range of this.#pools.rangesIn(pool, family)) {
-      const free = range.lowestFree(
-        (address) => this.#occupancy.isInUse(address) || this.avoided.has(address),
-      );
+      const free = range.lowestFree((address) => isTaken(address) || this.#requested.has(address));
       if (free !== undefined) return free;
     }
-    return this.avoided
-      .list()
-      .find(
-        (address) =>
-          address.family === family && this.poolOf(address) === pool.name && canJoin(address),
-      );
+    const isInPool = (address: IpAddress): boolean =>
+      address.family === family && this.poolOf(address) === pool.name;
+    return (
+      this.#requested.list().find((address) => isInPool(address) && !isTaken(address)) ??
+      this.avoided.list().find((address) => isInPool(address) && canJoin(address))
+    );
   }
 
   /** The pool's addresses that are shared with the same key. */

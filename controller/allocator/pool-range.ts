@@ -15,7 +15,7 @@ export class PoolRange {
   readonly #first: bigint;
   readonly #last: bigint;
   readonly #avoidsBuggyIps: boolean;
-  /** Every usable address below this one is in use or in `#freed`. */
+  /** Every usable address below this one is taken or in `#freed`. */
   #next: bigint;
   /** Addresses below `#next` that were freed, the highest first. Some may be in use again. */
   readonly #freed: bigint[] = [];
@@ -59,6 +59,11 @@ export class PoolRange {
   /** Notes that an address isn't in use any more. */
   free(value: bigint): void {
     this.inUse -= 1n;
+    this.reconsider(value);
+  }
+
+  /** Makes `lowestFree` try an address again that it may have skipped. */
+  reconsider(value: bigint): void {
     if (value >= this.#next) return;
     let low = 0;
     let high = this.#freed.length;

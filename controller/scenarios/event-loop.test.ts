@@ -15,8 +15,10 @@ function slowDown(world: World): () => number {
 const ASKING = Array.from({ length: 100 }, (_, index) => `asking-${index}`);
 
 it("serves many waiting Services in several turns, and misses none", async () => {
-  const world = oneAddress("first", "second");
-  for (const name of ASKING) world.service(name, { spec: { loadBalancerIP: "10.0.0.1" } });
+  const world = oneAddress();
+  for (const name of ["first", "second", ...ASKING]) {
+    world.service(name, { spec: { loadBalancerIP: "10.0.0.1" } });
+  }
   await world.lead();
   const pauses = slowDown(world);
   world.drop("first");

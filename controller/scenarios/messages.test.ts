@@ -8,9 +8,9 @@ function message(world: World, name: string): string | undefined {
 
 it("names the Service that has the address now, not the one before", async () => {
   const world = oneAddress();
-  world.service("first");
-  world.service("second");
-  world.service("asking", { spec: { loadBalancerIP: "10.0.0.1" } });
+  for (const name of ["first", "second", "asking"]) {
+    world.service(name, { spec: { loadBalancerIP: "10.0.0.1" } });
+  }
   await world.lead();
   expect(message(world, "asking")).toMatch(/^10\.0\.0\.1 is used by default\/first\./);
   world.drop("first");

@@ -1,0 +1,106 @@
+/** After a restore or a first GitOps sync, objects arrive in any order. */
+import { describe, expect, it } from "vitest";
+import { services } from "../../lib/kube/objects.ts";
+import { oneAddress, World } from "./world-fake.ts";
+
+const FIRST = { spec: { loadBalancerIP: "10.0.0.1" } };
+
+describe("an older Service that takes any address", () => {
+  it.each([
+    ["spec.loadBalancerIP", FIRST],
+    ["the annotation", { annotations: { "metallb.io/loadBalancerIPs": "10.0.0.1" } }],
+  ])("skips the one that another requests with %s before the pool exists", async (_, request) => {
+    const world = new World();
+    await world.lead();
+    world.service("app");
+    world.service("ingress", request);
+    await world.settle();
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    await world.settle();
+    expect([world.ip("app"), world.ip("ingress")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  });
+
+  it("skips a requested one when the controller starts last", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    world.service("app");
+    world.service("ingress", FIRST);
+    await world.lead();
+    expect([world.ip("app"), world.ip("ingress")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  });
+
+  it("skips one whose request can be met only later", async () => {
+    const world = new World();
+    await world.lead();
+    world.service("app");
+    world.service("ingress", { ...FIRST, annotations: { "metallb.io/address-pool": "edge" } });
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    await world.settle();
+    world.pool("p", ["10.0.0.2-10.0.0.9"]);
+    world.pool("edge", ["10.0.0.1/32"]);
+    await world.settle();
+    expect([world.ip("app"), world.ip("ingress")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  });
+
+  it("leaves the last address to the Service that requests it", async () => {
+    const world = oneAddress("app");
+    world.service("ingress", FIRST);
+    await world.lead();
+    expect([world.ip("app"), world.ip("ingress")]).toEqual([undefined, "10.0.0.1"]);
+  });
+
+  it("leaves a released address to the Service that requests it", async () => {
+    const world = oneAddress("holder", "app");
+    await world.lead();
+    world.service("ingress", FIRST);
+    await world.settle();
+    world.drop("holder");
+    await world.settle();
+    expect([world.ip("app"), world.ip("ingress")]).toEqual([undefined, "10.0.0.1"]);
+  });
+});
+
+describe("a request that can't be met", () => {
+  const refused = { ...FIRST, annotations: { "metallb.io/address-pool": "missing" } };
+
+  it("doesn't keep the last address from another Service", async () => {
+    const world = oneAddress("app");
+    world.service("tenant", refused);
+    await world.lead();
+    expect([world.ip("app"), world.ip("tenant")]).toEqual(["10.0.0.1", undefined]);
+  });
+
+  it("no longer counts after its Service is deleted", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    world.service("tenant", refused);
+    world.service("before");
+    await world.lead();
+    world.drop("tenant");
+    world.service("after");
+    await world.settle();
+    expect([world.ip("before"), world.ip("after")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  });
+});
+
+it("a deleted Service that an etcd restore brings back keeps its address", async () => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1-10.0.0.9"]);
+  world.service("old");
+  await world.lead();
+  const backup = world.get("old");
+  world.drop("old");
+  world.service("lost");
+  await world.settle();
+  expect(world.ip("lost")).toBe("10.0.0.1");
+
+  world.client.outage(true);
+  await world.settle(5_000);
+  world.drop("lost");
+  world.client.put(services, backup);
+  world.client.outage(false);
+  await world.settle(5_000);
+  world.service("new");
+  await world.settle();
+  expect([world.ip("old"), world.ip("new")]).toEqual(["10.0.0.1", "10.0.0.2"]);
+});
