@@ -106,7 +106,7 @@ export class Informer<T extends KubeObject> {
     await this.#running;
   }
 
-  /** Ends the current list, watch or wait, and lists again. For a caller that knows of an outage. */
+  /** Ends the current list, watch or wait, and lists again. Call it after an outage. */
   reconnect(): void {
     this.#version = undefined;
     this.#setFollowing(false);
