@@ -52,8 +52,8 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   docs: {
     brief: "Show the cluster live in your browser",
     fullDescription:
-      "Shows the cluster live in your browser: problems, failover history, pools, nodes, " +
-      "and BGP sessions.\n" +
+      "Shows a live map of the cluster in your browser: routers, nodes, and their VIPs, " +
+      "with problems, failovers, and pools.\n" +
       "The page is served on this machine only, " +
       "and reads the cluster with your own credentials.",
   },

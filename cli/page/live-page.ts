@@ -1,7 +1,14 @@
 /** Starts the live page of a cluster. `kubectl herald ui` and the playground both use it. */
-import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { LiveSnapshot, type LiveSnapshotOptions } from "./live-snapshot.ts";
-import { type PageServer, type PageServerOptions, startPageServer } from "./page-server.ts";
+import { pageReportOf } from "./model/page-report.ts";
+import { serviceDetailsOf } from "./model/service-details.ts";
+import {
+  type PageServer,
+  type PageServerOptions,
+  type ReportSource,
+  startPageServer,
+} from "./page-server.ts";
 
 export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOptions, "source"> {
   /** The name of the cluster, for the heading. */
@@ -17,16 +24,7 @@ export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOpt
 export async function startLivePage(options: LivePageOptions): Promise<PageServer> {
   const live = new LiveSnapshot(options);
   await live.start();
-  const source = {
-    version: () => live.version,
-    nextChange: (signal: AbortSignal) => live.nextChange(signal),
-    report: () =>
-      JSON.stringify({
-        ...explainCluster(live.read()),
-        isConnected: live.isConnected,
-        cluster: options.cluster,
-      }),
-  };
+  const source = sourceOf(live, options);
   try {
     const server = await startPageServer({ ...options, source });
     const close = async (): Promise<void> => {
@@ -37,4 +35,21 @@ export async function startLivePage(options: LivePageOptions): Promise<PageServe
     await live.stop();
     throw error;
   }
+}
+
+function sourceOf(live: LiveSnapshot, { cluster, playground }: LivePageOptions): ReportSource {
+  const fixed = { cluster, isPlayground: playground !== undefined };
+  let latest: { readonly version: number; readonly view: ClusterView } | undefined;
+  const view = (): ClusterView => {
+    if (latest?.version !== live.version) {
+      latest = { version: live.version, view: viewOf(live.read()) };
+    }
+    return latest.view;
+  };
+  return {
+    version: () => live.version,
+    nextChange: (signal) => live.nextChange(signal),
+    report: () => JSON.stringify(pageReportOf(view(), { ...fixed, isConnected: live.isConnected })),
+    service: (name) => JSON.stringify(serviceDetailsOf(name, view()) ?? null),
+  };
 }

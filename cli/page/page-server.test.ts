@@ -19,6 +19,7 @@ const source = {
       signal.addEventListener("abort", () => resolve());
     }),
   report: () => JSON.stringify({ number: ++reports }),
+  service: (name: string) => JSON.stringify({ name }),
 };
 
 beforeEach(async () => {
@@ -70,6 +71,11 @@ it("makes a report once for each version, and sends the next one when it exists"
   version = 2;
   wake?.();
   expect(await (await next).json()).toEqual({ number: 2 });
+});
+
+it("serves the details of a Service only with the key", async () => {
+  expect(await (await get("/service?name=a%2Fb")).json()).toEqual({ name: "a/b" });
+  expect((await get("/service?name=a%2Fb", {})).status).toBe(401);
 });
 
 it("ends the wait for a new report after 10 seconds", async () => {

@@ -32,6 +32,8 @@ export interface ReportSource {
   readonly nextChange: (signal: AbortSignal) => Promise<void>;
   /** As JSON. Called only for a new version. */
   readonly report: () => string;
+  /** The details of a Service ("namespace/name") as JSON, or "null". */
+  readonly service: (name: string) => string;
 }
 
 export interface PageServerOptions {
@@ -61,7 +63,7 @@ const PAGE = `<!doctype html>
   <title>Herald</title>
   <link rel="stylesheet" href="page.css">
   <link rel="icon" href="data:,">
-  <main></main>
+  <div id="page"></div>
   <script src="page.js"></script>
 </html>`;
 const HEADERS = {
@@ -75,21 +77,32 @@ const HEADERS = {
 
 /** @throws Error with a sentence when the port can't be used */
 export async function startPageServer(options: PageServerOptions): Promise<PageServer> {
-  const { files, port, playground } = options;
+  const { files, source, port, playground } = options;
   const key = randomBytes(24).toString("base64url");
   const guarded = (route: Route): Route => onlyLocal(withKey(key, route));
+  const service: Route = (request) =>
+    ok("application/json", source.service(parameterOf(request, "name")));
   const routes = new Map([
     ["/", onlyLocal(() => ok("text/html", PAGE))],
     ["/page.js", onlyLocal(() => ok("text/javascript", files.script))],
     ["/page.css", onlyLocal(() => ok("text/css", files.style))],
     ["/report", guarded(reportRoute(options))],
+    ["/service", guarded(service)],
   ]);
   const actions = new Map<string, Route>();
   if (playground !== undefined) {
     const state: Route = () => ok("application/json", JSON.stringify(playground.state()));
     routes.set("/playground", guarded(state));
-    actions.set("/unplug", guarded(nodeAction((node) => playground.unplug(node))));
-    actions.set("/plug-in", guarded(nodeAction((node) => playground.plugIn(node))));
+    for (const [path, method] of [
+      ["/unplug", "unplug"],
+      ["/plug-in", "plugIn"],
+    ] as const) {
+      const act: Route = async (request) => {
+        await playground[method](parameterOf(request, "node"));
+        return state(request);
+      };
+      actions.set(path, guarded(act));
+    }
   }
   const server = await listen({
     purpose: "the page",
@@ -116,13 +129,6 @@ function reportRoute({ source, clock }: PageServerOptions): Route {
     if (known === etag) return { ...text(304, ""), headers: HEADERS };
     if (latest.etag !== etag) latest = { etag, body: source.report() };
     return { ...ok("application/json", latest.body), headers: { ...HEADERS, etag } };
-  };
-}
-
-function nodeAction(act: (node: string) => Promise<void>): Route {
-  return async (request) => {
-    await act(parameterOf(request, "node"));
-    return ok("text/plain", "ok\n");
   };
 }
 

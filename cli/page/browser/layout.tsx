@@ -1,71 +1,102 @@
-/** Building blocks that all sections of the page share. */
+/** Building blocks that all parts of the page share. */
 import type { ComponentChildren, JSX } from "preact";
+import { useContext, useEffect, useState } from "preact/hooks";
+import { Select, type Selection } from "./selection.ts";
 
-export function Section({
-  title,
-  children,
-}: {
+interface CardProps {
   readonly title: string;
+  /** Stands next to the title. */
+  readonly note?: ComponentChildren;
+  readonly class?: string;
   readonly children: ComponentChildren;
-}): JSX.Element {
+}
+
+export function Card({ title, note, class: name = "", children }: CardProps): JSX.Element {
   return (
-    <section aria-label={title}>
-      <h2>{title}</h2>
+    <section class={`card ${name}`} aria-label={title}>
+      <header>
+        <h2>{title}</h2>
+        <div class="note">{note}</div>
+      </header>
       {children}
     </section>
   );
 }
 
-/** A list whose end is folded. */
-export function FoldedList<T>({
-  items,
-  show,
-  shown = 20,
-}: {
-  readonly items: readonly T[];
-  readonly show: (item: T) => JSX.Element;
-  readonly shown?: number;
-}): JSX.Element {
-  const rest = items.slice(shown);
+/** Most items that one click on "Show more" adds. */
+const MORE = 100;
+
+/** The first items of a list, and a button that adds more. */
+export function useFirst<T>(items: readonly T[], count: number): [readonly T[], ComponentChildren] {
+  const [limit, setLimit] = useState(count);
+  const hidden = items.length - limit;
+  const button = hidden > 0 && (
+    <button type="button" class="link more" onClick={() => setLimit(limit + MORE)}>
+      {hidden > MORE ? `Show ${MORE} more of ${formatCount(hidden)}` : `Show ${hidden} more`}
+    </button>
+  );
+  return [items.slice(0, limit), button];
+}
+
+interface LinkProps extends Selection {
+  /** By default, the name. */
+  readonly children?: ComponentChildren;
+}
+
+/** Opens the details of a Service, a node, or a router. */
+export function Link({ kind, name, children = name }: LinkProps): JSX.Element {
+  const select = useContext(Select);
   return (
-    <>
-      <ul>{items.slice(0, shown).map(show)}</ul>
-      {rest.length > 0 && (
-        <details class="rest">
-          <summary>{rest.length} more</summary>
-          <ul>{rest.map(show)}</ul>
-        </details>
-      )}
-    </>
+    <button type="button" class="link" onClick={() => select({ kind, name })}>
+      {children}
+    </button>
   );
 }
 
+/** Terms and their values. Leaves out those without a value. */
+export function Facts({
+  of,
+}: {
+  readonly of: Readonly<Record<string, ComponentChildren>>;
+}): JSX.Element {
+  return (
+    <dl>
+      {Object.entries(of)
+        .filter(([, value]) => Boolean(value))
+        .map(([term, value]) => (
+          <div key={term}>
+            <dt>{term}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+/** The time of day, or the date if it's more than a day ago. */
 export function Time({ at }: { readonly at: string }): JSX.Element {
   const time = new Date(at);
-  return <time dateTime={at}>{Number.isNaN(time.getTime()) ? "" : time.toLocaleTimeString()}</time>;
+  const isRecent = Date.now() - time.getTime() < 24 * 3_600_000;
+  const text = isRecent
+    ? time.toLocaleTimeString([], { hourCycle: "h23" })
+    : time.toLocaleDateString();
+  return <time dateTime={at}>{Number.isNaN(time.getTime()) ? "" : text}</time>;
 }
 
-export function Table({
-  head,
-  children,
-}: {
-  readonly head: readonly string[];
-  readonly children: ComponentChildren;
-}): JSX.Element {
-  return (
-    <div class="scroll" tabIndex={0} role="group" aria-label="Table">
-      <table>
-        <thead>
-          <tr>
-            {head.map((name) => (
-              <th scope="col" key={name}>
-                {name}
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>{children}</tbody>
-      </table>
-    </div>
-  );
+/** The current time (Unix milliseconds), updated every few seconds. */
+export function useNow(): number {
+  const [, setTick] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setTick((tick) => tick + 1), 5_000);
+    return () => clearInterval(timer);
+  }, []);
+  return Date.now();
+}
+
+export function formatCount(count: number): string {
+  return count.toLocaleString("en");
+}
+
+export function formatDuration(ms: number): string {
+  return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }

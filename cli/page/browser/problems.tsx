@@ -2,71 +2,109 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { groupProblems, type ProblemGroup, subjectName } from "../model/summary.ts";
+import { Icon } from "./icons.tsx";
+import { Card, Link, useFirst } from "./layout.tsx";
 
-/** The color of a state. */
-export type Tone = "good" | "warning" | "error";
+const SEVERITY = { error: "Error", warning: "Warning" } as const;
 
-export function toneOf(problems: readonly Problem[]): Tone {
-  if (problems.some(({ severity }) => severity === "error")) return "error";
-  return problems.length > 0 ? "warning" : "good";
+export function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
+  const [groups, more] = useFirst(groupProblems(problems), 4);
+  return (
+    <Card title="Problems" class="problems" note={problems.length}>
+      <ul class="rows">
+        {groups.map((group) => (
+          <Group
+            key={`${group[0].severity} ${group[0].reason} ${group[0].subject.kind}`}
+            group={group}
+          />
+        ))}
+      </ul>
+      {more}
+    </Card>
+  );
 }
 
-export function ClusterProblem({ problem }: { readonly problem: Problem }): JSX.Element {
-  const { severity, message, nextStep, command } = problem;
-  const { kind, name } = problem.subject;
+/** The first problem stands for the others of its kind. */
+function Group({ group: [first, ...rest] }: { readonly group: ProblemGroup }): JSX.Element {
+  const [others, more] = useFirst(rest, 5);
   return (
-    <li class="card">
-      <details>
-        <summary class="line">
-          <span class={`state ${severity}`}>{SEVERITY[severity]}</span>
-          <span>
-            <strong>
-              {kind} {name}:
-            </strong>{" "}
-            {message}
-          </span>
+    <li>
+      <details class={`problem ${first.severity}`}>
+        <summary>
+          <Icon name={first.severity} />
+          <strong>
+            <span class="unseen">{SEVERITY[first.severity]}: </span>
+            {first.subject.kind} {subjectName(first)}
+            {rest.length > 0 && <span class="muted"> and {rest.length} more</span>}
+          </strong>
+          <p>{first.message}</p>
         </summary>
-        <p>{nextStep}</p>
-        <Command text={command} />
+        <Advice problem={first} />
+        <p>
+          <Subject problem={first} />
+        </p>
+        {others.map((other) => (
+          <div key={subjectName(other)} class="other">
+            <Subject problem={other} />
+            <p>{other.message}</p>
+            {other.subject.kind !== "Service" && <Advice problem={other} />}
+          </div>
+        ))}
+        {more}
       </details>
     </li>
   );
 }
 
-const SEVERITY = { error: "Error", warning: "Warning" } as const;
-
-export function ServiceProblem({ problem }: { readonly problem: Problem }): JSX.Element {
-  const { severity, message, nextStep, command } = problem;
-  return (
-    <div class="problem">
-      <p>
-        <strong class={severity}>{SEVERITY[severity]}:</strong> {message} {nextStep}
-      </p>
-      <Command text={command} />
-    </div>
-  );
-}
-
-function Command({ text }: { readonly text: string | undefined }): JSX.Element {
-  return text === undefined ? (
-    <></>
+function Subject({ problem }: { readonly problem: Problem }): JSX.Element {
+  const { kind } = problem.subject;
+  const name = subjectName(problem);
+  return kind === "Service" || kind === "Node" ? (
+    <Link kind={kind} name={name}>
+      Open {name}
+    </Link>
   ) : (
-    <div class="command">
-      <pre tabIndex={0}>{text}</pre>
-      <Copy text={text} />
+    <span class="muted">
+      {kind} {name}
+    </span>
+  );
+}
+
+/** A problem in full, for the details of its subject. */
+export function ProblemNote({ problem }: { readonly problem: Problem }): JSX.Element {
+  return (
+    <div class={`problem-note ${problem.severity}`}>
+      <p>
+        <strong>{SEVERITY[problem.severity]}:</strong> {problem.message}
+      </p>
+      <Advice problem={problem} />
     </div>
   );
 }
 
-function Copy({ text }: { readonly text: string }): JSX.Element {
-  const [isDone, setDone] = useState(false);
+function Advice({ problem: { nextStep, command } }: { readonly problem: Problem }): JSX.Element {
   return (
-    <button
-      type="button"
-      onClick={() => void navigator.clipboard.writeText(text).then(() => setDone(true))}
-      onBlur={() => setDone(false)}
-    >
-      {isDone ? "Copied" : "Copy"}
-    </button>
+    <>
+      <p>{nextStep}</p>
+      {command !== undefined && <Command text={command} />}
+    </>
+  );
+}
+
+export function Command({ text }: { readonly text: string }): JSX.Element {
+  const [isCopied, setCopied] = useState(false);
+  return (
+    <div class="command">
+      <code>{text}</code>
+      <button
+        type="button"
+        class="button"
+        onClick={() => void navigator.clipboard.writeText(text).then(() => setCopied(true))}
+        onBlur={() => setCopied(false)}
+      >
+        {isCopied ? "Copied" : "Copy"}
+      </button>
+    </div>
   );
 }

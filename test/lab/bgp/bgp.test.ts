@@ -424,7 +424,7 @@ describe.skipIf(reason !== undefined)(
           const expectText = (pattern: RegExp, what: string): Promise<void> =>
             eventually(async () => assert.match(await page.text(), pattern), { ...WITHIN, what });
           await expectText(
-            /Error[^]*the BGPPeer expects 64999[^]*Pools\n[^]*BGP sessions\n[^]*Established/,
+            /Problems\n[^]*the BGPPeer expects 64999[^]*Pools\n[^]*Map\n[^]*3\/3 sessions/,
             "a page with a problem, pools, and sessions",
           );
           await eventually(async () => assert.equal((await leaders(lab())).length, 1), {
@@ -434,30 +434,21 @@ describe.skipIf(reason !== undefined)(
           const [leader = ""] = await leaders(lab());
           await page.evaluate("window.isFirst = true");
           assert.match(String(await page.evaluate("document.title")), /^\(\d+\) .+ - Herald$/);
-          // The page opens and closes the details when a problem comes or goes.
-          await page.evaluate(
-            "setInterval(() => document.querySelectorAll('.service').forEach(({ " +
-              "parentElement }) => (parentElement.open = true)), 100)",
+          await page.click('[data-node] [data-service="default/web"]');
+          await expectText(
+            /Path\n[^]*gets the route from 3 nodes[^]*Leader[^]*pods? ready/,
+            "the path",
           );
-          await expectText(/web default[^]*Leader\n[^]*BGP\n/, "the details of the Service");
 
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
           await expectText(
-            new RegExp(
-              `default/web: Failed over from ${leader} to node\\d\\. ` +
-                "Interruption: at most \\d+\\.\\d seconds\\.",
-            ),
+            new RegExp(`web failed over from ${leader} to node\\d\\. Interruption: at most \\d`),
             "the move on the page",
           );
+          await page.waitFor(`[data-node=${leader}][data-state=down]`);
+          await page.waitFor("[data-state=up] [data-protocol=layer2]");
           assert.equal(await page.evaluate("window.isFirst"), true, "the page wasn't loaded again");
-          for (const scheme of ["light", "dark"] as const) await page.takePicture(scheme);
-          await page.press("Tab");
-          assert.notEqual(
-            await page.evaluate("document.activeElement.tagName"),
-            "BODY",
-            "the keyboard reaches the content",
-          );
           assert.ok(
             Number(
               await page.evaluate(

@@ -236,7 +236,7 @@ describeOnLab(
       const page = await LivePage.open(lab());
       await eventually(
         async () => {
-          const text = await page.text();
+          const text = await page.problems();
           assert.deepEqual(
             messages.filter((message) => !text.includes(message)),
             [],

@@ -50,8 +50,8 @@ export class Browser {
     });
   }
 
-  /** @param namespace the full name of a network namespace */
-  static async open(namespace: string, url: string): Promise<Browser> {
+  /** @param namespace the full name of a network namespace; by default, this process's */
+  static async open(namespace: string | undefined, url: string): Promise<Browser> {
     const profile = mkdtempSync(join(tmpdir(), "herald-browser-"));
     const chromium = [
       "chromium",
@@ -64,8 +64,10 @@ export class Browser {
       `--user-data-dir=${profile}`,
       "--remote-debugging-pipe",
     ];
+    const [command = "", ...args] =
+      namespace === undefined ? chromium : ["nsenter", ...nsenterArgv(namespace, chromium)];
     const browser = new Browser(
-      spawn("nsenter", nsenterArgv(namespace, chromium), {
+      spawn(command, args, {
         stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
       }),
       profile,

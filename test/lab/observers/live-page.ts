@@ -1,31 +1,32 @@
-/** `kubectl herald ui` on the control host of a lab, and its page in a real browser there. */
-import { type ChildProcess, spawn } from "node:child_process";
+/** The live page in a real browser, used as a person uses it. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CONTROL_HOST } from "../cluster/hosts.ts";
 import { nsenterArgv } from "../cluster/processes.ts";
 import { labFolder } from "../cluster/state.ts";
+import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
 import { CHECKOUT, NODE } from "../programs.ts";
 import { Browser } from "./browser.ts";
 
 export { whyNoBrowser } from "./browser.ts";
 
-/** The part of the page that the pictures show: problems, moves, pools, and nodes. */
-const PICTURE = { x: 0, y: 0, width: 1100, height: 1200, scale: 1 } as const;
+const WITHIN = { timeoutMs: 60_000, intervalMs: 50 };
+const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowRight: 39, "/": 191 } as const;
 
 export class LivePage {
-  readonly #command: ChildProcess;
   readonly #browser: Browser;
-  readonly #pictures: string;
+  readonly #stopServer: () => Promise<unknown>;
 
-  private constructor(command: ChildProcess, browser: Browser, pictures: string) {
-    this.#command = command;
+  private constructor(browser: Browser, stopServer: () => Promise<unknown>) {
     this.#browser = browser;
-    this.#pictures = pictures;
+    this.#stopServer = stopServer;
   }
 
+  /** Runs `kubectl herald ui` on the control host of a lab, and opens its page there. */
   static async open(lab: Lab): Promise<LivePage> {
     const namespace = lab.namespace(CONTROL_HOST);
     const program = join(process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist"), "kubectl-herald");
@@ -44,57 +45,90 @@ export class LivePage {
     })) as [Buffer];
     const url = /http:\S+/.exec(output.toString())?.[0];
     if (url === undefined) throw new Error(`kubectl herald ui printed no address: ${output}`);
-    return new LivePage(
-      command,
-      await Browser.open(namespace, url),
-      process.env["HERALD_PICTURES"] ?? lab.logFolder,
-    );
+    return new LivePage(await Browser.open(namespace, url), () => {
+      command.kill();
+      return once(command, "exit");
+    });
   }
 
-  /** The text that a user sees. */
-  async text(): Promise<string> {
-    return String(await this.evaluate("document.body.innerText"));
+  /** Opens the page of a server in this process. `close` also closes the server. */
+  static async of(server: { readonly url: string; close(): Promise<void> }): Promise<LivePage> {
+    return new LivePage(await Browser.open(undefined, server.url), () => server.close());
+  }
+
+  /** The text that a user sees in an element, or "" if there is none. */
+  async text(selector = "body"): Promise<string> {
+    return String(await this.evaluate(`${query(selector)}?.innerText ?? ""`));
+  }
+
+  /** The text of the problems, with everything unfolded. */
+  async problems(): Promise<string> {
+    await this.evaluate(`{
+      document.querySelectorAll(".problems .more").forEach((button) => button.click());
+      document.querySelectorAll(".problems details").forEach((details) => (details.open = true));
+    }`);
+    return this.text(".problems");
+  }
+
+  async count(selector: string): Promise<number> {
+    return Number(
+      await this.evaluate(`document.querySelectorAll(${JSON.stringify(selector)}).length`),
+    );
   }
 
   evaluate(expression: string): Promise<unknown> {
     return this.#browser.evaluate(expression);
   }
 
-  async press(key: "Tab"): Promise<void> {
-    for (const type of ["keyDown", "keyUp"]) {
-      await this.#browser.send("Input.dispatchKeyEvent", {
-        type,
-        key,
-        code: key,
-        windowsVirtualKeyCode: 9,
-      });
-    }
+  async waitFor(selector: string): Promise<void> {
+    await eventually(async () => assert.ok(await this.count(selector), await this.text()), {
+      ...WITHIN,
+      what: selector,
+    });
   }
 
-  /**
-   * Writes live-page-SCHEME.png into the lab's logs, or into the directory HERALD_PICTURES. The
-   * picture in the documentation comes from here.
-   */
-  async takePicture(scheme: "light" | "dark"): Promise<void> {
-    await this.#browser.send("Emulation.setEmulatedMedia", {
-      features: [{ name: "prefers-color-scheme", value: scheme }],
-    });
-    const { data } = await this.#browser.send("Page.captureScreenshot", {
-      captureBeyondViewport: true,
-      clip: PICTURE,
-    });
-    writeFileSync(
-      join(this.#pictures, `live-page-${scheme}.png`),
-      Buffer.from(String(data), "base64"),
-    );
+  async click(selector: string): Promise<void> {
+    await this.waitFor(selector);
+    await this.evaluate(`${query(selector)}.click()`);
+  }
+
+  async press(key: keyof typeof KEY_CODES): Promise<void> {
+    const event = { key, windowsVirtualKeyCode: KEY_CODES[key] };
+    const text = key === "Enter" ? "\r" : "";
+    await this.#browser.send("Input.dispatchKeyEvent", { ...event, type: "keyDown", text });
+    await this.#browser.send("Input.dispatchKeyEvent", { ...event, type: "keyUp" });
+  }
+
+  /** Types into the element with the focus. */
+  async type(text: string): Promise<void> {
+    await this.#browser.send("Input.insertText", { text });
+  }
+
+  /** @param scale device pixels per CSS pixel */
+  async resize(width: number, height: number, scale = 1): Promise<void> {
+    const metrics = { width, height, deviceScaleFactor: scale, mobile: false };
+    await this.#browser.send("Emulation.setDeviceMetricsOverride", metrics);
+  }
+
+  /** Sets a media feature, such as `prefers-color-scheme`, and resets the others. */
+  async prefer(name: string, value: string): Promise<void> {
+    await this.#browser.send("Emulation.setEmulatedMedia", { features: [{ name, value }] });
+  }
+
+  /** Writes a PNG of the window. */
+  async takePicture(path: string): Promise<void> {
+    const { data } = await this.#browser.send("Page.captureScreenshot");
+    writeFileSync(path, Buffer.from(String(data), "base64"));
   }
 
   /** Returns the errors that the browser reported. */
   async close(): Promise<readonly string[]> {
     await this.#browser.close();
-    const ended = once(this.#command, "exit");
-    this.#command.kill();
-    await ended;
+    await this.#stopServer();
     return this.#browser.errors;
   }
+}
+
+function query(selector: string): string {
+  return `document.querySelector(${JSON.stringify(selector)})`;
 }

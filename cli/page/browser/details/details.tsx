@@ -1,0 +1,79 @@
+/** The panel that explains the selected Service, node, or router. */
+import type { JSX } from "preact";
+import { useContext, useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import type { PageReport } from "../../model/page-report.ts";
+import type { ServiceDetails } from "../../model/service-details.ts";
+import { subjectName } from "../../model/summary.ts";
+import { Icon } from "../icons.tsx";
+import { ProblemNote } from "../problems.tsx";
+import { Select, type Selection } from "../selection.ts";
+import { NodePanel, RouterPanel } from "./node-panel.tsx";
+import { ServicePanel } from "./service-panel.tsx";
+
+interface DetailsProps {
+  readonly selection: Selection;
+  readonly report: PageReport;
+  /** Of the selected Service, once it has arrived. */
+  readonly path: ServiceDetails | undefined;
+}
+
+export function Details(props: DetailsProps): JSX.Element {
+  const { kind, name } = props.selection;
+  const select = useContext(Select);
+  const panel = useRef<HTMLElement>(null);
+  useFocusWhileOpen(panel, `${kind} ${name}`);
+  useEffect(() => {
+    const closeOnEscape = ({ key }: KeyboardEvent): void => {
+      if (key === "Escape") select(undefined);
+    };
+    addEventListener("keydown", closeOnEscape);
+    return () => removeEventListener("keydown", closeOnEscape);
+  }, [select]);
+  const problems = props.report.problems.filter(
+    (problem) => problem.subject.kind === kind && subjectName(problem) === name,
+  );
+  return (
+    <aside ref={panel} class="card details" tabIndex={-1} aria-label={`${kind} ${name}`}>
+      <header>
+        <h2>
+          <small>{kind}</small> {name}
+        </h2>
+        <button type="button" class="close" aria-label="Close" onClick={() => select(undefined)}>
+          <Icon name="close" />
+        </button>
+      </header>
+      {problems.map((problem) => (
+        <ProblemNote key={problem.reason} problem={problem} />
+      ))}
+      <Body key={`${kind} ${name}`} {...props} />
+    </aside>
+  );
+}
+
+function Body({ selection: { kind, name }, report, path }: DetailsProps): JSX.Element {
+  const isSelected = (each: { readonly name: string }): boolean => each.name === name;
+  const service = kind === "Service" ? report.services.find(isSelected) : undefined;
+  const node = kind === "Node" ? report.nodes.find(isSelected) : undefined;
+  const router = kind === "Router" ? report.routers.find(isSelected) : undefined;
+  if (node !== undefined) return <NodePanel node={node} report={report} />;
+  if (router !== undefined) return <RouterPanel router={router} />;
+  if (service === undefined) {
+    return <p class="muted">It doesn't exist, or Herald doesn't handle it.</p>;
+  }
+  if (path === undefined) return <p class="muted">Loading...</p>;
+  return <ServicePanel service={service} details={path} report={report} />;
+}
+
+/** Moves the focus into the panel for each new subject, and back to where it was at the end. */
+function useFocusWhileOpen(panel: { readonly current: HTMLElement | null }, subject: string): void {
+  const opener = useRef<HTMLElement | null>(null);
+  useLayoutEffect(() => {
+    const active = document.activeElement as HTMLElement | null;
+    if (active !== document.body && panel.current?.contains(active) === false) {
+      opener.current = active;
+    }
+    panel.current?.focus({ preventScroll: true });
+  }, [subject]);
+  // The opener can be inert until the panel is gone.
+  useEffect(() => () => queueMicrotask(() => opener.current?.focus({ preventScroll: true })), []);
+}

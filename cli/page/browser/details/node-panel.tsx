@@ -1,0 +1,122 @@
+/** The details of the two ends of a BGP session: a node, and a router. */
+import type { JSX } from "preact";
+import type { SessionStatus } from "../../../../lib/diagnosis/cluster/speaker-statuses.ts";
+import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import type { MapNode, PageReport, Router } from "../../model/page-report.ts";
+import { vipsByNode } from "../../model/placement.ts";
+import { nodeStateOf } from "../../model/summary.ts";
+import { Facts, Link, Time, useFirst } from "../layout.tsx";
+import { SessionCount } from "../map/upstreams.tsx";
+import { Command } from "../problems.tsx";
+import type { Selection } from "../selection.ts";
+
+const SPEAKER = { ready: "Ready", notReady: "Not ready", missing: "None" } as const;
+
+interface NodePanelProps {
+  readonly node: MapNode;
+  readonly report: PageReport;
+}
+
+export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
+  const { name, address, ready, speaker, obstacle, downSince, nextHops } = node;
+  const { tone, label } = nodeStateOf(node);
+  const vips = vipsByNode(report.services).get(name) ?? [];
+  const [shown, more] = useFirst(vips, 12);
+  const sessions = report.routers.flatMap((router) =>
+    router.sessions
+      .filter((session) => session.node === name)
+      .map((session) => ({ router, session })),
+  );
+  return (
+    <>
+      <Facts
+        of={{
+          State: <span class={`state ${tone}`}>{label}</span>,
+          Since: downSince !== undefined && <Time at={downSince} />,
+          Address: address !== "" && <code>{address}</code>,
+          Kubernetes: ready ? "Ready" : "Not ready",
+          Speaker: !node.isDown && SPEAKER[speaker],
+          "Can't announce": !node.isDown && obstacle,
+          "Next hops": nextHops.join(", "),
+        }}
+      />
+      {sessions.length > 0 && <h3>BGP sessions</h3>}
+      <ul class="sessions">
+        {sessions.map(({ router, session }) => (
+          <Session
+            key={router.name}
+            session={session}
+            other={{ kind: "Router", name: router.name }}
+          />
+        ))}
+      </ul>
+      <h3>{countOf(vips.length, "VIP")}</h3>
+      <ul class="vips">
+        {shown.map(({ service, address: vip, protocol }) => (
+          <li key={`${service.name} ${vip}`}>
+            <Link kind="Service" name={service.name} />
+            <code>{vip}</code>
+            <span class={`tag ${protocol}`}>{protocol === "bgp" ? "BGP" : "L2"}</span>
+          </li>
+        ))}
+      </ul>
+      {more}
+      {!node.isDown && <Command text={`kubectl herald simulate drain ${name}`} />}
+    </>
+  );
+}
+
+export function RouterPanel({ router }: { readonly router: Router }): JSX.Element {
+  const brokenFirst = router.sessions.toSorted(
+    (a, b) => Number(a.state === "Established") - Number(b.state === "Established"),
+  );
+  const [shown, more] = useFirst(brokenFirst, 10);
+  return (
+    <>
+      <Facts
+        of={{
+          State: <SessionCount router={router} />,
+          BGPPeer: router.peers.join(", "),
+          ASN: router.asn,
+        }}
+      />
+      {shown.length > 0 && <h3>BGP sessions</h3>}
+      <ul class="sessions">
+        {shown.map((session) => (
+          <Session
+            key={session.node}
+            session={session}
+            other={{ kind: "Node", name: session.node }}
+          />
+        ))}
+      </ul>
+      {more}
+    </>
+  );
+}
+
+interface SessionProps {
+  readonly session: SessionStatus;
+  /** Its other end. */
+  readonly other: Selection;
+}
+
+function Session({ session, other }: SessionProps): JSX.Element {
+  const { state, since, prefixesSent, bfd, lastError } = session;
+  const isUp = state === "Established";
+  return (
+    <li>
+      <Link {...other} />
+      <span class={`state ${isUp ? "good" : "error"}`}>
+        {state === "Unknown" ? "Node is down" : state}
+      </span>
+      {isUp && (
+        <p class="muted">
+          Since <Time at={since} />, {countOf(prefixesSent, "route")} sent
+          {bfd !== "N/A" && `, BFD ${bfd}`}
+        </p>
+      )}
+      {lastError !== "" && <p>{lastError}</p>}
+    </li>
+  );
+}

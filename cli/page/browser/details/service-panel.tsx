@@ -1,0 +1,164 @@
+/** A Service's path from the router to its pods, and why it takes this path. */
+import type { ComponentChildren, JSX } from "preact";
+import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import type { MapService, PageReport } from "../../model/page-report.ts";
+import type { ServiceDetails } from "../../model/service-details.ts";
+import { anchorOf, uplinksOf } from "../../model/wiring.ts";
+import { Icon, type IconName } from "../icons.tsx";
+import { Facts, Link, Time, useFirst } from "../layout.tsx";
+import { Command } from "../problems.tsx";
+import { ServiceState } from "../services.tsx";
+
+interface PanelProps {
+  readonly service: MapService;
+  readonly details: ServiceDetails;
+  readonly report: PageReport;
+}
+
+export function ServicePanel(props: PanelProps): JSX.Element {
+  const { service, details } = props;
+  const [namespace, name] = service.name.split("/");
+  // The problem above the panel says the same as the summary.
+  const isExplained = service.severity !== undefined && details.lostPods === undefined;
+  const [events, more] = useFirst(details.history.toReversed(), 3);
+  return (
+    <>
+      {isExplained || <p>{details.summary}</p>}
+      <Facts
+        of={{
+          State: <ServiceState service={service} />,
+          VIP: service.addresses.length > 0 && <code>{service.addresses.join(" ")}</code>,
+          Ports: details.ports.join(", "),
+          Pool: service.pool,
+        }}
+      />
+      <h3>Path</h3>
+      <ol class="path">
+        <Sources {...props} />
+        <Nodes {...props} />
+        <Pods {...props} />
+      </ol>
+      {events.length > 0 && <h3>Events</h3>}
+      <ul class="events">
+        {events.map(({ at, reason, message }) => (
+          <li key={`${at} ${reason} ${message}`}>
+            <Time at={at} /> {message}
+          </li>
+        ))}
+      </ul>
+      {more}
+      <Command text={`kubectl herald explain ${name} -n ${namespace}`} />
+    </>
+  );
+}
+
+interface HopProps {
+  readonly icon: IconName;
+  /** A class that gives it a color. */
+  readonly tone: string;
+  readonly title: ComponentChildren;
+  readonly children?: ComponentChildren;
+}
+
+function Hop({ icon, tone, title, children }: HopProps): JSX.Element {
+  return (
+    <li class={tone}>
+      <Icon name={icon} />
+      <strong>{title}</strong>
+      {children}
+    </li>
+  );
+}
+
+function Sources({ details, report }: PanelProps): JSX.Element {
+  const onPath = uplinksOf(report, details).filter(({ isOnPath }) => isOnPath);
+  const bySource = Map.groupBy(onPath, ({ from }) => from);
+  const routes = report.routers.flatMap((router) => {
+    const wires = bySource.get(anchorOf("router", router.name));
+    return wires === undefined ? [] : [{ router, nextHops: wires.length }];
+  });
+  const { layer2 } = details;
+  return (
+    <>
+      {routes.length > 0 && (
+        <Hop icon="router" tone="bgp" title={countOf(routes.length, "router")}>
+          {routes.map(({ router, nextHops }) => (
+            <p key={router.name}>
+              <Link kind="Router" name={router.name} /> gets the route from{" "}
+              {countOf(nextHops, "node")}.
+            </p>
+          ))}
+        </Hop>
+      )}
+      {layer2 !== undefined && (
+        <Hop icon="network" tone="layer2" title="Local network">
+          <p>
+            The VIP resolves to {layer2.mac === "" ? "the leader" : <code>{layer2.mac}</code>}
+            {layer2.interfaces.length > 0 && ` on ${layer2.interfaces.join(", ")}`}.
+          </p>
+        </Hop>
+      )}
+    </>
+  );
+}
+
+function Nodes({ service: { bgpNodes }, details: { layer2, backup } }: PanelProps): JSX.Element {
+  const [shown, more] = useFirst(bgpNodes, 6);
+  if (layer2 === undefined && bgpNodes.length === 0) {
+    return <Hop icon="node" tone="error" title="No node announces it" />;
+  }
+  const title =
+    layer2 === undefined ? (
+      countOf(bgpNodes.length, "node")
+    ) : (
+      <Link kind="Node" name={layer2.node} />
+    );
+  return (
+    <Hop icon="node" tone={layer2 === undefined ? "bgp" : "layer2"} title={title}>
+      {layer2 !== undefined && (
+        <p>
+          Leader{layer2.since !== "" && " since "}
+          <Time at={layer2.since} />. {layer2.why}{" "}
+          {backup === undefined
+            ? "No other node can take over."
+            : `If it fails, ${backup} takes over.`}
+        </p>
+      )}
+      {bgpNodes.length > 0 && (
+        <p class="names">
+          BGP from
+          {shown.map((node) => (
+            <Link key={node} kind="Node" name={node} />
+          ))}
+          {more}
+        </p>
+      )}
+    </Hop>
+  );
+}
+
+function Pods({ details: { pods, isLocal } }: PanelProps): JSX.Element {
+  const ready = pods.filter(({ isReady }) => isReady).length;
+  const [shown, more] = useFirst(pods, 6);
+  if (pods.length === 0) return <Hop icon="pod" tone="error" title="No pods" />;
+  return (
+    <Hop
+      icon="pod"
+      tone={ready === 0 ? "error" : "good"}
+      title={`${ready} of ${countOf(pods.length, "pod")} ready`}
+    >
+      <p>
+        {isLocal
+          ? "A node forwards only to its own pods (policy Local)."
+          : "A node forwards to any ready pod (policy Cluster)."}
+      </p>
+      {shown.map(({ address, node, isReady }) => (
+        <p key={`${address} ${node}`} class={`state ${isReady ? "good" : "error"}`}>
+          <code>{address}</code> {node !== "" && `on ${node}`}
+          {!isReady && ", not ready"}
+        </p>
+      ))}
+      {more}
+    </Hop>
+  );
+}

@@ -1,0 +1,45 @@
+/** A VIP on the map. */
+import type { JSX } from "preact";
+import { useContext } from "preact/hooks";
+import { shortName } from "../../model/incidents.ts";
+import type { Vip } from "../../model/placement.ts";
+import { Icon } from "../icons.tsx";
+import { Select } from "../selection.ts";
+
+interface ChipProps {
+  readonly vip: Vip;
+  readonly isSelected: boolean;
+  /** Only a dot. The keyboard reaches its Service through the details of the node. */
+  readonly isDot?: boolean;
+}
+
+const PROTOCOLS = { layer2: "layer 2", bgp: "BGP" } as const;
+
+export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
+  const select = useContext(Select);
+  const { address, service, protocol } = vip;
+  const { name, severity } = service;
+  return (
+    <button
+      type="button"
+      class={`${isDot ? "dot" : "chip"} ${severity ?? protocol}`}
+      data-vip={address}
+      data-service={name}
+      data-protocol={protocol}
+      title={address === "" ? name : `${name}, ${address}, ${PROTOCOLS[protocol]}`}
+      aria-pressed={isSelected}
+      tabIndex={isDot ? -1 : 0}
+      onClick={() => select({ kind: "Service", name })}
+    >
+      {!isDot && (
+        <>
+          <b>
+            {severity !== undefined && <Icon name={severity} />}
+            {shortName(name)}
+          </b>
+          <code>{address === "" ? "no IP" : address}</code>
+        </>
+      )}
+    </button>
+  );
+}

@@ -1,0 +1,121 @@
+/** The map: routers and the local network on top, and below them the nodes with their VIPs. */
+import type { JSX } from "preact";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import type { MapService, PageReport } from "../../model/page-report.ts";
+import { nodesOf, vipsByNode } from "../../model/placement.ts";
+import type { ServiceDetails } from "../../model/service-details.ts";
+import { ALL_NODES, bundled, podWiresOf, uplinksOf } from "../../model/wiring.ts";
+import { Card, useFirst } from "../layout.tsx";
+import type { Selection } from "../selection.ts";
+import { Chip } from "./chip.tsx";
+import { moveFocus } from "./keyboard.ts";
+import { useChipMotion } from "./motion.ts";
+import { NodeBox } from "./node-box.tsx";
+import { Upstreams } from "./upstreams.tsx";
+import { Wires } from "./wires.tsx";
+
+/** With more nodes, each is a small tile, and its VIPs are dots. */
+const MAX_LARGE_NODES = 12;
+/** Narrowest node with a wire of its own (pixels). With less room, nodes fill several rows. */
+const MIN_NODE_WIDTH = 150;
+/** Three nodes are side by side even on a phone. */
+const MIN_ROW = 3;
+
+interface MapProps {
+  readonly report: PageReport;
+  readonly selection: Selection | undefined;
+  /** Of the selected Service. */
+  readonly path: ServiceDetails | undefined;
+}
+
+export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
+  const { nodes, services } = report;
+  const map = useRef<HTMLDivElement>(null);
+  const width = useWidth(map);
+  useChipMotion(map);
+  const vips = useMemo(() => vipsByNode(services), [services]);
+  const isDense = nodes.length > MAX_LARGE_NODES;
+  const isOneRow = !isDense && nodes.length <= Math.max(MIN_ROW, width / MIN_NODE_WIDTH);
+  const selected = services.find(({ name }) => name === path?.service);
+  const entries = selected === undefined ? [] : nodesOf(selected);
+  const uplinks = uplinksOf(report, path);
+  const podWires = path === undefined || !isOneRow ? [] : podWiresOf(path, entries);
+  const layout = `${isOneRow ? "row" : "grid"} ${isDense ? "dense" : ""}`;
+  return (
+    <Card title="Map" note={<Legend />} class="map-card">
+      <div ref={map} class={`map ${path === undefined ? "" : "has-path"}`}>
+        <Wires wires={isOneRow ? [...uplinks, ...podWires] : bundled(uplinks)} />
+        <Upstreams report={report} uplinks={uplinks} selection={selection} />
+        {nodes.length === 0 && <p class="empty">No node matches.</p>}
+        <ul
+          class={`nodes ${layout}`}
+          data-anchor={ALL_NODES}
+          aria-label="Nodes"
+          onKeyDown={moveFocus}
+        >
+          {nodes.map((node, index) => (
+            <NodeBox
+              key={node.name}
+              node={node}
+              vips={vips.get(node.name) ?? []}
+              isDense={isDense}
+              isTabStop={!isDense || index === 0}
+              isSelected={selection?.kind === "Node" && selection.name === node.name}
+              hasPlug={report.isPlayground}
+              path={path}
+            />
+          ))}
+        </ul>
+        <Unannounced services={services} selected={path?.service} />
+      </div>
+    </Card>
+  );
+}
+
+function useWidth(element: { readonly current: HTMLElement | null }): number {
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const measure = (): void => setWidth(element.current?.clientWidth ?? 0);
+    measure();
+    addEventListener("resize", measure);
+    return () => removeEventListener("resize", measure);
+  }, []);
+  return width;
+}
+
+function Legend(): JSX.Element {
+  return (
+    <>
+      <span class="key layer2">Layer 2</span>
+      <span class="key bgp">BGP</span>
+      <span class="key error">Down</span>
+    </>
+  );
+}
+
+interface UnannouncedProps {
+  readonly services: readonly MapService[];
+  readonly selected: string | undefined;
+}
+
+/** The Services that are on no node. */
+function Unannounced({ services, selected }: UnannouncedProps): JSX.Element | null {
+  const [shown, more] = useFirst(
+    services.filter((service) => nodesOf(service).length === 0),
+    8,
+  );
+  if (shown.length === 0) return null;
+  return (
+    <div class="unannounced" role="group" aria-label="Not announced">
+      <h3>Not announced</h3>
+      {shown.map((service) => (
+        <Chip
+          key={service.name}
+          vip={{ service, address: service.addresses[0] ?? "", protocol: "layer2" }}
+          isSelected={service.name === selected}
+        />
+      ))}
+      {more}
+    </div>
+  );
+}

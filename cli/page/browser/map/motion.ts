@@ -1,0 +1,44 @@
+/** Lets a VIP fly from its old leader to the new one, so that the eye can follow a failover. */
+import { useLayoutEffect, useRef } from "preact/hooks";
+
+const FLIGHT_MS = 700;
+/** How long a VIP stays marked after it has moved (milliseconds). */
+const GLOW_MS = 4_000;
+
+/** Where a VIP is, relative to the map. `node` is undefined while no node announces it. */
+interface Place {
+  readonly node: string | undefined;
+  readonly x: number;
+  readonly y: number;
+}
+
+export function useChipMotion(map: { readonly current: HTMLElement | null }): void {
+  const places = useRef(new Map<string, Place>());
+  useLayoutEffect(() => {
+    if (map.current === null) return;
+    const before = places.current;
+    places.current = new Map();
+    const origin = map.current.getBoundingClientRect();
+    const moves: [HTMLElement, Place, Place][] = [];
+    for (const chip of map.current.querySelectorAll<HTMLElement>("[data-protocol=layer2]")) {
+      const key = `${chip.dataset["service"]} ${chip.dataset["vip"]}`;
+      const { left, top } = chip.getBoundingClientRect();
+      const node = chip.closest<HTMLElement>("[data-node]")?.dataset["node"];
+      const place = { node, x: left - origin.left, y: top - origin.top };
+      const previous = before.get(key);
+      if (previous !== undefined && previous.node !== node) moves.push([chip, previous, place]);
+      places.current.set(key, place);
+    }
+    for (const move of moves) animate(...move);
+  });
+}
+
+function animate(chip: HTMLElement, from: Place, to: Place): void {
+  const ring = "0 0 0 2px var(--tone)";
+  chip.animate({ boxShadow: [ring, ring, "0 0 0 2px transparent"] }, GLOW_MS);
+  if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
+  chip.animate(
+    { translate: [`${from.x - to.x}px ${from.y - to.y}px`, "0 0"], zIndex: [2, 2] },
+    { duration: FLIGHT_MS, easing: "cubic-bezier(0.5, 0, 0.2, 1)" },
+  );
+}

@@ -1,0 +1,150 @@
+/** A node on the map, with its VIPs, and with the pods of the selected Service. */
+import type { JSX } from "preact";
+import { useContext } from "preact/hooks";
+import { countOf } from "../../../../lib/diagnosis/wording.ts";
+import type { MapNode } from "../../model/page-report.ts";
+import type { Vip } from "../../model/placement.ts";
+import type { PodEndpoint, ServiceDetails } from "../../model/service-details.ts";
+import { nodeStateOf } from "../../model/summary.ts";
+import { anchorOf } from "../../model/wiring.ts";
+import { Icon } from "../icons.tsx";
+import { formatCount, Link, Time } from "../layout.tsx";
+import { Plug } from "../playground.tsx";
+import { Select } from "../selection.ts";
+import { Chip } from "./chip.tsx";
+
+/** Most VIPs that a node shows as chips, and as dots. */
+const MAX_CHIPS = 8;
+const MAX_DOTS = 21;
+
+interface NodeBoxProps {
+  readonly node: MapNode;
+  readonly vips: readonly Vip[];
+  readonly isDense: boolean;
+  readonly isTabStop: boolean;
+  readonly isSelected: boolean;
+  readonly hasPlug: boolean;
+  /** Of the selected Service. */
+  readonly path: ServiceDetails | undefined;
+}
+
+export function NodeBox(props: NodeBoxProps): JSX.Element {
+  const { node, vips, isDense, isTabStop, isSelected, hasPlug, path } = props;
+  const { name, address, isDown } = node;
+  const select = useContext(Select);
+  const { tone, label } = nodeStateOf(node);
+  const pods = path?.pods.filter((pod) => pod.node === name) ?? [];
+  const isOnPath = vips.some(({ service }) => service.name === path?.service);
+  return (
+    <li class={isOnPath ? "on-path" : ""}>
+      <div
+        class={`node ${tone}`}
+        data-node={name}
+        data-state={isDown ? "down" : "up"}
+        data-anchor={anchorOf("node", name)}
+      >
+        <button
+          type="button"
+          class="node-name"
+          title={`${name}: ${label}, ${countOf(vips.length, "VIP")}`}
+          aria-pressed={isSelected}
+          tabIndex={isTabStop ? 0 : -1}
+          onClick={() => select({ kind: "Node", name })}
+        >
+          <Icon name="node" />
+          <strong>{name}</strong>
+          <code>{address}</code>
+          <span class="state">
+            <span>{label}</span>
+          </span>
+        </button>
+        {isDense ? <Dots {...props} /> : <Chips {...props} />}
+        {hasPlug && <Plug node={name} />}
+      </div>
+      <div class="pod-slot">{pods.length > 0 && <Pods node={name} pods={pods} />}</div>
+    </li>
+  );
+}
+
+function Chips({ node, vips, path }: NodeBoxProps): JSX.Element {
+  const shown = mostImportant(vips, MAX_CHIPS, path?.service);
+  return (
+    <div class="chips">
+      {shown.map((vip) => (
+        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === path?.service} />
+      ))}
+      {vips.length > shown.length && (
+        <Link kind="Node" name={node.name}>
+          {formatCount(vips.length - shown.length)} more
+        </Link>
+      )}
+      {node.nextHops.map((address) => (
+        <span key={address} class="chip layer2" data-vip={address} data-protocol="layer2">
+          <b>Next hop</b>
+          <code>{address}</code>
+        </span>
+      ))}
+      {vips.length + node.nextHops.length === 0 && <Vacancy node={node} />}
+    </div>
+  );
+}
+
+function Vacancy({ node: { downSince } }: { readonly node: MapNode }): JSX.Element {
+  return (
+    <p class="vacancy">
+      {downSince === undefined ? (
+        "No VIPs"
+      ) : (
+        <>
+          Down since <Time at={downSince} />
+        </>
+      )}
+    </p>
+  );
+}
+
+/** BGP VIPs are the same on most nodes, so they get a number instead of dots. */
+function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
+  const { tone, label } = nodeStateOf(node);
+  const led = vips.filter(({ protocol }) => protocol === "layer2");
+  const shown = mostImportant(led, MAX_DOTS, path?.service);
+  return (
+    <div class="dots">
+      {tone !== "good" && <strong>{label}</strong>}
+      {shown.map((vip) => (
+        <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === path?.service} isDot />
+      ))}
+      {led.length > shown.length && <small>+{led.length - shown.length}</small>}
+      {vips.length > led.length && <small class="routes">{vips.length - led.length} BGP</small>}
+    </div>
+  );
+}
+
+/** Keeps the order. The selected Service and those with problems are left out last. */
+function mostImportant(vips: readonly Vip[], count: number, selected = ""): readonly Vip[] {
+  const weightOf = ({ service: { name, severity } }: Vip): number =>
+    name === selected ? 2 : Number(severity !== undefined);
+  const kept = new Set(vips.toSorted((a, b) => weightOf(b) - weightOf(a)).slice(0, count));
+  return vips.filter((vip) => kept.has(vip));
+}
+
+function keyOf({ service, address }: Vip): string {
+  return `${service.name} ${address}`;
+}
+
+function Pods({
+  node,
+  pods,
+}: {
+  readonly node: string;
+  readonly pods: readonly PodEndpoint[];
+}): JSX.Element {
+  const ready = pods.filter(({ isReady }) => isReady).length;
+  return (
+    <span class={`pods ${ready === 0 ? "error" : "good"}`} data-anchor={anchorOf("pods", node)}>
+      <Icon name="pod" />
+      {ready < pods.length && `${ready} of `}
+      {countOf(pods.length, "pod")}
+    </span>
+  );
+}

@@ -1,0 +1,112 @@
+/** What only the playground has: a plug for each node, and the chart of the client's requests. */
+import { type ComponentChildren, createContext, type JSX } from "preact";
+import { useContext, useState } from "preact/hooks";
+import { BAR_MS, barsOf, outagesOf, totalOf } from "../model/requests.ts";
+import type { RequestBucket } from "../playground.ts";
+import { Icon } from "./icons.tsx";
+import { Card, formatCount } from "./layout.tsx";
+import { type RemotePlayground, usePlayground } from "./server.ts";
+
+const State = createContext<RemotePlayground>({
+  unplugged: [],
+  requests: [],
+  setPower: () => Promise.resolve(),
+});
+
+/** Its state changes several times per second, and only the plugs and the chart follow it. */
+export function PlaygroundProvider({
+  children,
+}: {
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  return <State value={usePlayground()}>{children}</State>;
+}
+
+export function Plug({ node }: { readonly node: string }): JSX.Element {
+  const { unplugged, setPower } = useContext(State);
+  const isUnplugged = unplugged.includes(node);
+  /** What the button says while the playground is at work, or "". */
+  const [progress, setProgress] = useState("");
+  const isBusy = progress !== "";
+  const action = isUnplugged ? "Plug it in" : "Pull the plug";
+  const [failure, setFailure] = useState("");
+  const toggle = (): void => {
+    if (isBusy) return;
+    setProgress(isUnplugged ? "Starting..." : "Pulling...");
+    setFailure("");
+    setPower(node, isUnplugged)
+      .catch((error: Error) => setFailure(error.message))
+      .finally(() => setProgress(""));
+  };
+  return (
+    <div class="plug">
+      {failure !== "" && <p role="alert">{failure}</p>}
+      <button
+        type="button"
+        class={isUnplugged ? "button primary" : "button"}
+        aria-disabled={isBusy}
+        aria-description={node}
+        onClick={toggle}
+      >
+        <Icon name="plug" />
+        {isBusy ? progress : action}
+      </button>
+    </div>
+  );
+}
+
+const WINDOW_MS = 60_000;
+
+export function RequestChart(): JSX.Element {
+  const { requests } = useContext(State);
+  const start = (requests.at(-1)?.at ?? 0) + BAR_MS - WINDOW_MS;
+  const buckets = requests.filter(({ at }) => at >= start);
+  const { ok, failed } = totalOf(buckets);
+  const legend = (
+    <>
+      <span class="state good">{formatCount(ok)} answered</span>
+      <span class="state error">{formatCount(failed)} failed</span>
+    </>
+  );
+  return (
+    <Card title="Client requests" class="chart" note={legend}>
+      <div class="plot">
+        <Bars bars={barsOf(buckets)} start={start} />
+        {outagesOf(buckets).map((outage) => (
+          <span
+            key={outage.start}
+            class="outage"
+            style={{ left: `${(((outage.start + outage.end) / 2 - start) / WINDOW_MS) * 100}%` }}
+          >
+            {((outage.end - outage.start) / 1_000).toFixed(1)} s
+          </span>
+        ))}
+      </div>
+      <div class="axis" aria-hidden="true">
+        <span>60 s ago</span>
+        <span>30 s</span>
+        <span>now</span>
+      </div>
+    </Card>
+  );
+}
+
+interface BarsProps {
+  readonly bars: readonly RequestBucket[];
+  /** The time at the left edge (Unix milliseconds). */
+  readonly start: number;
+}
+
+/** Failed requests are stacked on the answered ones. The units are milliseconds and requests. */
+function Bars({ bars, start }: BarsProps): JSX.Element {
+  const most = Math.max(1, ...bars.map(({ ok, failed }) => ok + failed));
+  const width = BAR_MS * 0.7;
+  const box = (at: number, below: number, count: number): string =>
+    `M${at - start} ${most - below}h${width}v${-count}h${-width}z`;
+  return (
+    <svg viewBox={`0 0 ${WINDOW_MS} ${most}`} preserveAspectRatio="none" aria-hidden="true">
+      <path class="good" d={bars.map(({ at, ok }) => box(at, 0, ok)).join("")} />
+      <path class="error" d={bars.map(({ at, ok, failed }) => box(at, ok, failed)).join("")} />
+    </svg>
+  );
+}

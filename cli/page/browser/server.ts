@@ -1,0 +1,113 @@
+/** Talks to the page's server. The key is in the fragment of the URL, which browsers never send. */
+import { useEffect, useState } from "preact/hooks";
+import type { PageReport } from "../model/page-report.ts";
+import type { ServiceDetails } from "../model/service-details.ts";
+import type { PlaygroundState } from "../playground.ts";
+
+/** Longest wait for an answer (milliseconds). The server holds a long poll for 10 seconds. */
+const TIMEOUT_MS = 60_000;
+const RETRY_MS = 1_000;
+const PLAYGROUND_POLL_MS = 200;
+const NO_SERVER =
+  "The program that serves this page has stopped. Start it again, and open its new address.";
+
+/** @throws Error with a sentence for the user */
+async function request(path: string, method = "GET", etag = ""): Promise<Response> {
+  const response = await fetch(path, {
+    method,
+    headers: { authorization: `Bearer ${location.hash.slice(1)}`, "if-none-match": etag },
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  }).catch(() => Promise.reject(new Error(NO_SERVER)));
+  if (response.status >= 400) throw new Error(await response.text());
+  return response;
+}
+
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+export interface LiveReport {
+  /** Undefined until the first one arrives. */
+  readonly report: PageReport | undefined;
+  /** Why the page can't get a new report, or "". */
+  readonly trouble: string;
+}
+
+/** The newest report, for as long as the page is open. */
+export function useReport(): LiveReport {
+  const [report, setReport] = useState<PageReport>();
+  const [trouble, setTrouble] = useState("");
+  useEffect(() => void follow(setReport, setTrouble), []);
+  return { report, trouble };
+}
+
+async function follow(
+  onReport: (report: PageReport) => void,
+  onTrouble: (message: string) => void,
+): Promise<never> {
+  let etag = "";
+  for (;;) {
+    try {
+      const response = await request("report", "GET", etag);
+      onTrouble("");
+      if (!response.ok) continue;
+      const report = (await response.json()) as PageReport;
+      etag = response.headers.get("etag") ?? "";
+      onReport(report);
+      // A large cluster changes all the time, and each of its reports takes longer to make.
+      await pause(Math.min(50 + report.services.length, RETRY_MS));
+    } catch (error) {
+      etag = "";
+      onTrouble((error as Error).message);
+      await pause(RETRY_MS);
+    }
+  }
+}
+
+/** The details of a Service, read again with every report. Undefined until they arrive. */
+export function useServiceDetails(
+  name: string | undefined,
+  report: PageReport,
+): ServiceDetails | undefined {
+  const [details, setDetails] = useState<ServiceDetails | null>(null);
+  useEffect(() => {
+    if (name === undefined) return undefined;
+    let isWanted = true;
+    request(`service?name=${encodeURIComponent(name)}`)
+      .then((response) => response.json() as Promise<ServiceDetails | null>)
+      .then((answer) => isWanted && setDetails(answer))
+      // `useReport` has the same trouble, and shows it.
+      .catch(() => undefined);
+    return () => void (isWanted = false);
+  }, [name, report]);
+  return details !== null && details.service === name ? details : undefined;
+}
+
+export interface RemotePlayground extends PlaygroundState {
+  /** @throws Error with a sentence for the user */
+  readonly setPower: (node: string, isOn: boolean) => Promise<void>;
+}
+
+/** Call it only if the server has a playground. */
+export function usePlayground(): RemotePlayground {
+  const [state, setState] = useState<PlaygroundState>({ unplugged: [], requests: [] });
+  useEffect(() => void followPlayground(setState), []);
+  const setPower = async (node: string, isOn: boolean): Promise<void> => {
+    const action = isOn ? "plug-in" : "unplug";
+    const response = await request(`${action}?node=${encodeURIComponent(node)}`, "POST");
+    setState((await response.json()) as PlaygroundState);
+  };
+  return { ...state, setPower };
+}
+
+async function followPlayground(onState: (state: PlaygroundState) => void): Promise<never> {
+  for (;;) {
+    try {
+      const response = await request("playground");
+      onState((await response.json()) as PlaygroundState);
+      await pause(PLAYGROUND_POLL_MS);
+    } catch {
+      await pause(RETRY_MS);
+    }
+  }
+}

@@ -1,0 +1,142 @@
+/** Clusters of any size for the tests and the screenshots of the page. */
+import {
+  bgpStatus,
+  endpoints,
+  event,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+  session,
+  snapshotWith,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import type { CoreEvent, CustomResource, EndpointSlice, Node } from "../../lib/kube/objects.ts";
+
+export interface FakeCluster {
+  readonly nodes: number;
+  /** Every fifth uses BGP, and the others use layer 2. */
+  readonly services: number;
+  /** A node that failed at this time (RFC 3339), and whose VIPs have moved. */
+  readonly dead?: { readonly node: string; readonly at: string };
+}
+
+const NAMES = [
+  "web",
+  "shop",
+  "postgres",
+  "grafana",
+  "ingress",
+  "mail",
+  "dns",
+  "mqtt",
+  "git",
+  "api",
+];
+const ROUTERS = { "tor-a": "192.168.0.1", "tor-b": "192.168.0.2" };
+
+interface FakeService {
+  readonly name: string;
+  readonly address: string;
+  readonly usesBgp: boolean;
+  /** The nodes with its pods. The first one that is alive leads it. */
+  readonly nodes: readonly string[];
+}
+
+export function fakeCluster({ nodes: nodeCount, services: count, dead }: FakeCluster): Snapshot {
+  const nodes = Array.from({ length: nodeCount }, (_, index) => `node${index + 1}`);
+  const all = Array.from({ length: count }, (_, index) => fakeService(index, nodes));
+  const layer2 = all.filter(({ usesBgp }) => !usesBgp);
+  const routed = all.filter(({ usesBgp }) => usesBgp);
+  const moved = layer2.filter((each) => each.nodes[0] === dead?.node);
+  return snapshotWith({
+    nodes: nodes.map(fakeNode),
+    pods: [pod("controller", "node1"), ...nodes.map((name) => pod("speaker", name))],
+    speakerStatuses:
+      dead === undefined
+        ? []
+        : nodes
+            .filter((name) => name !== dead.node)
+            .map((name) =>
+              resource(name, {}, { deadNodes: [{ node: dead.node, since: dead.at }] }),
+            ),
+    services: all.map(({ name, address }) => service(name, address)),
+    endpointSlices: all.map((each, index) => fakeEndpoints(each, index, dead?.node)),
+    pools: [pool("office", "192.168", layer2.length), pool("public", "198.18", routed.length)],
+    l2Advertisements: [resource("layer2", { ipAddressPools: ["office"] })],
+    bgpAdvertisements: [resource("bgp", { ipAddressPools: ["public"] })],
+    bgpPeers: Object.entries(ROUTERS).map(([name, peerAddress]) =>
+      resource(name, { myASN: 64512, peerASN: 64513, peerAddress }),
+    ),
+    bgpSessions: nodes.flatMap((name) => fakeSessions(name, routed.length)),
+    bgpStatuses: routed.flatMap(({ name }) =>
+      nodes.map((from) => bgpStatus(name, from, ...Object.keys(ROUTERS))),
+    ),
+    l2Statuses: layer2.map(({ name, nodes: [first = "", second = ""] }) =>
+      first === dead?.node ? l2Status(name, second, "LeaderDead") : l2Status(name, first),
+    ),
+    events: moved.flatMap((each) => failoverEvents(each, dead?.at ?? "")),
+  });
+}
+
+function fakeService(index: number, nodes: readonly string[]): FakeService {
+  const round = Math.floor(index / NAMES.length);
+  const usesBgp = index % 5 === 4;
+  const number = usesBgp ? Math.floor(index / 5) : index - Math.floor(index / 5);
+  const host = number + 1;
+  const first = number + Math.floor(number / 7) * round;
+  return {
+    name: `${NAMES[index % NAMES.length]}${round === 0 ? "" : `-${round}`}`,
+    address: `${usesBgp ? "198.18" : "192.168"}.${8 + (host >> 8)}.${host & 255}`,
+    usesBgp,
+    nodes: [first, first + 1 + (index % (nodes.length - 1))].map(
+      (position) => nodes[position % nodes.length] ?? "",
+    ),
+  };
+}
+
+function failoverEvents({ name, nodes: [from, to] }: FakeService, at: string): CoreEvent[] {
+  const announcing = (leader = ""): string =>
+    `announcing from node "${leader}" with protocol "layer2"`;
+  const cause = "Failed over from another node. Interruption: at most 1.1 seconds.";
+  return [
+    { ...event("Service", name, "first", announcing(from)), lastTimestamp: "2026-01-01T11:00:00Z" },
+    { ...event("Service", name, "second", `${announcing(to)}. ${cause}`), lastTimestamp: at },
+  ];
+}
+
+function fakeNode(name: string, index: number): Node {
+  const { metadata, status } = node(name);
+  const addresses = [{ type: "InternalIP", address: `192.168.0.${11 + index}` }];
+  return { metadata, status: { ...status, addresses } };
+}
+
+function fakeEndpoints({ name, nodes }: FakeService, index: number, dead = ""): EndpointSlice {
+  return {
+    ...endpoints(name),
+    endpoints: nodes.map((nodeName) => ({
+      addresses: [`10.244.${nodeName.slice("node".length)}.${2 + (index % 250)}`],
+      nodeName,
+      conditions: { ready: nodeName !== dead },
+    })),
+  };
+}
+
+function fakeSessions(from: string, prefixesSent: number): CustomResource[] {
+  return Object.entries(ROUTERS).map(([name, peer]) => {
+    const { status } = session(from, "Established");
+    return resource(
+      `${from}-${name}`,
+      {},
+      { ...(status as object), peer, prefixesSent, bfdStatus: "Up" },
+    );
+  });
+}
+
+/** @param network the first two bytes of its addresses */
+function pool(name: string, network: string, used: number): CustomResource {
+  const bits = Math.max(4, Math.ceil(Math.log2(used + 1)));
+  const status = { assignedIPv4: used, availableIPv4: 2 ** bits - used };
+  return resource(name, { addresses: [`${network}.8.0/${32 - bits}`] }, status);
+}

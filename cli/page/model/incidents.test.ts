@@ -1,0 +1,51 @@
+import { expect, it } from "vitest";
+import type { TimelineEntry } from "../../../lib/diagnosis/reports/timeline.ts";
+import { incidentsOf } from "./incidents.ts";
+
+function move(second: number, name: string, rest: Partial<TimelineEntry> = {}): TimelineEntry {
+  return {
+    at: new Date(second * 1_000).toISOString(),
+    service: `default/${name}`,
+    from: "node1",
+    to: "node2",
+    reason: "LeaderDead",
+    message: "",
+    ...rest,
+  };
+}
+
+it("makes one incident of a node's failure, with the longest interruption", () => {
+  const timeline = [
+    move(11, "a", { interruptionMs: 900 }),
+    move(10, "b", { interruptionMs: 1_200, to: "node3" }),
+    move(10, "c"),
+  ];
+  expect(incidentsOf(timeline)).toMatchObject([
+    {
+      isFailover: true,
+      message: "3 Services failed over from node1 to node2 and node3.",
+      interruptionMs: 1_200,
+    },
+  ]);
+});
+
+it("keeps apart other nodes, other reasons, and other times", () => {
+  const timeline = [
+    move(63, "a"),
+    move(62, "b", { from: "node3" }),
+    move(61, "c", { reason: "HandedOver" }),
+    move(10, "a"),
+  ];
+  expect(incidentsOf(timeline).map(({ message }) => message)).toEqual([
+    "a failed over from node1 to node2.",
+    "b failed over from node3 to node2.",
+    "node1 handed c over to node2.",
+    "a failed over from node1 to node2.",
+  ]);
+});
+
+it("leaves out a first election, but not a failover from an unknown node", () => {
+  const { from: _, ...unknown } = move(10, "a");
+  const incidents = incidentsOf([unknown, { ...unknown, reason: "FirstInRank" }]);
+  expect(incidents).toMatchObject([{ message: "a failed over from another node to node2." }]);
+});

@@ -1,0 +1,80 @@
+import type { TimelineEntry } from "../../../lib/diagnosis/reports/timeline.ts";
+/** Turns the moves of single Services into incidents: one dead node is one line, not a hundred. */
+import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
+
+/** Services that left the same node at about the same time, for the same reason. */
+export interface Incident {
+  /** Of its last move (RFC 3339). */
+  readonly at: string;
+  /** The node failed. Otherwise, the moves were planned. */
+  readonly isFailover: boolean;
+  /** The previous leader, or "" if unknown. */
+  readonly from: string;
+  /** What happened, as a sentence. */
+  readonly message: string;
+  /** The longest one. Absent if nobody measured it. */
+  readonly interruptionMs?: number;
+  readonly moves: readonly Pick<TimelineEntry, "service" | "to">[];
+}
+
+/** Moves that are further apart belong to different incidents (milliseconds). */
+const SAME_INCIDENT_MS = 3_000;
+const MAX_INCIDENTS = 50;
+const FAILOVER = "LeaderDead";
+
+/** The newest first, in the argument and in the result. A first election isn't a move. */
+export function incidentsOf(timeline: readonly TimelineEntry[]): Incident[] {
+  const moves = timeline.filter(({ from, reason }) => from !== undefined || reason === FAILOVER);
+  const byCause = Map.groupBy(moves, ({ from, reason }) => `${from} ${reason}`);
+  return [...byCause.values()]
+    .flatMap(splitAtPauses)
+    .map(incidentOf)
+    .sort((a, b) => Date.parse(b.at) - Date.parse(a.at))
+    .slice(0, MAX_INCIDENTS);
+}
+
+type Burst = [TimelineEntry, ...TimelineEntry[]];
+
+function splitAtPauses(moves: readonly TimelineEntry[]): Burst[] {
+  const bursts: Burst[] = [];
+  for (const move of moves) {
+    const burst = bursts.at(-1);
+    const pauseMs = Date.parse(burst?.at(-1)?.at ?? "") - Date.parse(move.at);
+    if (burst !== undefined && pauseMs <= SAME_INCIDENT_MS) burst.push(move);
+    else bursts.push([move]);
+  }
+  return bursts;
+}
+
+function incidentOf(moves: Burst): Incident {
+  const [{ at, from = "", reason }] = moves;
+  const interruptions = moves.flatMap(({ interruptionMs }) => interruptionMs ?? []);
+  return {
+    at,
+    from,
+    isFailover: reason === FAILOVER,
+    message: describe(moves),
+    moves: moves.map(({ service, to }) => ({ service, to })),
+    ...(interruptions.length === 0 ? {} : { interruptionMs: Math.max(...interruptions) }),
+  };
+}
+
+function describe(moves: Burst): string {
+  const [{ from = "another node", reason }] = moves;
+  const services = new Set(moves.map(({ service }) => service));
+  const targets = new Set(moves.map(({ to }) => to));
+  const what = namesOrCount([...services].map(shortName), "Service");
+  const where = namesOrCount([...targets], "node");
+  if (reason === FAILOVER) return `${what} failed over from ${from} to ${where}.`;
+  if (reason === "HandedOver") return `${from} handed ${what} over to ${where}.`;
+  return `${what} moved from ${from} to ${where}.`;
+}
+
+function namesOrCount(names: readonly string[], noun: string): string {
+  return names.length <= 2 ? listOf(names.toSorted()) : countOf(names.length, noun);
+}
+
+/** A Service's "namespace/name" without the namespace. */
+export function shortName(service: string): string {
+  return service.slice(service.indexOf("/") + 1);
+}

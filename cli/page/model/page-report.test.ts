@@ -1,0 +1,89 @@
+import { describe, expect, it } from "vitest";
+import { viewOf } from "../../../lib/diagnosis/cluster/cluster-view.ts";
+import { node, pod, service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../../lib/diagnosis/cluster/snapshot.ts";
+import { fakeCluster } from "../cluster-fake.ts";
+import { type PageReport, pageReportOf } from "./page-report.ts";
+import { search } from "./placement.ts";
+import { serviceDetailsOf } from "./service-details.ts";
+import { summaryOf } from "./summary.ts";
+import { podWiresOf, uplinksOf } from "./wiring.ts";
+
+const healthy = fakeCluster({ nodes: 3, services: 5 });
+const failed = fakeCluster({ nodes: 3, services: 5, dead: { node: "node1", at: healthy.at } });
+
+function reportOf(snapshot: Snapshot): PageReport {
+  return pageReportOf(viewOf(snapshot), { cluster: "lab", isConnected: true, isPlayground: false });
+}
+
+describe("the summary", () => {
+  it.each([
+    ["good", "All 5 Services are announced.", healthy],
+    ["warning", "node1 is down. All 5 Services are announced.", failed],
+    [
+      "error",
+      "1 of 6 Services has an error.",
+      { ...healthy, services: [...healthy.services, service("new")] },
+    ],
+    // Their pods on the dead node still count as ready.
+    [
+      "error",
+      "5 of 5 Services have an error. node1 is down.",
+      { ...failed, endpointSlices: healthy.endpointSlices },
+    ],
+  ])("is %s: %s", (tone, title, snapshot) => {
+    expect(summaryOf(reportOf(snapshot))).toEqual({ tone, title });
+  });
+});
+
+it("takes the BGP routes off a dead node, although their statuses remain", () => {
+  const ingress = reportOf(failed).services.find(({ name }) => name === "default/ingress");
+  expect(ingress?.bgpNodes).toEqual(["node2", "node3"]);
+});
+
+it("shows a node as down if only Kubernetes knows it", () => {
+  const nodes = [node("node1", {}, { Ready: "Unknown" }), node("node10"), node("node2")];
+  const report = reportOf({ ...healthy, nodes, pods: [pod("speaker", "node2")] });
+  expect(report.nodes.map(({ name, isDown }) => [name, isDown])).toEqual([
+    ["node1", true],
+    ["node2", false],
+    ["node10", false],
+  ]);
+});
+
+it("shows a router that has no session yet", () => {
+  expect(reportOf({ ...healthy, bgpSessions: [] }).routers[0]).toEqual({
+    name: "192.168.0.1",
+    peers: ["tor-a"],
+    asn: "64513",
+    sessions: [],
+  });
+});
+
+it("leads a path over established sessions to ready pods", () => {
+  const details = serviceDetailsOf("default/ingress", viewOf(failed));
+  if (details === undefined) expect.unreachable();
+  const uplinks = uplinksOf(reportOf(failed), details).filter(({ isOnPath }) => isOnPath);
+  expect(uplinks.map(({ to }) => to)).toEqual([
+    "node node2",
+    "node node3",
+    "node node2",
+    "node node3",
+  ]);
+  const entries = (isLocal: boolean): string[] =>
+    podWiresOf({ ...details, isLocal }, ["node2", "node3"]).map(({ from, to }) => `${from}, ${to}`);
+  expect(entries(false)).toEqual(["node node2, pods node2", "node node3, pods node2"]);
+  expect(entries(true)).toEqual(["node node2, pods node2"]);
+});
+
+it.each([
+  ["SHOP", ["default/shop"], ["node2"]],
+  ["192.168.8.3", ["default/postgres"], ["node3"]],
+  ["node2", ["default/ingress", "default/shop"], ["node2"]],
+  ["node1 office", ["default/grafana", "default/web"], ["node1"]],
+  ["nothing", [], []],
+])("searches for %s", (query, services, nodes) => {
+  const found = search(reportOf(healthy), query);
+  expect(found.services.map(({ name }) => name)).toEqual(services);
+  expect(found.nodes.map(({ name }) => name)).toEqual(nodes);
+});

@@ -1,0 +1,168 @@
+/** What the server sends to the page: the report of `lib/diagnosis/`, arranged for a map. */
+import { describePeer } from "../../../lib/config/bgp-peer.ts";
+import type { ClusterView } from "../../../lib/diagnosis/cluster/cluster-view.ts";
+import type { SessionStatus } from "../../../lib/diagnosis/cluster/speaker-statuses.ts";
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { type ClusterReport, reportOf } from "../../../lib/diagnosis/reports/cluster-report.ts";
+import type { NodeReport } from "../../../lib/diagnosis/reports/node-report.ts";
+import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
+import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
+import { timelineOf } from "../../../lib/diagnosis/reports/timeline.ts";
+import { type Incident, incidentsOf } from "./incidents.ts";
+
+export interface PageReport {
+  /** The name of the kubeconfig's context. */
+  readonly cluster: string;
+  /** Whether the API server answers. If not, the report is from before. */
+  readonly isConnected: boolean;
+  /** The user can pull the plugs of nodes. */
+  readonly isPlayground: boolean;
+  /** Errors first. */
+  readonly problems: readonly Problem[];
+  readonly routers: readonly Router[];
+  /** In natural order: node2 comes before node10. */
+  readonly nodes: readonly MapNode[];
+  readonly services: readonly MapService[];
+  readonly pools: readonly PoolReport[];
+  /** The newest first. */
+  readonly incidents: readonly Incident[];
+}
+
+/** The other end of BGP sessions. */
+export interface Router {
+  /** Its address or interface, and the VRF if there is one. Unique. */
+  readonly name: string;
+  /** Names of the BGPPeers that point to it. */
+  readonly peers: readonly string[];
+  /** A number, "internal", or "external". "" if no BGPPeer is left. */
+  readonly asn: string;
+  /** In the order of the nodes. */
+  readonly sessions: readonly SessionStatus[];
+}
+
+export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" | "obstacle"> {
+  /** Its InternalIP, or "". */
+  readonly address: string;
+  readonly isDown: boolean;
+  /** When the speakers found it dead (RFC 3339). */
+  readonly downSince?: string;
+  /** One of its BGP sessions isn't established. */
+  readonly hasBrokenSession: boolean;
+  /** The next hops that it leads. */
+  readonly nextHops: readonly string[];
+}
+
+export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "state"> {
+  /** "namespace/name". */
+  readonly name: string;
+  /** The node that answers ARP and NDP. */
+  readonly leader?: string;
+  /** The nodes that are up, and have a session with a router that gets the route. */
+  readonly bgpNodes: readonly string[];
+  /** Of its worst problem. */
+  readonly severity?: Problem["severity"];
+}
+
+const naturally = new Intl.Collator("en", { numeric: true }).compare;
+
+export function pageReportOf(
+  view: ClusterView,
+  connection: Pick<PageReport, "cluster" | "isConnected" | "isPlayground">,
+): PageReport {
+  const report = reportOf(view);
+  const nodes = nodesOf(report, view);
+  const routers = routersOf(view);
+  return {
+    ...connection,
+    problems: report.problems,
+    routers,
+    nodes,
+    services: servicesOf(report, routers),
+    pools: report.pools,
+    incidents: incidentsOf(timelineOf(report.services)),
+  };
+}
+
+function nodesOf(
+  { nodes, sessions }: ClusterReport,
+  { snapshot, services }: ClusterView,
+): MapNode[] {
+  const addresses = new Map(
+    snapshot.nodes.map(({ metadata, status }) => [
+      metadata.name,
+      status?.addresses?.find(({ type }) => type === "InternalIP")?.address,
+    ]),
+  );
+  const broken = new Set(
+    sessions.filter(({ state }) => state !== "Established").map(({ node }) => node),
+  );
+  return nodes
+    .toSorted((a, b) => naturally(a.name, b.name))
+    .map(({ name, ready, speaker, obstacle, leads, down }) => ({
+      name,
+      ready,
+      speaker,
+      address: addresses.get(name) ?? "",
+      // Speakers don't watch each other in every cluster, so Kubernetes has a say too.
+      isDown: down !== undefined || (!ready && speaker !== "ready"),
+      hasBrokenSession: broken.has(name),
+      nextHops: leads.filter((led) => !services.has(led)),
+      ...(down === undefined ? {} : { downSince: down.since }),
+      ...(obstacle === undefined ? {} : { obstacle }),
+    }));
+}
+
+function routersOf({ cluster: { parts } }: ClusterView): Router[] {
+  const nameOf = (address: string, vrf = ""): string =>
+    vrf === "" ? address : `${address} in ${vrf}`;
+  const peers = Map.groupBy(parts.bgp.peers.values(), (peer) =>
+    nameOf(describePeer(peer), peer.vrf),
+  );
+  const sessions = Map.groupBy(parts.sessions, ({ peer, vrf }) => nameOf(peer, vrf));
+  const names = new Set([...peers.keys(), ...sessions.keys()]);
+  return [...names].sort(naturally).map((name) => ({
+    name,
+    peers: (peers.get(name) ?? []).map((peer) => peer.name),
+    asn: String(peers.get(name)?.[0]?.peerAsn ?? ""),
+    sessions: (sessions.get(name) ?? []).toSorted((a, b) => naturally(a.node, b.node)),
+  }));
+}
+
+function servicesOf(
+  { services, problems }: ClusterReport,
+  routers: readonly Router[],
+): MapService[] {
+  const severities = new Map(
+    problems
+      .filter(({ subject }) => subject.kind === "Service")
+      .toReversed()
+      .map(({ subject, severity }) => [`${subject.namespace}/${subject.name}`, severity]),
+  );
+  const isDelivered = deliveryCheck(routers);
+  return services.map(({ service: name, addresses, pool, state, layer2, bgp, lostPods }) => {
+    const severity = lostPods === undefined ? severities.get(name) : "error";
+    return {
+      name,
+      addresses,
+      state,
+      bgpNodes: bgp.filter(isDelivered).map(({ node }) => node),
+      ...(pool === undefined ? {} : { pool }),
+      ...(layer2 === undefined ? {} : { leader: layer2.node }),
+      ...(severity === undefined ? {} : { severity }),
+    };
+  });
+}
+
+/** Tells whether a route reaches a router. With MetalLB's CRDs, no session has a state. */
+function deliveryCheck(
+  routers: readonly Router[],
+): (route: ServiceReport["bgp"][number]) => boolean {
+  const broken = new Set(
+    routers.flatMap(({ peers, sessions }) =>
+      sessions
+        .filter(({ state }) => state !== "Established")
+        .flatMap(({ node }) => peers.map((peer) => `${node} ${peer}`)),
+    ),
+  );
+  return ({ node, peers }) => peers.some((peer) => !broken.has(`${node} ${peer}`));
+}

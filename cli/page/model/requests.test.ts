@@ -1,0 +1,25 @@
+import { expect, it } from "vitest";
+import { barsOf, outagesOf } from "./requests.ts";
+
+const buckets = [
+  { at: 0, ok: 2, failed: 0 },
+  { at: 100, ok: 0, failed: 2 },
+  { at: 500, ok: 2, failed: 0 },
+  { at: 600, ok: 1, failed: 1 },
+  { at: 5_000, ok: 0, failed: 2 },
+];
+
+it("counts failures with short pauses as one outage", () => {
+  expect(outagesOf(buckets)).toEqual([
+    { start: 100, end: 700 },
+    { start: 5_000, end: 5_100 },
+  ]);
+});
+
+it("sums up half a second in a bar", () => {
+  expect(barsOf(buckets)).toEqual([
+    { at: 0, ok: 2, failed: 2 },
+    { at: 500, ok: 3, failed: 1 },
+    { at: 5_000, ok: 0, failed: 2 },
+  ]);
+});

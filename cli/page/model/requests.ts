@@ -1,0 +1,38 @@
+/** Arranges the requests of the playground's client for a chart. */
+import type { RequestBucket } from "../playground.ts";
+
+const BUCKET_MS = 100;
+/** The time that one bar of the chart stands for (milliseconds). */
+export const BAR_MS = 500;
+/** Failures with a longer pause between them are separate outages (milliseconds). */
+const SAME_OUTAGE_MS = 1_000;
+
+/** From the first to the last bucket with a failure (Unix milliseconds). */
+export interface Outage {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** The oldest first, in the argument and in the result. */
+export function outagesOf(buckets: readonly RequestBucket[]): Outage[] {
+  const outages: Outage[] = [];
+  for (const { at } of buckets.filter(({ failed }) => failed > 0)) {
+    const isContinued = at - (outages.at(-1)?.end ?? -Infinity) <= SAME_OUTAGE_MS;
+    const previous = isContinued ? outages.pop() : undefined;
+    outages.push({ start: previous?.start ?? at, end: at + BUCKET_MS });
+  }
+  return outages;
+}
+
+/** Sums up the buckets of each bar. */
+export function barsOf(buckets: readonly RequestBucket[]): RequestBucket[] {
+  const byBar = Map.groupBy(buckets, ({ at }) => at - (at % BAR_MS));
+  return [...byBar].map(([at, ofBar]) => ({ at, ...totalOf(ofBar) }));
+}
+
+export function totalOf(buckets: readonly RequestBucket[]): Omit<RequestBucket, "at"> {
+  return {
+    ok: buckets.reduce((sum, { ok }) => sum + ok, 0),
+    failed: buckets.reduce((sum, { failed }) => sum + failed, 0),
+  };
+}

@@ -1,0 +1,55 @@
+/** The path to one Service. It's too much to compute and send for thousands. */
+import type { ClusterView } from "../../../lib/diagnosis/cluster/cluster-view.ts";
+import { backupOf } from "../../../lib/diagnosis/reports/backup-report.ts";
+import {
+  serviceReport,
+  type ServiceReport,
+} from "../../../lib/diagnosis/reports/service-report.ts";
+import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
+
+export interface ServiceDetails extends ServiceReport {
+  /** For example "80/TCP". */
+  readonly ports: readonly string[];
+  /** `externalTrafficPolicy: Local`: a node forwards only to its own pods. */
+  readonly isLocal: boolean;
+  readonly pods: readonly PodEndpoint[];
+  /** The node that takes over if the leader fails. */
+  readonly backup?: string;
+}
+
+export interface PodEndpoint {
+  readonly address: string;
+  /** "" if unknown. */
+  readonly node: string;
+  readonly isReady: boolean;
+}
+
+/** Undefined if Herald doesn't handle a Service with this "namespace/name". */
+export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetails | undefined {
+  const entry = view.services.get(name);
+  if (entry === undefined) return undefined;
+  const backup = backupOf(name, view)?.next;
+  return {
+    ...serviceReport(entry, view),
+    ports: (entry.object.spec.ports ?? []).map(
+      ({ port, protocol = "TCP" }) => `${port}/${protocol}`,
+    ),
+    isLocal: entry.info.localTraffic,
+    pods: podsOf(name, view),
+    ...(backup === undefined ? {} : { backup }),
+  };
+}
+
+function podsOf(name: string, { snapshot }: ClusterView): PodEndpoint[] {
+  const slices = snapshot.endpointSlices.filter((slice) => serviceKeyOfSlice(slice) === name);
+  // A pod of a dual-stack Service is in one slice of each family.
+  const [family] = slices.map(({ addressType }) => addressType).sort();
+  return slices
+    .filter(({ addressType }) => addressType === family)
+    .flatMap(({ endpoints }) => endpoints ?? [])
+    .map(({ addresses, nodeName, conditions }) => ({
+      address: addresses[0] ?? "",
+      node: nodeName ?? "",
+      isReady: conditions?.ready !== false,
+    }));
+}

@@ -1,0 +1,67 @@
+/** The state of the whole cluster in one line, and problems without repetitions. */
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
+import type { MapNode, PageReport } from "./page-report.ts";
+
+/** The color of a state. */
+export type Tone = "good" | "warning" | "error";
+
+export interface Summary {
+  readonly tone: Tone;
+  readonly title: string;
+}
+
+/** Leads with what matters most: Services that don't work, then dead nodes, then the rest. */
+export function summaryOf({ services, nodes, problems }: PageReport): Summary {
+  const broken = services.filter(({ severity }) => severity === "error").length;
+  const down = nodes.filter(({ isDown }) => isDown).map(({ name }) => name);
+  const sentences: string[] = [];
+  if (broken > 0) {
+    const verb = broken === 1 ? "has" : "have";
+    sentences.push(`${broken} of ${countOf(services.length, "Service")} ${verb} an error.`);
+  }
+  if (down.length > 0) sentences.push(`${listOf(down)} ${down.length === 1 ? "is" : "are"} down.`);
+  if (broken > 0) return { tone: "error", title: sentences.join(" ") };
+
+  sentences.push(describeAnnounced(services));
+  if (down.length === 0 && problems.length > 0) {
+    sentences.push(`${countOf(problems.length, "problem")} found.`);
+  }
+  const isFine = down.length === 0 && problems.length === 0;
+  return { tone: isFine ? "good" : "warning", title: sentences.join(" ") };
+}
+
+function describeAnnounced(services: PageReport["services"]): string {
+  const all = services.length;
+  const announced = services.filter(({ state }) =>
+    ["announced", "reachable", "degraded"].includes(state),
+  );
+  if (all === 0) return "There is no Service of type LoadBalancer yet.";
+  if (announced.length < all) return `${announced.length} of ${countOf(all, "Service")} announced.`;
+  return all === 1 ? "The Service is announced." : `All ${all} Services are announced.`;
+}
+
+export type ProblemGroup = [Problem, ...Problem[]];
+
+/** Problems of the same kind, in the order of their first appearance. */
+export function groupProblems(problems: readonly Problem[]): ProblemGroup[] {
+  const groups = Map.groupBy(
+    problems,
+    ({ severity, reason, subject }) => `${severity} ${reason} ${subject.kind}`,
+  );
+  // No group is empty.
+  return [...groups.values()] as ProblemGroup[];
+}
+
+/** "namespace/name" for a Service, and the name for anything else. */
+export function subjectName({ subject: { kind, namespace, name } }: Problem): string {
+  return kind === "Service" ? `${namespace}/${name}` : name;
+}
+
+export function nodeStateOf(node: MapNode): { readonly tone: Tone; readonly label: string } {
+  if (node.isDown) return { tone: "error", label: "Down" };
+  if (node.speaker !== "ready") return { tone: "warning", label: "No speaker" };
+  if (node.hasBrokenSession) return { tone: "warning", label: "BGP down" };
+  if (!node.ready) return { tone: "warning", label: "Not ready" };
+  return { tone: "good", label: node.obstacle === undefined ? "Up" : "Excluded" };
+}

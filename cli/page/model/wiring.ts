@@ -1,0 +1,84 @@
+/** The lines of the map: from routers and the local network to nodes, and from nodes to pods. */
+import type { MapNode, PageReport, Router } from "./page-report.ts";
+import type { ServiceDetails } from "./service-details.ts";
+
+/** A line between two parts of the map, which are named as `anchorOf` does. */
+export interface Wire {
+  readonly from: string;
+  readonly to: string;
+  readonly kind: "layer2" | "bgp" | "pod";
+  readonly isUp: boolean;
+  /** It carries the traffic of the selected Service. */
+  readonly isOnPath: boolean;
+}
+
+export const NETWORK = "network";
+/** The frame around all nodes. */
+export const ALL_NODES = "nodes";
+
+export function anchorOf(kind: "router" | "node" | "pods", name: string): string {
+  return `${kind} ${name}`;
+}
+
+export function usesLayer2({ pools }: PageReport): boolean {
+  return pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
+}
+
+/** One wire for each BGP session, and one from the local network to each node. */
+export function uplinksOf(report: PageReport, path?: ServiceDetails): Wire[] {
+  const shown = new Set(report.nodes.map(({ name }) => anchorOf("node", name)));
+  const wires = [
+    ...(usesLayer2(report) ? report.nodes.map((node) => layer2Wire(node, path)) : []),
+    ...report.routers.flatMap((router) => bgpWires(router, path)),
+  ];
+  return wires.filter(({ to }) => shown.has(to));
+}
+
+function layer2Wire({ name, isDown }: MapNode, path?: ServiceDetails): Wire {
+  return {
+    from: NETWORK,
+    to: anchorOf("node", name),
+    kind: "layer2",
+    isUp: !isDown,
+    isOnPath: !isDown && path?.layer2?.node === name,
+  };
+}
+
+function bgpWires(router: Router, path?: ServiceDetails): Wire[] {
+  const routes = path?.bgp.filter(({ peers }) => peers.some((peer) => router.peers.includes(peer)));
+  const announcing = new Set(routes?.map(({ node }) => node));
+  return router.sessions.map(({ node, state }) => ({
+    from: anchorOf("router", router.name),
+    to: anchorOf("node", node),
+    kind: "bgp",
+    isUp: state === "Established",
+    isOnPath: state === "Established" && announcing.has(node),
+  }));
+}
+
+/** From the nodes that receive a Service's traffic to the nodes' pods that kube-proxy picks. */
+export function podWiresOf({ pods, isLocal }: ServiceDetails, entries: readonly string[]): Wire[] {
+  const hosts = [...new Set(pods.filter(({ isReady }) => isReady).map(({ node }) => node))];
+  return entries.flatMap((entry) =>
+    hosts
+      .filter((host) => !isLocal || host === entry)
+      .map((host) => ({
+        from: anchorOf("node", entry),
+        to: anchorOf("pods", host),
+        kind: "pod",
+        isUp: true,
+        isOnPath: true,
+      })),
+  );
+}
+
+/** One wire from each source to the frame of all nodes, for nodes that fill several rows. */
+export function bundled(uplinks: readonly Wire[]): Wire[] {
+  return [...Map.groupBy(uplinks, ({ from }) => from)].map(([from, wires]) => ({
+    from,
+    to: ALL_NODES,
+    kind: from === NETWORK ? "layer2" : "bgp",
+    isUp: wires.some(({ isUp }) => isUp),
+    isOnPath: wires.some(({ isOnPath }) => isOnPath),
+  }));
+}

@@ -1,0 +1,147 @@
+/** The map in a real browser. The cluster is a fake, so that it can have any size. */
+import { join } from "node:path";
+import { afterEach, describe, expect, it } from "vitest";
+import { type FakeCluster, fakeCluster } from "../../../cli/page/cluster-fake.ts";
+import type { Playground } from "../../../cli/page/playground.ts";
+import { service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
+import { FakePage } from "./fake-page.ts";
+
+const SMALL = { nodes: 3, services: 5 };
+const LARGE = { nodes: 100, services: 1_000 };
+const WEB = '[data-vip="192.168.8.1"]';
+
+const reason = whyNoBrowser();
+describe.skipIf(reason !== undefined)(
+  `the map${reason === undefined ? "" : ` (${reason})`}`,
+  () => {
+    let fake: FakePage;
+    let page: LivePage;
+
+    async function open(cluster: FakeCluster, playground?: Playground): Promise<void> {
+      fake = await FakePage.start(cluster, playground);
+      page = await LivePage.of(fake.server);
+      await page.resize(1280, 800);
+      await page.waitFor("[data-node]");
+    }
+    afterEach(async () => expect(await page.close()).toEqual([]));
+
+    function fail(cluster: FakeCluster, node: string): void {
+      const dead = { node, at: new Date().toISOString() };
+      const { speakerStatuses, l2Statuses, endpointSlices, events } = fakeCluster({
+        ...cluster,
+        dead,
+      });
+      fake.put({ speakerStatuses, l2Statuses, endpointSlices, events });
+    }
+
+    function soon<T>(read: () => Promise<T>): ReturnType<typeof expect.poll<T>> {
+      return expect.poll(read, { timeout: 60_000 });
+    }
+
+    /** Starts to count the chips that fly to another node, in `window.flights`. */
+    async function countFlights(): Promise<void> {
+      await page.evaluate(`{
+      window.flights = 0;
+      const { animate } = Element.prototype;
+      Element.prototype.animate = function (frames, options) {
+        if ("translate" in frames) window.flights += 1;
+        return animate.call(this, frames, options);
+      };
+    }`);
+    }
+
+    async function expectToFitPhone(): Promise<void> {
+      await page.resize(360, 740);
+      await soon(() => page.evaluate("document.documentElement.scrollWidth")).toBe(360);
+    }
+
+    it("shows a failover and the path of a VIP, and has no plugs", async () => {
+      await open(SMALL);
+      expect(await page.text(".headline")).toContain("All 5 Services are announced.");
+      expect(await page.count(`[data-node=node1][data-state=up] ${WEB}`)).toBe(1);
+      expect(await page.text()).not.toMatch(/plug|Client requests/);
+
+      await countFlights();
+      fail(SMALL, "node1");
+      await page.waitFor(`[data-node=node2] ${WEB}`);
+      await page.waitFor("[data-node=node1][data-state=down]");
+      expect(await page.count("[data-node=node1] [data-vip]")).toBe(0);
+      await soon(() => page.text(".headline")).toMatch(
+        /node1 is down[^]*grafana and web failed over from node1 to node2 and node3\. .* 1\.1 s/,
+      );
+      await soon(() => page.count(".wires .error")).toBe(3);
+      expect(await page.evaluate("window.flights")).toBeGreaterThan(0);
+      await takePicture(page);
+
+      await page.click(WEB);
+      await soon(() => page.text(".path")).toMatch(
+        /Local network[^]*node2[^]*node3 takes over[^]*1 of 2 pods ready/,
+      );
+      await soon(() => page.count(".wires .on-path")).toBe(2);
+      await expectToFitPhone();
+    });
+
+    it("works by keyboard, and without motion", async () => {
+      await open(SMALL);
+      await page.prefer("prefers-reduced-motion", "reduce");
+      // Search, two routers, and the first node.
+      for (let tabs = 0; tabs < 4; tabs++) await page.press("Tab");
+      await page.press("ArrowRight");
+      await page.press("Tab");
+      await page.press("Enter");
+      await soon(() => page.text(".details:focus")).toMatch(/default\/shop[^]*Path/);
+      await page.waitFor(".wires .on-path");
+      expect(await page.evaluate("document.getAnimations().length")).toBe(0);
+      await page.press("Escape");
+      await page.waitFor('[data-service="default/shop"][aria-pressed=false]:focus');
+
+      await countFlights();
+      fail(SMALL, "node1");
+      await page.waitFor(`[data-node=node2] ${WEB}`);
+      expect(await page.evaluate("window.flights")).toBe(0);
+    });
+
+    it("fits 100 nodes, 1,000 Services, and their problems on one screen", async () => {
+      await open(LARGE);
+      await page.resize(1440, 1000);
+      fail(LARGE, "node42");
+      fake.put({ services: Array.from({ length: 30 }, (_, index) => service(`new-${index}`)) });
+      await page.waitFor("[data-node=node42][data-state=down]");
+      await soon(() => page.text(".problems")).toContain("Service default/new-0 and 29 more");
+      const bottom = 'document.querySelector("[data-node=node100]").getBoundingClientRect().bottom';
+      await soon(() => page.evaluate(bottom)).toBeLessThan(1000);
+      await expectToFitPhone();
+
+      await page.press("/");
+      await page.type("postgres-99");
+      await soon(() => page.count("[data-node]")).toBe(1);
+      expect(await page.text("[data-node] [data-vip]")).toContain("postgres-99");
+    });
+
+    it("shows the playground's plugs and requests", async () => {
+      const requests = [5, 0, 0, 0, 5].map((ok, index) => ({
+        at: index * 100,
+        ok,
+        failed: 5 - ok,
+      }));
+      await open(SMALL, {
+        unplug: () => Promise.resolve(),
+        plugIn: () => Promise.resolve(),
+        state: () => ({ unplugged: ["node2"], requests }),
+      });
+      await soon(() => page.text(".chart")).toMatch(/10 answered\s+15 failed\s+0\.3 s/);
+      expect(await page.text("[data-node=node2] .plug")).toBe("Plug it in");
+      expect(await page.text("[data-node=node1] .plug")).toBe("Pull the plug");
+    });
+  },
+);
+
+/** With HERALD_PICTURES=docs/images, updates the picture in the documentation. */
+async function takePicture(page: LivePage): Promise<void> {
+  const directory = process.env["HERALD_PICTURES"];
+  if (directory === undefined) return;
+  await page.resize(1280, 700, 1.5);
+  await page.evaluate("document.getAnimations().forEach((animation) => animation.finish())");
+  await page.takePicture(join(directory, "live-page-light.png"));
+}
