@@ -17,7 +17,6 @@ import {
   ipAddressPools,
   serviceL2Statuses,
 } from "../lib/kube/objects.ts";
-import { complete } from "./application.ts";
 import { herald } from "./command-fake.ts";
 
 /** The Service default/web has a pod, but it isn't ready. */
@@ -82,7 +81,7 @@ describe("kubectl herald status", () => {
   it.each([
     [0, "Unreachable", /^Can't reach the API server/],
     [403, "Forbidden", /^You lack an RBAC permission/],
-    [404, "NotFound", /^This cluster doesn't have Herald's CRDs/],
+    [404, "NotFound", /^Herald isn't installed in this cluster/],
   ])("ends with 2 when the cluster can't be read (%i)", async (code, reason, message) => {
     const client = new FakeKubeClient();
     client.failNext({ error: new KubeError({ code, reason, message: "x" }) });
@@ -282,18 +281,6 @@ describe("kubectl herald simulate", () => {
       code: 2,
       err: expect.stringContaining("isn't a Kubernetes resource"),
     });
-  });
-});
-
-describe("completion", () => {
-  it.each([
-    ["st", "status\tShow whether everything works, and what to fix if not\n:4\n"],
-    ["explain ", "web\tName of the Service, its namespace/name, or its address\n:4\n"],
-    ["simulate d", "drain\tShow which addresses move when you drain a node and stop it\n:4\n"],
-    ["simulate drain node2", "node2\tName of the node\n:4\n"],
-    ["status --output j", "json\tOutput format\n:4\n"],
-  ])("continues %j", async (words, expected) => {
-    expect((await herald(words, {}, { act: complete })).out).toBe(expected);
   });
 });
 

@@ -20,17 +20,24 @@ import { moveCommand } from "./commands/move.ts";
 import { nextHopsCommand } from "./commands/next-hops.ts";
 import { rebalanceCommand } from "./commands/rebalance.ts";
 import { servicesCommand } from "./commands/services.ts";
-import { simulateCommands, withDefaultCommand } from "./commands/simulate.ts";
+import { simulateCommands } from "./commands/simulate.ts";
 import { statusCommand } from "./commands/status.ts";
 import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
+import { versionCommand } from "./commands/version.ts";
 import { whoHasCommand } from "./commands/who-has.ts";
 import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
 import { convertCommand } from "./convert/command.ts";
+import { normalize, normalizePartial, valueOf } from "./input/words.ts";
+import { type Block, command, paragraph } from "./output/blocks.ts";
+import { wrapping } from "./output/help.ts";
+import { renderFor } from "./output/print.ts";
+import { escapeUnprintable } from "./output/render.ts";
 import { adviceFor } from "./read-snapshot.ts";
 
-/** Cobra's ShellCompDirectiveNoFileComp: the shell must not propose file names. */
-const NO_FILE_COMPLETION = 4;
+/** Cobra's ShellCompDirective: whether the shell proposes file names. */
+const DIRECTIVE = { files: 0, noFiles: 4 } as const;
+const FILE_FLAGS = new Set(["-f", "--filename", "--kubeconfig"]);
 
 const routes = buildRouteMap({
   routes: {
@@ -47,36 +54,52 @@ const routes = buildRouteMap({
     ui: uiCommand,
     bundle: bundleCommand,
     completion: completionCommand,
+    version: versionCommand,
   },
+  aliases: { svc: "services", service: "services", describe: "explain" },
   docs: {
     brief: "Inspect, test, and troubleshoot Herald",
     fullDescription:
       "Inspect, test, and troubleshoot Herald.\n\n" +
+      "For the flags of a command, run 'kubectl herald help COMMAND'. " +
       "To convert the ConfigMap of MetalLB 0.12 or earlier, " +
       "see 'kubectl herald convert --help'.",
   },
 });
 
-const application: Application<CliContext> = buildApplication(routes, {
-  name: "kubectl herald",
-  versionInfo: { currentVersion: heraldVersion },
-  scanner: { caseStyle: "allow-kebab-for-camel" },
-  documentation: {
-    caseStyle: "convert-camel-to-kebab",
-    disableAnsiColor: true,
-    onlyRequiredInUsageLine: true,
-  },
-  localization: { text: { ...text_en, exceptionWhileRunningCommand: describeFailure } },
-  determineExitCode: () => COULD_NOT_FIND_OUT,
-});
+function applicationFor(context: CliContext): Application<CliContext> {
+  const exceptionWhileRunningCommand = (error: unknown): string =>
+    renderFor(context, context.process.stderr, describeFailure(error)).trimEnd();
+  return buildApplication(routes, {
+    name: "kubectl herald",
+    versionInfo: { currentVersion: heraldVersion },
+    scanner: { caseStyle: "allow-kebab-for-camel" },
+    documentation: {
+      caseStyle: "convert-camel-to-kebab",
+      disableAnsiColor: true,
+      onlyRequiredInUsageLine: true,
+    },
+    localization: { text: { ...text_en, exceptionWhileRunningCommand } },
+  });
+}
 
 /** Runs a command, and sets the exit code. */
 export async function runCommand(words: readonly string[], context: CliContext): Promise<void> {
-  const [command, ...rest] = words;
-  if (command === "convert") return convert(rest, context);
-  await run(application, withDefaultCommand(words), context);
-  // The library has negative codes for an unknown command or flag.
-  if (Number(context.process.exitCode) < 0) context.process.exitCode = COULD_NOT_FIND_OUT;
+  const [first, ...rest] = words;
+  if (first === "convert") return convert(rest, context);
+  if (first === "help" && rest[0] === "convert") return convert(["--help"], context);
+  const { stdout, stderr } = context.process;
+  const library: CliContext["process"] = {
+    stdout: wrapping(context, stdout),
+    stderr: wrapping(context, stderr),
+  };
+  await run(applicationFor(context), normalize(words), {
+    process: library,
+    forCommand: () => context,
+  });
+  // The library has its own codes for an unknown command or flag, and for an exception.
+  if ((library.exitCode ?? 0) !== 0) context.process.exitCode = COULD_NOT_FIND_OUT;
+  context.process.exitCode ??= 0;
 }
 
 /**
@@ -84,13 +107,40 @@ export async function runCommand(words: readonly string[], context: CliContext):
  * for the shell.
  */
 export async function complete(words: readonly string[], context: CliContext): Promise<void> {
-  const proposals = await proposeCompletions(application, withDefaultCommand(words), context);
-
-  const wantsFlag = words.at(-1)?.startsWith("-") === true;
+  const inputs = normalizePartial(words);
+  const { stdout } = context.process;
+  if (FILE_FLAGS.has(inputs.at(-2) ?? "")) {
+    stdout.write(`:${DIRECTIVE.files}\n`);
+    return;
+  }
+  // The shell would show an error in the middle of the command line.
+  const proposals = await proposeCompletions(
+    applicationFor(context),
+    inputs,
+    withTypedFlags(words.slice(0, -1), context),
+  ).catch(() => []);
+  const wantsFlag = inputs.at(-1)?.startsWith("-") === true;
   const lines = proposals
     .filter(({ kind }) => wantsFlag || kind !== "argument:flag")
-    .map(({ completion, brief }) => `${completion}\t${brief}\n`);
-  context.process.stdout.write(`${lines.join("")}:${NO_FILE_COMPLETION}\n`);
+    .map(({ completion, brief }) => `${escapeUnprintable(completion)}\t${brief}\n`);
+  stdout.write(`${lines.join("")}:${DIRECTIVE.noFiles}\n`);
+}
+
+/** A context that uses the cluster and the namespace that the user has typed so far. */
+function withTypedFlags(words: readonly string[], context: CliContext): CliContext {
+  const flags = {
+    kubeconfig: valueOf(words, "--kubeconfig"),
+    context: valueOf(words, "--context"),
+  };
+  return {
+    ...context,
+    kubectl: (_flags, args) => context.kubectl(flags, args),
+    connect() {
+      const connection = context.connect(flags);
+      const namespace = valueOf(words, "-n", "--namespace") ?? connection.namespace;
+      return { ...connection, namespace };
+    },
+  };
 }
 
 /** MetalLB's converter has flags with the rules of Go, such as `-source`. */
@@ -101,8 +151,13 @@ function convert(words: readonly string[], context: CliContext): void {
   context.process.exitCode = code;
 }
 
-function describeFailure(error: unknown): string {
-  if (error instanceof CliError) return error.message;
-  if (error instanceof KubeError) return adviceFor(error);
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+function describeFailure(error: unknown): Block[] {
+  if (error instanceof CliError) return [paragraph(error.message)];
+  if (error instanceof KubeError) return [paragraph(adviceFor(error))];
+  const message = String(error);
+  const frames = error instanceof Error ? (error.stack ?? "").replace(message, "").trim() : "";
+  return [
+    paragraph(`This is a bug in kubectl herald. Please report it. ${message}`),
+    ...frames.split("\n").map((frame) => command(frame.trim(), "    ")),
+  ];
 }

@@ -25,6 +25,10 @@ export interface FakeOptions {
   readonly archives?: Map<string, ReadonlyMap<string, string>>;
   /** Called every 100 ms of the command's time. */
   readonly meanwhile?: (client: FakeKubeClient) => void;
+  /** Standard output and standard error are a terminal with colors, of this width. */
+  readonly columns?: number;
+  /** Gets each text of the spinner, and undefined when it ends. */
+  readonly progress?: (string | undefined)[];
   readonly act?: typeof runCommand;
 }
 
@@ -52,6 +56,7 @@ export async function herald(
     write(text) {
       written[name] += text;
     },
+    ...(options.columns === undefined ? {} : { columns: options.columns, getColorDepth: () => 8 }),
   });
   const program: CliContext["process"] = {
     stdout: streamTo("out"),
@@ -75,6 +80,7 @@ export async function herald(
     connect: () => ({ client, cluster: "test", namespace: "default" }),
     readText: () => options.file ?? "",
     prompt,
+    progress: (text) => options.progress?.push(text),
     kubectl,
     saveArchive,
   };

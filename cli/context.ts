@@ -13,12 +13,15 @@ export interface Connection {
 }
 
 export interface ConnectionFlags {
-  readonly kubeconfig?: string;
-  readonly context?: string;
+  readonly kubeconfig?: string | undefined;
+  readonly context?: string | undefined;
 }
 
+/** Only a terminal has `columns` and `getColorDepth`. */
+export type Stream = StricliProcess["stdout"] & { readonly columns?: number };
+
 export interface CliContext extends CommandContext {
-  readonly process: StricliProcess;
+  readonly process: StricliProcess & { readonly stdout: Stream; readonly stderr: Stream };
   readonly clock: Clock;
   /** @throws Error when the kubeconfig can't be used */
   readonly connect: (flags: ConnectionFlags) => Connection;
@@ -46,6 +49,8 @@ export interface CliContext extends CommandContext {
   readonly saveArchive: (path: string, files: ReadonlyMap<string, string>) => Promise<void>;
   /** Prompts the user on standard error. Undefined if standard input isn't a terminal. */
   readonly prompt: (text: string) => Promise<string | undefined>;
+  /** Shows a spinner with this text if standard error is a terminal. Undefined removes it. */
+  readonly progress: (text: string | undefined) => void;
   /** The live page. Only the bundled program has it. */
   readonly page?: PageFiles | undefined;
 }

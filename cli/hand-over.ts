@@ -14,6 +14,8 @@ import {
 import { isNextHop } from "../lib/placement/next-hops.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";
+import type { Block } from "./output/blocks.ts";
+import { renderFor } from "./output/print.ts";
 
 /**
  * A handover usually takes less than a second. The rest is for a slow API server: the speakers must
@@ -42,8 +44,9 @@ export interface HandOverContext {
  *
  * @throws CliError without a terminal
  */
-export async function isConfirmed({ prompt }: CliContext, what: string): Promise<boolean> {
-  const answer = await prompt(`${what}\nMove? [y/N] `);
+export async function isConfirmed(context: CliContext, what: readonly Block[]): Promise<boolean> {
+  const text = renderFor(context, context.process.stderr, what);
+  const answer = await context.prompt(`${text}Move? [y/N] `);
   if (answer === undefined) {
     throw new CliError(
       "Nothing was changed, because standard input isn't a terminal. " +

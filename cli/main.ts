@@ -1,5 +1,5 @@
 /** `kubectl herald COMMAND`, for an administrator's own machine. */
-import type { StricliProcess } from "@stricli/core";
+import yoctoSpinner from "yocto-spinner";
 import { createKubeClient } from "../lib/kube/http-client.ts";
 import { runProgram } from "../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../lib/runtime/clock.ts";
@@ -26,15 +26,18 @@ declare const HERALD_PAGE: PageFiles | undefined;
 const STANDARD_INPUT = "/dev/stdin";
 const KUBECTL_TIMEOUT_MS = 30_000;
 
+const spinner = yoctoSpinner();
+
 // Node declares `exitCode` in another way, but uses it in the same.
 const context: CliContext = {
-  process: process as StricliProcess,
+  process: process as CliContext["process"],
   clock,
   connect,
   readText,
   kubectl,
   saveArchive,
   prompt,
+  progress,
   page: typeof HERALD_PAGE === "undefined" ? undefined : HERALD_PAGE,
 };
 const [command, ...rest] = commandLineArguments();
@@ -58,6 +61,15 @@ function connect(flags: ConnectionFlags): Connection {
   } catch (error) {
     throw new CliError(`Can't use your kubeconfig. ${messageOf(error)}`);
   }
+}
+
+function progress(text: string | undefined): void {
+  // Elsewhere, the library would print each text as a line.
+  const isInteractive =
+    process.stderr.isTTY && process.env["TERM"] !== "dumb" && !("CI" in process.env);
+  if (text === undefined) spinner.stop();
+  else if (spinner.isSpinning) spinner.text = text;
+  else if (isInteractive) spinner.start(text);
 }
 
 function kubectl(

@@ -8,6 +8,7 @@ import {
 } from "../lib/diagnosis/cluster/snapshot.ts";
 import { podsOf } from "../lib/diagnosis/cluster/speaker-settings.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
+import { findMetalLb, isMetalLb } from "../lib/kube/coexistence.ts";
 import { configurationStates, deployments } from "../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
 import { CliError } from "./context.ts";
@@ -21,30 +22,25 @@ export interface SnapshotOptions {
   readonly clock: Clock;
   /** Herald's namespace. If undefined, it is looked up. */
   readonly namespace: string | undefined;
+  /** Decides if Herald runs in several namespaces. */
+  readonly preferredNamespace?: string | undefined;
 }
 
 /** @throws CliError with what to do */
-export async function readSnapshot({
-  client,
-  clock,
-  namespace,
-}: SnapshotOptions): Promise<Snapshot> {
-  try {
-    const own = namespace ?? (await findNamespace(client));
-    const lists = await readLists(client, own);
-    const pods = [...podsOf(lists.pods, "speaker"), ...podsOf(lists.pods, "controller")];
-    if (namespace !== undefined && pods.length === 0) {
-      throw new CliError(
-        `Herald has no pods in the namespace ${namespace}. ` +
-          "Check the name, or leave out --herald-namespace.",
-      );
-    }
-    return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
-  } catch (error) {
-    throw error instanceof KubeError && error.code === 404
-      ? new CliError("This cluster doesn't have Herald's CRDs. Install Herald first.")
-      : error;
+export async function readSnapshot(options: SnapshotOptions): Promise<Snapshot> {
+  const { client, clock, namespace } = options;
+  const own = namespace ?? (await findNamespace(options));
+  const lists = await readLists(client, own);
+  const pods = [...podsOf(lists.pods, "speaker"), ...podsOf(lists.pods, "controller")];
+  // Recent versions of MetalLB write a ConfigurationState too.
+  if (lists.pods.some(isMetalLb) && pods.every(isMetalLb)) throw new CliError(runsMetalLb(own));
+  if (namespace !== undefined && pods.length === 0) {
+    throw new CliError(
+      `Herald has no pods in the namespace ${namespace}. ` +
+        "Check the name, or leave out --herald-namespace.",
+    );
   }
+  return { ...lists, namespace: own, at: rfc3339Seconds(clock.wallMs()) };
 }
 
 async function readLists(client: KubeClient, namespace: string): Promise<SnapshotLists> {
@@ -65,8 +61,8 @@ function noneIfUnknown(error: unknown): [] {
   throw error;
 }
 
-async function findNamespace(client: KubeClient): Promise<string> {
-  const { items } = await client.list(configurationStates);
+async function findNamespace({ client, preferredNamespace }: SnapshotOptions): Promise<string> {
+  const items = await client.list(configurationStates).then((list) => list.items, noneIfUnknown);
   const states = items.filter(({ metadata }) => metadata.name === OF_CONTROLLER);
   // A controller that has never started has no state.
   const objects =
@@ -74,18 +70,35 @@ async function findNamespace(client: KubeClient): Promise<string> {
       ? states
       : (await client.list(deployments, { labelSelector: OF_CHART })).items;
   const found = [...new Set(objects.map(({ metadata }) => metadata.namespace ?? ""))];
+  if (preferredNamespace !== undefined && found.includes(preferredNamespace)) {
+    return preferredNamespace;
+  }
   if (found.length > 1) {
     throw new CliError(
       `Herald runs in several namespaces: ${found.join(", ")}. Choose one with --herald-namespace.`,
     );
   }
-  if (found[0] === undefined) {
-    throw new CliError(
-      "Herald isn't installed in this cluster. " +
-        "Install Herald, or name its namespace with --herald-namespace.",
-    );
-  }
+  if (found[0] === undefined) throw new CliError(await explainAbsence(client));
   return found[0];
+}
+
+async function explainAbsence(client: KubeClient): Promise<string> {
+  // The user may not be allowed to list pods.
+  const metalLb = await findMetalLb(client, undefined).catch(() => undefined);
+  if (metalLb !== undefined) return runsMetalLb(metalLb.metadata.namespace ?? "");
+  return (
+    "Herald isn't installed in this cluster. " +
+    "Install Herald, or name its namespace with --herald-namespace."
+  );
+}
+
+function runsMetalLb(namespace: string): string {
+  return (
+    `This cluster runs MetalLB in the namespace ${namespace}, not Herald. ` +
+    "Herald can take over its resources, and your Services keep their IPs. " +
+    "To switch, follow docs/guides/migrate-from-metallb.md. " +
+    "Don't uninstall MetalLB first, because that deletes your address pools."
+  );
 }
 
 /** What the user can do about an error of the API server. */
@@ -105,5 +118,6 @@ export function adviceFor({ code, message }: KubeError): string {
       "Ask your cluster administrator to grant it."
     );
   }
+  if (code === 400) return `The API server rejects the request: ${message}. Check your flags.`;
   return `The API server returned an error: ${message}. Try again.`;
 }

@@ -1,15 +1,18 @@
 /** `kubectl herald bundle`: an archive for a bug report, without secrets. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { events, type KubeObject } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { heraldLogs } from "../bundle/herald-logs.ts";
 import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import type { CliContext } from "../context.ts";
-import { optionalText } from "../flags.ts";
-import { print, tableOf } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { optionalText } from "../input/flags.ts";
+import { openCluster } from "../open-cluster.ts";
+import { type Block, paragraph, sections, table } from "../output/blocks.ts";
+import { print, withProgress } from "../output/print.ts";
+import { PIPE, render } from "../output/render.ts";
 import { describeReport } from "./status.ts";
 
 interface BundleFlags extends ClusterFlags {
@@ -17,22 +20,27 @@ interface BundleFlags extends ClusterFlags {
 }
 
 export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
-  async func({ output, heraldNamespace, filename, ...flags }) {
-    const { client } = this.connect(flags);
-    const read = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
+  async func({ output, filename, ...flags }) {
+    const {
+      client,
+      view: { snapshot: read },
+    } = await openCluster(this, flags);
     const { items: podEvents } = await client.list(events, {
       namespace: read.namespace,
       fieldSelector: "involvedObject.kind=Pod",
     });
     const snapshot = shareableSnapshot({ ...read, events: [...read.events, ...podEvents] });
-    const report = explainCluster(snapshot);
+    const view = viewOf(snapshot);
+    const report = reportOf(view);
     const { namespace: _namespace, at, ...lists } = snapshot;
     const kubernetes = await this.kubectl(flags, ["version", "--output=json"])
       .then((text): unknown => JSON.parse(text))
       .catch(String);
-    const logs = await heraldLogs(read, (args, options) => this.kubectl(flags, args, options));
+    const logs = await withProgress(this, "Reading the logs", () =>
+      heraldLogs(read, (args, options) => this.kubectl(flags, args, options)),
+    );
     const files = new Map([
-      ["status.txt", describeReport(report)],
+      ["status.txt", render(describeReport(report, view), PIPE)],
       ["report.json", jsonOf(report)],
       ["versions.json", jsonOf({ plugin: heraldVersion, kubernetes })],
       ...Object.entries<readonly KubeObject[]>(lists)
@@ -48,11 +56,11 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
       new Map([...files].map(([path, text]) => [`${name}/${path}`, text])),
     );
     const contents = [...files].map(([path, text]) => ({ path, bytes: Buffer.byteLength(text) }));
-    print(this, output, { data: { file, contents }, text: () => describe(file, contents) });
+    print(this, output, { data: { file, contents }, blocks: describe(file, contents) });
   },
   parameters: {
     flags: {
-      ...clusterFlags,
+      ...clusterWideFlags,
       filename: optionalText(
         "file",
         "Archive to write. Defaults to a file in the current directory",
@@ -69,12 +77,17 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
   },
 });
 
-function describe(file: string, contents: readonly { path: string; bytes: number }[]): string {
+function describe(file: string, contents: readonly { path: string; bytes: number }[]): Block[] {
   const rows = contents.map(({ path, bytes }) => [path, String(bytes)]);
-  return `${tableOf(["FILE", "BYTES"], rows)}
-Wrote ${file}. It contains no passwords, Secrets, or annotations of your applications.
-It does contain names and IP addresses of your cluster. Check them before you publish the file.
-`;
+  return sections(table(["FILE", "BYTES"], rows), [
+    paragraph(
+      `Wrote ${file}. It contains no passwords, Secrets, or annotations of your applications.`,
+    ),
+    paragraph(
+      "It does contain names and IP addresses of your cluster. " +
+        "Check them before you publish the file.",
+    ),
+  ]);
 }
 
 function jsonOf(value: unknown): string {

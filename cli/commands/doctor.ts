@@ -4,51 +4,38 @@
  */
 import { buildCommand } from "@stricli/core";
 import { environmentProblems } from "../../lib/diagnosis/checks/environment-problems.ts";
-import type { Problem } from "../../lib/diagnosis/problem.ts";
-import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { findingsOf } from "../../lib/diagnosis/reports/findings.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
-import { describeProblem, print } from "../layout.ts";
-import { readEnvironment } from "../read-environment.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import {
+  selectorAliases,
+  type SelectorFlags,
+  selectorFlags,
+  watchAlias,
+  type WatchFlag,
+  watchFlag,
+} from "../input/cluster-flags.ts";
+import { openCluster } from "../open-cluster.ts";
+import { paragraph, sections } from "../output/blocks.ts";
+import { describeFinding, describeHeadline } from "../output/describe.ts";
+import type { Result } from "../output/print.ts";
+import { type EnvironmentRead, readEnvironment } from "../read-environment.ts";
+import { selectedReport, show } from "../show.ts";
 
-interface Diagnosis {
-  readonly findings: readonly Problem[];
-  /** What the findings are about, as a sentence. */
-  readonly checked: string;
-}
-
-export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
-  async func({ output, heraldNamespace, ...connection }) {
-    const { client } = this.connect(connection);
-    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    const { environment, checked, forbidden } = await readEnvironment(client, snapshot);
-    const report = explainCluster(snapshot);
-    const { services, pools, nodes, sessions } = report;
-    const counts = [
-      countOf(services.length, "Service"),
-      countOf(pools.length, "pool"),
-      countOf(nodes.length, "node"),
-      countOf(sessions.length, "BGP session"),
-    ];
-    const skipped =
-      forbidden.length === 0
-        ? ""
-        : ` Not checked, because you lack the RBAC permission: ${listOf(forbidden)}.`;
-    const everything = listOf([...counts, "Herald's configuration and pods", ...checked], Infinity);
-    const diagnosis: Diagnosis = {
-      findings: [...environmentProblems(environment, report), ...report.problems],
-      checked: `Checked ${everything}.${skipped}`,
-    };
-    print(this, output, { data: diagnosis, text: () => describe(diagnosis) });
-    if (diagnosis.findings.some(({ severity }) => severity === "error")) {
-      this.process.exitCode = PROBLEMS_FOUND;
-    } else if (forbidden.length > 0) {
-      this.process.exitCode = COULD_NOT_FIND_OUT;
-    }
+export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
+  async func(flags) {
+    const cluster = await openCluster(this, flags);
+    await show(cluster, flags, async (view) => {
+      const read = await readEnvironment(cluster.client, view.snapshot);
+      return diagnose(await selectedReport(cluster, flags, view), read, view);
+    });
   },
-  parameters: { flags: clusterFlags, aliases: clusterAliases },
+  parameters: {
+    flags: { ...selectorFlags, ...watchFlag },
+    aliases: { ...selectorAliases, ...watchAlias },
+  },
   docs: {
     brief: "Find known problems, with a command to fix each",
     fullDescription:
@@ -58,9 +45,37 @@ export const doctorCommand = buildCommand<ClusterFlags, [], CliContext>({
   },
 });
 
-function describe({ findings, checked }: Diagnosis): string {
-  return [
-    ...findings.map(describeProblem),
-    `${findings.length === 0 ? "No problems found. " : ""}${checked}\n`,
-  ].join("\n");
+function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterView): Result {
+  const problems = [...environmentProblems(read.environment, report), ...report.problems];
+  const findings = findingsOf(problems, view);
+  const checked = describeChecks(report, read);
+  const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
+  return {
+    // Programs get an entry for each object.
+    data: { findings: problems, checked },
+    blocks: sections(
+      ...findings.map(describeFinding),
+      paragraph([describeHeadline(findings), " ", checked]),
+    ),
+    exitCode: findings[0]?.severity === "error" ? PROBLEMS_FOUND : inconclusive,
+  };
+}
+
+function describeChecks(
+  { services, pools, nodes, sessions }: ClusterReport,
+  { checked, forbidden }: EnvironmentRead,
+): string {
+  const everything = [
+    countOf(services.length, "Service"),
+    countOf(pools.length, "pool"),
+    countOf(nodes.length, "node"),
+    countOf(sessions.length, "BGP session"),
+    "Herald's configuration and pods",
+    ...checked,
+  ];
+  const skipped =
+    forbidden.length === 0
+      ? ""
+      : ` Not checked, because you lack the RBAC permission: ${listOf(forbidden)}.`;
+  return `Checked ${listOf(everything, Infinity)}.${skipped}`;
 }

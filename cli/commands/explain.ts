@@ -1,18 +1,36 @@
 /** `kubectl herald explain SERVICE`: where a Service is reachable, or why it isn't. */
 import { buildCommand } from "@stricli/core";
-import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
-import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-report.ts";
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import type { DeadNode } from "../../lib/placement/speaker-status.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
-import { CliError, type CliContext, PROBLEMS_FOUND } from "../context.ts";
-import { optionalText } from "../flags.ts";
-import { print, tableOf, timeSince } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
-import { serviceArgument, serviceKey } from "../service-argument.ts";
+import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
+import {
+  clusterAliases,
+  type ClusterFlags,
+  clusterFlags,
+  watchAlias,
+  type WatchFlag,
+  watchFlag,
+} from "../input/cluster-flags.ts";
+import { findServices, serviceArgument } from "../input/service-argument.ts";
+import { openCluster } from "../open-cluster.ts";
+import {
+  type Block,
+  command,
+  paragraph,
+  sections,
+  table,
+  type Text,
+  toned,
+} from "../output/blocks.ts";
+import { STATE_TONES, timeSince } from "../output/describe.ts";
+import { show } from "../show.ts";
+
+/** Width of the labels, such as "Address: ". */
+const LABEL_WIDTH = 9;
 
 interface ServiceDetails extends ServiceReport {
   /** The nodes of the cluster that are down. */
@@ -21,36 +39,25 @@ interface ServiceDetails extends ServiceReport {
   readonly tcpPort?: number;
 }
 
-interface ExplainFlags extends ClusterFlags {
-  readonly namespace?: string;
-}
-
-export const explainCommand = buildCommand<ExplainFlags, [wanted: string], CliContext>({
-  async func({ output, heraldNamespace, namespace, ...flags }, wanted) {
-    const connection = this.connect(flags);
-    const { client } = connection;
-    const view = viewOf(
-      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-    );
-    const report = reportOf(view);
-    const key = serviceKey(wanted, namespace ?? connection.namespace);
-    const found = report.services
-      .filter(({ service, addresses }) => service === key || addresses.includes(wanted))
-      .map((service) => detailsOf(service, view));
-    if (found.length === 0) throw new CliError(explainUnmanagedService(key, view));
-    print(this, output, {
-      data: found.length === 1 ? (found[0] ?? {}) : found,
-      text: () => found.map((service) => describe(service, report.at)).join("\n"),
+export const explainCommand = buildCommand<ClusterFlags & WatchFlag, [wanted: string], CliContext>({
+  async func(flags, wanted) {
+    const cluster = await openCluster(this, flags);
+    await show(cluster, flags, (view) => {
+      const keys = findServices(wanted, { ...cluster, view });
+      const found = reportOf(view)
+        .services.filter(({ service }) => keys.includes(service))
+        .map((service) => detailsOf(service, view));
+      const fails = found.some(({ problem, lostPods }) => (problem ?? lostPods) !== undefined);
+      return {
+        data: found.length === 1 ? (found[0] ?? {}) : found,
+        blocks: sections(...found.map((service) => describe(service, view.snapshot.at))),
+        exitCode: fails ? PROBLEMS_FOUND : 0,
+      };
     });
-    const fails = found.some(({ problem, lostPods }) => (problem ?? lostPods) !== undefined);
-    if (fails) this.process.exitCode = PROBLEMS_FOUND;
   },
   parameters: {
-    flags: {
-      ...clusterFlags,
-      namespace: optionalText("name", "Namespace of the Service"),
-    },
-    aliases: { ...clusterAliases, n: "namespace" },
+    flags: { ...clusterFlags, ...watchFlag },
+    aliases: { ...clusterAliases, ...watchAlias },
     positional: { kind: "tuple", parameters: [serviceArgument] },
   },
   docs: {
@@ -75,53 +82,65 @@ function detailsOf(report: ServiceReport, view: ClusterView): ServiceDetails {
   };
 }
 
-function describe(details: ServiceDetails, now: string): string {
-  const { service, addresses, pool, state, summary, problem, layer2, tcpPort, history } = details;
-  const headline = `${service} is ${state === "pending" ? "waiting for an address" : state}.`;
-  const lines = [problem === undefined ? `${headline} ${summary}` : headline, ""];
-  if (addresses.length > 0) {
-    const origin = pool === undefined ? "" : ` from pool "${pool}"`;
-    lines.push(`Address: ${addresses.join(", ")}${origin}`);
-  }
-  if (problem !== undefined) {
-    lines.push(`Reason:  ${problem.reason}. ${summary}`);
-    if (problem.nextStep !== "") lines.push(`Fix:     ${problem.nextStep}`);
-    if (problem.command !== undefined) lines.push(`         ${problem.command}`);
-  }
-  if (layer2 !== undefined) {
-    lines.push(...describeLeader(layer2, now));
-    lines.push(`Backup:  ${describeBackup(layer2.node, details.backup)}`);
-  }
-  for (const { node, peers } of details.bgp) {
-    lines.push(`BGP:     ${node} announces it to ${listOf(peers)}`);
-  }
-  for (const { node, since } of details.downNodes) {
-    lines.push(`Down:    ${node} stopped answering ${timeSince(since, now)} ago`);
-  }
-  if (tcpPort !== undefined) {
-    lines.push(`Try it:  nc -vz ${addresses[0] ?? ""} ${tcpPort}`);
-    lines.push("         Service addresses don't answer ping.");
-  }
-  if (history.length > 0) {
-    const rows = history.map(({ at, reason, message }) => [
-      `${timeSince(at, now)} ago`,
-      reason,
-      message,
-    ]);
-    lines.push("", tableOf(["WHEN", "EVENT", "MESSAGE"], rows).trimEnd());
-  }
-  return `${lines.join("\n")}\n`;
+function describe(details: ServiceDetails, now: string): Block[] {
+  const { service, state, summary, problem, history } = details;
+  const words = `${service} is ${state === "pending" ? "waiting for an address" : state}.`;
+  const headline = toned(STATE_TONES[state], words);
+  const rows = history.map(({ at, reason, message }) => [
+    `${timeSince(at, now)} ago`,
+    reason,
+    message,
+  ]);
+  return sections(
+    paragraph(problem === undefined ? [headline, " ", summary] : headline),
+    describeFields(details, now),
+    rows.length === 0 ? [] : table(["WHEN", "EVENT", "MESSAGE"], rows),
+  );
 }
 
-function describeLeader(
-  { node, since, why, mac, interfaces }: Layer2Report,
-  now: string,
-): string[] {
+function describeFields(details: ServiceDetails, now: string): Block[] {
+  const { addresses, pool, summary, problem, layer2, tcpPort } = details;
+  const blocks: Block[] = [];
+  if (addresses.length > 0) {
+    const origin = pool === undefined ? "" : ` from pool "${pool}"`;
+    blocks.push(field("Address:", `${addresses.join(", ")}${origin}`));
+  }
+  if (problem !== undefined) {
+    blocks.push(field("Reason:", [toned("strong", problem.reason), `. ${summary}`]));
+    if (problem.nextStep !== "") blocks.push(field("Fix:", problem.nextStep));
+    if (problem.command !== undefined) blocks.push(command(problem.command, labelOf("")));
+  }
+  if (layer2 !== undefined) {
+    blocks.push(...describeLeader(layer2, now));
+    blocks.push(field("Backup:", describeBackup(layer2.node, details.backup)));
+  }
+  for (const { node, peers } of details.bgp) {
+    blocks.push(field("BGP:", `${node} announces it to ${listOf(peers)}`));
+  }
+  for (const { node, since } of details.downNodes) {
+    blocks.push(field("Down:", `${node} stopped answering ${timeSince(since, now)} ago`));
+  }
+  if (tcpPort !== undefined) {
+    blocks.push(command(`nc -vz ${addresses[0] ?? ""} ${tcpPort}`, labelOf("Try it:")));
+    blocks.push(field("", "Service addresses don't answer ping."));
+  }
+  return blocks;
+}
+
+function field(name: string, text: Text): Block {
+  return paragraph(text, labelOf(name));
+}
+
+function labelOf(name: string): string {
+  return name.padEnd(LABEL_WIDTH);
+}
+
+function describeLeader({ node, since, why, mac, interfaces }: Layer2Report, now: string): Block[] {
   const where = interfaces.length === 0 ? "" : ` on ${listOf(interfaces)}`;
-  const lines = [`Leader:  ${node}${where}${mac === "" ? "" : `, MAC address ${mac}`}`];
+  const blocks = [field("Leader:", `${node}${where}${mac === "" ? "" : `, MAC address ${mac}`}`)];
   const age = timeSince(since, now);
-  if (age !== "") lines.push(`Since:   ${age} ago. ${why}`);
-  return lines;
+  if (age !== "") blocks.push(field("Since:", `${age} ago. ${why}`));
+  return blocks;
 }
 
 function describeBackup(leader: string, backup: BackupReport | undefined): string {

@@ -4,38 +4,31 @@
  */
 import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
-import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
-import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
-import { optionalText, toggle } from "../flags.ts";
+import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
 import { handOver, isConfirmed } from "../hand-over.ts";
-import { print } from "../layout.ts";
-import { nodeArgument } from "../node-argument.ts";
-import { readSnapshot } from "../read-snapshot.ts";
-import { serviceArgument, serviceKey } from "../service-argument.ts";
+import { clusterAliases, type ClusterFlags, clusterFlags } from "../input/cluster-flags.ts";
+import { toggle } from "../input/flags.ts";
+import { nodeArgument } from "../input/node-argument.ts";
+import { findServices, serviceArgument } from "../input/service-argument.ts";
+import { type Cluster, openCluster } from "../open-cluster.ts";
+import { paragraph } from "../output/blocks.ts";
+import { print, sentence, withProgress } from "../output/print.ts";
 
 interface MoveFlags extends ClusterFlags {
-  readonly namespace?: string;
   readonly yes: boolean;
 }
 
 export const moveCommand = buildCommand<MoveFlags, [service: string, node: string], CliContext>({
-  async func({ output, heraldNamespace, namespace, yes, ...flags }, wanted, to) {
-    const connection = this.connect(flags);
-    const { client } = connection;
-    const view = viewOf(
-      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-    );
-    const key = keyOf(view, wanted, namespace ?? connection.namespace);
+  async func(flags, wanted, to) {
+    const cluster = await openCluster(this, flags);
+    const { client, view } = cluster;
+    const key = serviceToMove(wanted, cluster);
     const plan = planMove(view, key, to);
     const finish = (moved: boolean, message: string): void => {
-      print(this, output, {
-        data: { service: key, to, moved, message },
-        text: () => `${message}\n`,
-      });
-      if (!moved && plan.kind !== "done") this.process.exitCode = PROBLEMS_FOUND;
+      const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;
+      print(this, flags.output, sentence({ service: key, to, moved, message }, message, exitCode));
     };
     if (plan.kind !== "possible") {
       finish(false, plan.message);
@@ -43,16 +36,19 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     }
     const { from } = plan;
     const addresses = listOf(plan.addresses);
-    const warning =
-      `This moves ${addresses} of ${listOf(plan.services)} from ${from} to ${to}.\n` +
-      "New connections continue to work. Established connections may break.";
-    if (!yes && !(await isConfirmed(this, warning))) {
+    const warning = [
+      paragraph(`This moves ${addresses} of ${listOf(plan.services)} from ${from} to ${to}.`),
+      paragraph("New connections continue to work. Established connections may break."),
+    ];
+    if (!flags.yes && !(await isConfirmed(this, warning))) {
       finish(false, "Nothing was changed.");
       return;
     }
 
     const began = this.clock.now();
-    const moved = await handOver({ ...plan, to }, { client, clock: this.clock, view });
+    const moved = await withProgress(this, `Waiting for ${to} to take over ${addresses}`, () =>
+      handOver({ ...plan, to }, { client, clock: this.clock, view }),
+    );
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
     const failure =
       `${to} didn't take over ${addresses} within ${seconds} s, so ${from} is still the leader. ` +
@@ -62,10 +58,9 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
   parameters: {
     flags: {
       ...clusterFlags,
-      namespace: optionalText("name", "Namespace of the Service"),
       yes: toggle("Skip the confirmation prompt"),
     },
-    aliases: { ...clusterAliases, n: "namespace", y: "yes" },
+    aliases: { ...clusterAliases, y: "yes" },
     positional: { kind: "tuple", parameters: [serviceArgument, nodeArgument] },
   },
   docs: {
@@ -78,8 +73,16 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
   },
 });
 
-/** "namespace/name" of the Service with this name or address. */
-function keyOf({ services }: ClusterView, wanted: string, namespace: string): string {
-  const withAddress = [...services.values()].find(({ info }) => info.ingress.includes(wanted));
-  return withAddress?.info.key ?? serviceKey(wanted, namespace);
+/**
+ * "namespace/name" of the Service. Services with the same address move together, so any will do.
+ *
+ * @throws CliError
+ */
+function serviceToMove(wanted: string, cluster: Cluster): string {
+  const keys = findServices(wanted, cluster);
+  const [key = ""] = keys;
+  if (keys.length > 1 && key.endsWith(`/${wanted}`)) {
+    throw new CliError(`Several Services have this name: ${listOf(keys)}. Choose one with -n.`);
+  }
+  return key;
 }

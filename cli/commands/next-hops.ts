@@ -1,12 +1,12 @@
 /** `kubectl herald next-hops`: the next hops, their nodes, and the commands for the router. */
 import { buildCommand } from "@stricli/core";
-import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { routerCommands, ROUTERS } from "../../lib/diagnosis/reachability/router-commands.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
-import { print, tableOf } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { openCluster } from "../open-cluster.ts";
+import { type Block, command, paragraph, sections, table, toned } from "../output/blocks.ts";
+import { print } from "../output/print.ts";
 
 interface NextHopsFlags extends ClusterFlags {
   readonly router: (typeof ROUTERS)[number];
@@ -15,23 +15,22 @@ interface NextHopsFlags extends ClusterFlags {
 const NO_HOPS =
   "There are no next hops. " +
   "To create some, set nextHops in an L2Advertisement to free addresses from " +
-  "the subnet of your nodes.\n";
+  "the subnet of your nodes.";
 
 export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
-  async func({ output, heraldNamespace, router, ...flags }) {
-    const { client } = this.connect(flags);
-    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    const { nextHops, config } = viewOf(snapshot).cluster.parts;
-    const commands = routerCommands(router, config, nextHops);
-    print(this, output, {
+  async func(flags) {
+    const { view } = await openCluster(this, flags);
+    const { nextHops, config } = view.cluster.parts;
+    const commands = routerCommands(flags.router, config, nextHops);
+    print(this, flags.output, {
       data: { nextHops, commands },
-      text: () => describe(nextHops, router, commands),
+      blocks: describe(nextHops, flags.router, commands),
+      exitCode: nextHops.some(({ node }) => node === undefined) ? PROBLEMS_FOUND : 0,
     });
-    if (nextHops.some(({ node }) => node === undefined)) this.process.exitCode = PROBLEMS_FOUND;
   },
   parameters: {
     flags: {
-      ...clusterFlags,
+      ...clusterWideFlags,
       router: {
         kind: "enum",
         values: ROUTERS,
@@ -50,12 +49,15 @@ export const nextHopsCommand = buildCommand<NextHopsFlags, [], CliContext>({
   },
 });
 
-function describe(hops: readonly NextHop[], router: string, commands: readonly string[]): string {
-  if (hops.length === 0) return NO_HOPS;
-  const rows = hops.map(({ address, node = "none", pools }) => [address, node, pools.join(",")]);
-  return [
-    tableOf(["NEXT HOP", "NODE", "POOLS"], rows),
-    `\nCommands for the router (${router}):\n`,
-    ...commands.map((command) => `  ${command}\n`),
-  ].join("");
+function describe(hops: readonly NextHop[], router: string, commands: readonly string[]): Block[] {
+  if (hops.length === 0) return [paragraph(NO_HOPS)];
+  const rows = hops.map(({ address, node, pools }) => [
+    address,
+    node ?? toned("error", "none"),
+    pools.join(","),
+  ]);
+  return sections(table(["NEXT HOP", "NODE", "POOLS"], rows), [
+    paragraph(`Commands for the router (${router}):`),
+    ...commands.map((line) => command(line, "  ")),
+  ]);
 }

@@ -87,7 +87,7 @@ it("says that a drained node keeps the Services for which you chose it", async (
     service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }),
   );
   expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe(
-    "node1 has no address that can move. node1 still announces 4 of its addresses. " +
+    "node1 has no address that can move.\nnode1 still announces 4 of its addresses. " +
       "'kubectl herald simulate drain node1' shows where they go when it stops.\n",
   );
 });

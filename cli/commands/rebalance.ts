@@ -3,16 +3,19 @@
  * possible.
  */
 import { buildCommand, numberParser } from "@stricli/core";
-import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { type BalancingMove, planRebalance } from "../../lib/diagnosis/planning/rebalance.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
-import { optionalText, toggle } from "../flags.ts";
-import { handOver, type HandOverContext, isConfirmed, prefer } from "../hand-over.ts";
-import { print, tableOf } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { handOver, isConfirmed, prefer } from "../hand-over.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { nodeNames } from "../input/completions.ts";
+import { optionalText, toggle } from "../input/flags.ts";
+import { checkNode } from "../input/node-argument.ts";
+import { type Cluster, limitOf, openCluster } from "../open-cluster.ts";
+import { type Block, paragraph, table } from "../output/blocks.ts";
+import { note, print, withProgress } from "../output/print.ts";
 
 interface RebalanceFlags extends ClusterFlags {
   readonly drain?: string;
@@ -29,45 +32,54 @@ const ALWAYS_FIRST =
   "Set the Helm value speaker.layer2.failback to sticky, " +
   "or choose nodes with 'kubectl herald move'.";
 
+const NOT_BY_NAMESPACE =
+  "Nothing was changed. This command moves the addresses of all namespaces, so leave out -n. " +
+  "To move one Service, use 'kubectl herald move'.";
+
 const BALANCED = "The addresses are already balanced. Nothing to move.";
 
 export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
-  async func({ output, heraldNamespace, drain, dryRun, pause, yes, ...flags }) {
-    const { client } = this.connect(flags);
-    const view = viewOf(
-      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-    );
-    const { nodes, speakers } = view.cluster.parts;
-    if (drain !== undefined && !nodes.some(({ name }) => name === drain)) {
-      throw new CliError(`There is no node ${drain}. To list nodes, run 'kubectl get nodes'.`);
-    }
+  async func(flags) {
+    const { output, drain, dryRun, pause, yes } = flags;
+    const cluster = await openCluster(this, flags);
+    const { view } = cluster;
+    if (limitOf(cluster) !== undefined) throw new CliError(NOT_BY_NAMESPACE);
+    if (drain !== undefined) checkNode(drain, view);
     const plan = planRebalance(view, drain);
-    if (speakers.movesToFirst && plan.length === 0) throw new CliError(ALWAYS_FIRST);
-    const finish = (moved: readonly BalancingMove[], message: string): void => {
-      const rest = drain === undefined ? "" : describeRest(drain, moved, view);
-      print(this, output, { data: { plan, moved }, text: () => `${message}${rest}\n` });
+    if (view.cluster.parts.speakers.movesToFirst && plan.length === 0) {
+      throw new CliError(ALWAYS_FIRST);
+    }
+    const finish = (
+      moved: readonly BalancingMove[],
+      blocks: readonly Block[],
+      exitCode = 0,
+    ): void => {
+      const rest = drain === undefined ? [] : describeRest(drain, moved, view);
+      print(this, output, { data: { plan, moved }, blocks: [...blocks, ...rest], exitCode });
     };
     if (plan.length === 0) {
-      finish([], drain === undefined ? BALANCED : `${drain} has no address that can move.`);
+      finish(
+        [],
+        [paragraph(drain === undefined ? BALANCED : `${drain} has no address that can move.`)],
+      );
     } else if (dryRun) {
       finish([], describePlan(plan));
     } else if (yes || (await isConfirmed(this, describePlan(plan)))) {
-      const moved = await execute(plan, pause, {
-        client,
-        clock: this.clock,
-        view,
-        process: this.process,
-      });
-      if (moved.length < plan.length) this.process.exitCode = PROBLEMS_FOUND;
-      finish(moved, `${moved.length} of ${countOf(plan.length, "move")} done.`);
+      const moved = await execute(plan, pause, cluster);
+      const summary = paragraph(`${moved.length} of ${countOf(plan.length, "move")} done.`);
+      finish(moved, [summary], moved.length < plan.length ? PROBLEMS_FOUND : 0);
     } else {
-      finish([], "Nothing was changed.");
+      finish([], [paragraph("Nothing was changed.")]);
     }
   },
   parameters: {
     flags: {
-      ...clusterFlags,
-      drain: optionalText("node", "Move all addresses away from this node, and no others"),
+      ...clusterWideFlags,
+      drain: optionalText(
+        "node",
+        "Move all addresses away from this node, and no others",
+        nodeNames,
+      ),
       pause: {
         kind: "parsed",
         parse: numberParser,
@@ -94,58 +106,64 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
 async function execute(
   plan: readonly BalancingMove[],
   pauseSeconds: number,
-  context: HandOverContext & Pick<CliContext, "process">,
+  { context, client, view }: Cluster,
 ): Promise<BalancingMove[]> {
-  const { stderr } = context.process;
+  const { clock } = context;
   const moved: BalancingMove[] = [];
   /** Nodes that didn't take over an address, for example because they aren't on its subnet. */
   const unable = new Set<string>();
   for (const move of plan) {
     const { from, to } = move;
     if (unable.has(to)) continue;
-    if (moved.length > 0) await sleep(context.clock, pauseSeconds * 1000);
-    // Remove the preference afterwards, so that the next run can move the address again.
-    const isMoved = await handOver(move, context).finally(() =>
-      prefer(move.services, null, context),
-    );
     const addresses = listOf(move.addresses);
+    const step = `Move ${plan.indexOf(move) + 1} of ${plan.length}: ${addresses} to ${to}`;
+    const isMoved = await withProgress(context, step, async () => {
+      if (moved.length > 0) await sleep(clock, pauseSeconds * 1000);
+      // Remove the preference afterwards, so that the next run can move the address again.
+      return handOver(move, { client, clock, view }).finally(() =>
+        prefer(move.services, null, { client, view }),
+      );
+    });
     if (isMoved) {
       moved.push(move);
-      stderr.write(`Moved ${addresses} from ${from} to ${to}.\n`);
+      note(context, paragraph(`Moved ${addresses} from ${from} to ${to}.`));
     } else {
       unable.add(to);
-      stderr.write(`${to} didn't take over ${addresses}, so ${from} is still the leader.\n`);
+      note(
+        context,
+        paragraph(`${to} didn't take over ${addresses}, so ${from} is still the leader.`),
+      );
     }
   }
   return moved;
 }
 
-function describePlan(plan: readonly BalancingMove[]): string {
+function describePlan(plan: readonly BalancingMove[]): Block[] {
   const rows = plan.map(({ services, addresses, from, to }) => [
     services.join(","),
     addresses.join(","),
     from,
     to,
   ]);
-  return (
-    tableOf(["SERVICE", "ADDRESS", "FROM", "TO"], rows) +
-    `${countOf(plan.length, "move")}, one at a time. ` +
-    "Each one breaks the established connections to its address. " +
-    "All other addresses stay, and new connections continue to work."
-  );
+  return [
+    table(["SERVICE", "ADDRESS", "FROM", "TO"], rows),
+    paragraph(
+      `${countOf(plan.length, "move")}, one at a time. ` +
+        "Each one breaks the established connections to its address. " +
+        "All other addresses stay, and new connections continue to work.",
+    ),
+  ];
 }
 
-/** What stays on the drained node, after a space. "" if nothing does. */
-function describeRest(
-  node: string,
-  moved: readonly BalancingMove[],
-  { table, leaders }: ClusterView,
-): string {
-  const led = table.rows().filter(({ group }) => leaders.get(group) === node);
+/** What stays on the drained node, if anything does. */
+function describeRest(node: string, moved: readonly BalancingMove[], view: ClusterView): Block[] {
+  const led = view.table.rows().filter(({ group }) => view.leaders.get(group) === node);
   const stay = led.length - moved.flatMap(({ addresses }) => addresses).length;
-  if (stay <= 0) return "";
-  return (
-    ` ${node} still announces ${stay} of its addresses. ` +
-    `'kubectl herald simulate drain ${node}' shows where they go when it stops.`
-  );
+  if (stay <= 0) return [];
+  return [
+    paragraph(
+      `${node} still announces ${stay} of its addresses. ` +
+        `'kubectl herald simulate drain ${node}' shows where they go when it stops.`,
+    ),
+  ];
 }

@@ -3,101 +3,92 @@
  * and its state.
  */
 import { buildCommand } from "@stricli/core";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { announcingNodes } from "../../lib/diagnosis/reports/announcing-nodes.ts";
-import { explainCluster, type ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
-import { sleep } from "../../lib/runtime/clock.ts";
-import { clusterFlags, type ClusterFlags } from "../cluster-flags.ts";
 import type { CliContext } from "../context.ts";
-import { optionalText, toggle } from "../flags.ts";
-import { print, tableOf } from "../layout.ts";
-import { LiveSnapshot } from "../page/live-snapshot.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import {
+  selectorAliases,
+  type SelectorFlags,
+  selectorFlags,
+  watchAlias,
+  type WatchFlag,
+  watchFlag,
+} from "../input/cluster-flags.ts";
+import { nodeNames, poolNames } from "../input/completions.ts";
+import { optionalText, toggle } from "../input/flags.ts";
+import { findServices, selectServices, serviceArgument } from "../input/service-argument.ts";
+import { changesOf, type Cluster, openCluster } from "../open-cluster.ts";
+import { paragraph, type Row, table } from "../output/blocks.ts";
+import { describeState } from "../output/describe.ts";
+import { print } from "../output/print.ts";
 
-const OUTPUTS = ["table", "wide", "json", "yaml"] as const;
-/** Time between two checks for changes with --watch (milliseconds). */
-const POLL_MS = 500;
-
-interface ServicesFlags extends Omit<ClusterFlags, "output"> {
-  readonly output: (typeof OUTPUTS)[number];
-  readonly namespace?: string;
-  readonly allNamespaces: boolean;
+interface ServicesFlags extends SelectorFlags, WatchFlag {
   readonly problems: boolean;
   readonly node?: string;
   readonly pool?: string;
-  readonly watch: boolean;
 }
 
-export const servicesCommand = buildCommand<ServicesFlags, [], CliContext>({
-  async func(flags) {
-    const { client, namespace } = this.connect(flags);
-    const snapshot = await readSnapshot({
-      client,
-      clock: this.clock,
-      namespace: flags.heraldNamespace,
-    });
-    const found = (report: ClusterReport): readonly ServiceReport[] =>
-      report.services.filter((service) =>
-        isWanted(service, { ...flags, namespace: flags.namespace ?? namespace }),
+export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>({
+  async func(flags, ...names) {
+    const cluster = await openCluster(this, flags);
+    const named = new Set(names.flatMap((name) => findServices(name, cluster)));
+    const list = async (view: ClusterView): Promise<ServiceReport[]> => {
+      const isSelected =
+        names.length > 0
+          ? (key: string) => named.has(key)
+          : await selectServices(cluster, flags, cluster.namespace);
+      return reportOf(view).services.filter(
+        (each) => isSelected(each.service) && isWanted(each, flags),
       );
-    const output = flags.output === "wide" ? "table" : flags.output;
-    const rows = (services: readonly ServiceReport[]): string =>
-      tableOf(
-        header(flags),
-        services.map((service) => cells(service, flags)),
-      );
-    const first = found(explainCluster(snapshot));
-    print(this, output, {
-      data: first,
-      text: () => (first.length === 0 && !flags.watch ? "No Services found.\n" : rows(first)),
-    });
+    };
+    const first = await list(cluster.view);
+    const rows = first.map((service) => cells(service, flags));
+    const isEmpty = first.length === 0 && !flags.watch;
+    const block = isEmpty ? paragraph(describeNone(cluster)) : table(header(flags), rows);
+    print(this, flags.output, { data: first, blocks: [block] });
     if (!flags.watch) return;
-    const live = new LiveSnapshot({ client, clock: this.clock, namespace: snapshot.namespace });
-    await live.start();
-    const shown = new Map(first.map((service) => [service.service, cells(service, flags).join()]));
-    let version = -1;
-    for (;;) {
-      while (live.version === version) await sleep(this.clock, POLL_MS);
-      version = live.version;
-      const changed = found(explainCluster(live.read())).filter(
-        (service) => shown.get(service.service) !== cells(service, flags).join(),
+
+    const shown = new Map(first.map((each) => [each.service, JSON.stringify(cells(each, flags))]));
+    for await (const view of changesOf(cluster)) {
+      const changed = (await list(view)).filter(
+        (each) => shown.get(each.service) !== JSON.stringify(cells(each, flags)),
       );
-      for (const service of changed) shown.set(service.service, cells(service, flags).join());
-      // As kubectl does, a change is another line.
-      if (changed.length > 0) {
-        print(this, output, {
-          data: changed,
-          text: () => rows(changed).replace(/^.*\n/, ""),
-        });
-      }
+      if (changed.length === 0) continue;
+      for (const each of changed) shown.set(each.service, JSON.stringify(cells(each, flags)));
+      // As with kubectl, a change is another line.
+      const more = table(
+        header(flags),
+        changed.map((service) => cells(service, flags)),
+      );
+      print(this, flags.output, { data: changed, blocks: [{ ...more, above: rows }] });
     }
   },
   parameters: {
     flags: {
-      ...clusterFlags,
-      output: { kind: "enum", values: OUTPUTS, default: "table", brief: "Output format" },
-      namespace: optionalText("name", "Namespace of the Services"),
-      allNamespaces: toggle("Show the Services of all namespaces"),
+      ...selectorFlags,
+      ...watchFlag,
       problems: toggle("Show only Services with a problem"),
-      node: optionalText("name", "Show only Services that this node announces"),
-      pool: optionalText("name", "Show only Services with an address from this pool"),
-      watch: toggle("Keep watching, and print Services as they change"),
+      node: optionalText("name", "Show only Services that this node announces", nodeNames),
+      pool: optionalText("name", "Show only Services with an address from this pool", poolNames),
     },
-    aliases: { o: "output", n: "namespace", A: "allNamespaces", w: "watch" },
+    aliases: { ...selectorAliases, ...watchAlias },
+    positional: { kind: "array", parameter: serviceArgument },
   },
   docs: { brief: "List the Services, with address, node, and state" },
 });
 
-interface Filter extends Pick<ServicesFlags, "allNamespaces" | "problems" | "node" | "pool"> {
-  readonly namespace: string;
+function describeNone({ flags, namespace }: Cluster): string {
+  if (flags.allNamespaces) return "No Services found.";
+  return `No Services found in the namespace ${namespace}. To list all, add -A.`;
 }
 
-function isWanted(report: ServiceReport, filter: Filter): boolean {
-  if (!filter.allNamespaces && !report.service.startsWith(`${filter.namespace}/`)) return false;
-  if (filter.problems && report.problem === undefined) return false;
-  if (filter.pool !== undefined && filter.pool !== report.pool) return false;
-  return filter.node === undefined || announcingNodes(report).includes(filter.node);
+function isWanted(report: ServiceReport, { problems, pool, node }: ServicesFlags): boolean {
+  if (problems && (report.problem ?? report.lostPods) === undefined) return false;
+  if (pool !== undefined && pool !== report.pool) return false;
+  return node === undefined || announcingNodes(report).includes(node);
 }
 
 function header({ allNamespaces, output }: ServicesFlags): readonly string[] {
@@ -111,15 +102,15 @@ function header({ allNamespaces, output }: ServicesFlags): readonly string[] {
   ];
 }
 
-function cells(report: ServiceReport, { allNamespaces, output }: ServicesFlags): readonly string[] {
+function cells(report: ServiceReport, { allNamespaces, output }: ServicesFlags): Row {
   const [namespace = "", name = ""] = report.service.split("/");
-  const { addresses, state, pool = "", summary } = report;
+  const { addresses, pool = "", summary } = report;
   return [
     ...(allNamespaces ? [namespace] : []),
     name,
     addresses.join(","),
     listOf(announcingNodes(report)),
-    state,
+    describeState(report),
     ...(output === "wide" ? [pool, summary] : []),
   ];
 }

@@ -5,26 +5,24 @@ import type { Move, Simulation } from "../../lib/diagnosis/planning/move.ts";
 import { simulateChange } from "../../lib/diagnosis/planning/simulate-change.ts";
 import { simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags, type Output } from "../cluster-flags.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND, messageOf } from "../context.ts";
-import { print, tableOf } from "../layout.ts";
-import { nodeArgument } from "../node-argument.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { checkNode, nodeArgument } from "../input/node-argument.ts";
+import { openCluster } from "../open-cluster.ts";
+import { type Block, paragraph, table, toned } from "../output/blocks.ts";
+import { print, type Result } from "../output/print.ts";
 
 const EXIT_CODES =
   "Exit codes: 0 if every address stays reachable, 1 if not, 2 if the cluster can't be read.";
 
 const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
-  async func({ output, heraldNamespace, ...connection }, node) {
-    const { client } = this.connect(connection);
-    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    if (!snapshot.nodes.some(({ metadata }) => metadata.name === node)) {
-      throw new CliError(`There is no node ${node}. To list nodes, run 'kubectl get nodes'.`);
-    }
-    show(this, output, simulateDrain(snapshot, node));
+  async func(flags, node) {
+    const { view } = await openCluster(this, flags);
+    checkNode(node, view);
+    print(this, flags.output, resultOf(simulateDrain(view.snapshot, node)));
   },
   parameters: {
-    flags: clusterFlags,
+    flags: clusterWideFlags,
     aliases: clusterAliases,
     positional: { kind: "tuple", parameters: [nodeArgument] },
   },
@@ -41,15 +39,14 @@ interface ChangeFlags extends ClusterFlags {
 }
 
 const change = buildCommand<ChangeFlags, [], CliContext>({
-  async func({ output, heraldNamespace, filename, ...connection }) {
-    const changed = readResources(this.readText(filename));
-    const { client } = this.connect(connection);
-    const snapshot = await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace });
-    show(this, output, simulateChange(snapshot, changed));
+  async func(flags) {
+    const changed = readResources(this.readText(flags.filename));
+    const { view } = await openCluster(this, flags);
+    print(this, flags.output, resultOf(simulateChange(view.snapshot, changed)));
   },
   parameters: {
     flags: {
-      ...clusterFlags,
+      ...clusterWideFlags,
       filename: {
         kind: "parsed",
         parse: String,
@@ -75,39 +72,29 @@ export const simulateCommands = buildRouteMap({
   },
 });
 
-/**
- * 'simulate -f FILE' means 'simulate change -f FILE'. The library's default commands would turn off
- * the completion of the others.
- */
-export function withDefaultCommand(words: readonly string[]): readonly string[] {
-  const [command = "", next = "", ...rest] = words;
-  return command === "simulate" && next.startsWith("-") && !["-h", "--help"].includes(next)
-    ? [command, "change", next, ...rest]
-    : words;
+function resultOf(simulation: Simulation): Result {
+  const fails = simulation.errors.length > 0 || simulation.moves.some(({ to }) => to === undefined);
+  return { data: simulation, blocks: describe(simulation), exitCode: fails ? PROBLEMS_FOUND : 0 };
 }
 
-function show(context: CliContext, output: Output, simulation: Simulation): void {
-  print(context, output, { data: simulation, text: () => describe(simulation) });
-  if (simulation.errors.length > 0 || simulation.moves.some(({ to }) => to === undefined)) {
-    context.process.exitCode = PROBLEMS_FOUND;
-  }
-}
-
-function describe({ moves, errors }: Simulation): string {
+function describe({ moves, errors }: Simulation): Block[] {
   if (errors.length > 0) {
-    return `This change has no effect:\n${errors.map((error) => `  ${error}\n`).join("")}`;
+    const heading = paragraph(toned("error", "This change has no effect:"));
+    return [heading, ...errors.map((error) => paragraph(error, "  "))];
   }
-  if (moves.length === 0) return "No address moves.\n";
-  return tableOf(
-    ["SERVICE", "ADDRESS", "FROM", "TO", "WHAT HAPPENS"],
-    moves.map(({ service, addresses, from = "-", to = "-", message }: Move) => [
-      service,
-      addresses.join(","),
-      from,
-      to,
-      message,
-    ]),
-  );
+  if (moves.length === 0) return [paragraph("No address moves.")];
+  return [
+    table(
+      ["SERVICE", "ADDRESS", "FROM", "TO", "WHAT HAPPENS"],
+      moves.map(({ service, addresses, from = "-", to, message }: Move) => [
+        service,
+        addresses.join(","),
+        from,
+        to ?? toned("error", "-"),
+        message,
+      ]),
+    ),
+  ];
 }
 
 /** @throws CliError */
@@ -116,7 +103,7 @@ function readResources(text: string): CustomResource[] {
   try {
     documents = loadAll(text);
   } catch (error) {
-    throw new CliError(`The file isn't valid YAML: ${messageOf(error)}`);
+    throw new CliError(`The file isn't valid YAML: ${messageOf(error).split("\n", 1).join()}`);
   }
   const resources = documents
     .filter((document) => document !== null && document !== undefined)

@@ -1,49 +1,63 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
-import { explainCluster, type ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
-import { headlineOf } from "../../lib/diagnosis/reports/headline.ts";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { findingsOf } from "../../lib/diagnosis/reports/findings.ts";
+import type { NodeReport } from "../../lib/diagnosis/reports/node-report.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
-import { countOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
-import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
-import { toggle } from "../flags.ts";
-import { describeProblem, print, tableOf, timeSince } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
+import {
+  selectorAliases,
+  type SelectorFlags,
+  selectorFlags,
+  watchAlias,
+  type WatchFlag,
+  watchFlag,
+} from "../input/cluster-flags.ts";
+import { toggle } from "../input/flags.ts";
+import { type Cluster, openCluster, readAgain } from "../open-cluster.ts";
+import { type Block, paragraph, sections, table, type Text, toned } from "../output/blocks.ts";
+import { describeFinding, describeHeadline, timeSince } from "../output/describe.ts";
+import { withProgress } from "../output/print.ts";
+import { selectedReport, show } from "../show.ts";
 
-/** A table shows at most this many problems. JSON and YAML have all of them. */
+/** A table shows at most this many findings. JSON and YAML have all problems. */
 const MAX_SHOWN = 20;
 
 /** With --wait: the timeout, and the time between two checks (milliseconds). */
 const TIMEOUT_MS = 300_000;
 const POLL_MS = 2_000;
 
-interface StatusFlags extends ClusterFlags {
+interface StatusFlags extends SelectorFlags, WatchFlag {
   readonly wait: boolean;
 }
 
 export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
-  async func({ output, heraldNamespace, wait, ...connection }) {
-    const { client } = this.connect(connection);
-    const read = async (): Promise<ClusterReport> =>
-      explainCluster(await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }));
-    const end = this.clock.now() + (wait ? TIMEOUT_MS : 0);
-    const isDone = ({ healthy, services }: ClusterReport): boolean =>
-      healthy && (!wait || services.every(isSettled));
-    let report = await read();
-    while (!isDone(report) && this.clock.now() < end) {
-      await sleep(this.clock, POLL_MS);
-      report = await read();
-    }
-    print(this, output, { data: report, text: () => describeReport(report) });
-    if (!isDone(report)) this.process.exitCode = PROBLEMS_FOUND;
+  async func(flags) {
+    if (flags.wait && flags.watch) throw new CliError("Use either --wait or --watch.");
+    const opened = await openCluster(this, flags);
+    const cluster = flags.wait
+      ? { ...opened, view: await waitUntilSettled(opened, flags) }
+      : opened;
+    await show(cluster, flags, async (view) => {
+      const report = await selectedReport(cluster, flags, view);
+      const isDone = flags.wait ? awaitedIn(report).length === 0 : report.healthy;
+      return {
+        data: report,
+        blocks: describeReport(report, view),
+        exitCode: isDone ? 0 : PROBLEMS_FOUND,
+      };
+    });
   },
   parameters: {
     flags: {
-      ...clusterFlags,
+      ...selectorFlags,
+      ...watchFlag,
       wait: toggle("Wait until there are no errors, for up to 5 minutes"),
     },
-    aliases: clusterAliases,
+    aliases: { ...selectorAliases, ...watchAlias },
   },
   docs: {
     brief: "Show whether everything works, and what to fix if not",
@@ -54,6 +68,33 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
   },
 });
 
+/** Returns the state when nothing is left to wait for, or at the timeout. */
+function waitUntilSettled(cluster: Cluster, flags: SelectorFlags): Promise<ClusterView> {
+  const { clock } = cluster.context;
+  const began = clock.now();
+  return withProgress(cluster.context, "Waiting", async (showProgress) => {
+    for (let { view } = cluster; ; view = await readAgain(cluster)) {
+      const awaited = awaitedIn(await selectedReport(cluster, flags, view));
+      const elapsedMs = clock.now() - began;
+      if (awaited.length === 0 || elapsedMs >= TIMEOUT_MS) return view;
+      showProgress(`Waiting for ${listOf(awaited, 1)}, ${Math.round(elapsedMs / 1000)} s so far`);
+      await sleep(clock, POLL_MS);
+    }
+  });
+}
+
+/** What --wait waits for, such as "web (NoReadyEndpoint)". */
+function awaitedIn({ problems, services }: ClusterReport): string[] {
+  const errors = problems.filter(({ severity }) => severity === "error");
+  const unsettled = services.filter((service) => !isSettled(service));
+  return [
+    ...errors.map(({ subject, reason }) => `${subject.name} (${reason})`),
+    ...unsettled.map(
+      ({ service, state }) => `the ${state === "starting" ? "pods" : "first test"} of ${service}`,
+    ),
+  ];
+}
+
 /** Whether the Service waits neither for its pods nor for its first connection test. */
 function isSettled({ state, proof, layer2 }: ServiceReport): boolean {
   // MetalLB's CRD for ServiceL2Status has no field for the MAC address, and none for a test.
@@ -61,20 +102,21 @@ function isSettled({ state, proof, layer2 }: ServiceReport): boolean {
   return state !== "starting" && !expectsTest;
 }
 
-/** The report as text. */
-export function describeReport(report: ClusterReport): string {
-  const { problems, sessions } = report;
-  const blocks = [summaryOf(report), ...problems.slice(0, MAX_SHOWN).map(describeProblem)];
-  if (problems.length > MAX_SHOWN) {
-    blocks.push(`${problems.length - MAX_SHOWN} more. To see all, use --output yaml.\n`);
-  }
-  blocks.push(poolTable(report), nodeTable(report));
-  if (sessions.length > 0) blocks.push(sessionTable(report));
-  return blocks.join("\n");
+export function describeReport(report: ClusterReport, view: ClusterView): Block[] {
+  const findings = findingsOf(report.problems, view);
+  const hidden = findings.length - MAX_SHOWN;
+  return sections(
+    paragraph([describeHeadline(findings), " ", summaryOf(report)]),
+    ...findings.slice(0, MAX_SHOWN).map(describeFinding),
+    hidden > 0 ? paragraph(`${hidden} more. To see all, run 'kubectl herald doctor'.`) : [],
+    report.pools.length > 0 ? poolTable(report) : [],
+    nodeTable(report),
+    report.sessions.length > 0 ? sessionTable(report) : [],
+  );
 }
 
-/** For example "No problems found. 2 of 2 Services are reachable, and 3 of 3 nodes have ...". */
-function summaryOf({ problems, services, nodes }: ClusterReport): string {
+/** For example "2 of 2 Services are reachable, and 3 of 3 nodes have a ready speaker.". */
+function summaryOf({ services, nodes }: ClusterReport): string {
   const inState = (wanted: ServiceReport["state"]): number =>
     services.filter(({ state }) => state === wanted).length;
   const be = (count: number): string => (count === 1 ? "is" : "are");
@@ -91,38 +133,42 @@ function summaryOf({ problems, services, nodes }: ClusterReport): string {
   const ready = nodes.filter(({ speaker }) => speaker === "ready").length;
   const have = nodes.length === 1 ? "has" : "have";
   parts.push(`and ${ready} of ${countOf(nodes.length, "node")} ${have} a ready speaker`);
-  return `${headlineOf({ problems })} ${parts.join(", ")}.\n`;
+  return `${parts.join(", ")}.`;
 }
 
-function poolTable({ pools }: ClusterReport): string {
+function poolTable({ pools }: ClusterReport): Block {
   const rows = pools.map(({ name, ipv4, ipv6, addresses }) => [
     name,
     String(ipv4.used + ipv6.used),
     String(ipv4.free + ipv6.free),
     addresses.join(", "),
   ]);
-  return tableOf(["POOL", "USED", "FREE", "ADDRESSES"], rows);
+  return table(["POOL", "USED", "FREE", "ADDRESSES"], rows);
 }
 
-function nodeTable({ nodes }: ClusterReport): string {
-  const rows = nodes.map(({ name, speaker, leads, bgpServices, obstacle = "" }) => [
+function nodeTable({ nodes }: ClusterReport): Block {
+  const rows = nodes.map(({ name, speaker, down, leads, bgpServices, obstacle = "" }) => [
     name,
-    speaker,
+    down === undefined ? describeSpeaker(speaker) : toned("error", "down"),
     String(leads.length),
     String(bgpServices),
     obstacle === "" ? "" : `Can't announce: ${obstacle}`,
   ]);
-  return tableOf(["NODE", "SPEAKER", "LAYER2", "BGP", "NOTE"], rows);
+  return table(["NODE", "SPEAKER", "LAYER2", "BGP", "NOTE"], rows);
 }
 
-function sessionTable({ sessions, at }: ClusterReport): string {
+function describeSpeaker(speaker: NodeReport["speaker"]): Text {
+  return toned(speaker === "ready" ? "good" : "warning", speaker);
+}
+
+function sessionTable({ sessions, at }: ClusterReport): Block {
   const rows = sessions.map(({ node, peer, state, since, bfd, prefixesSent }) => [
     node,
     peer,
-    state,
+    toned(state === "Established" ? "good" : "error", state),
     timeSince(since, at),
     bfd,
     String(prefixesSent),
   ]);
-  return tableOf(["BGP SESSION", "PEER", "STATE", "SINCE", "BFD", "PREFIXES"], rows);
+  return table(["BGP SESSION", "PEER", "STATE", "SINCE", "BFD", "PREFIXES"], rows);
 }

@@ -3,26 +3,25 @@
  * reports whether that works.
  */
 import { buildCommand } from "@stricli/core";
-import {
-  type ClusterView,
-  type ServiceEntry,
-  viewOf,
-} from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { ClusterView, ServiceEntry } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { leaderStatus } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
+import type { Problem } from "../../lib/diagnosis/problem.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import { isOnPurpose } from "../../lib/diagnosis/reachability/result.ts";
-import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
-import { type ClusterReport, reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { type Finding, findingsOf } from "../../lib/diagnosis/reports/findings.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { countOf } from "../../lib/diagnosis/wording.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
-import { type CliContext, CliError, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
-import { optionalText } from "../flags.ts";
-import { describeProblem, print, tableOf } from "../layout.ts";
-import { readSnapshot, type SnapshotOptions } from "../read-snapshot.ts";
-import { serviceArgument, serviceKey } from "../service-argument.ts";
+import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
+import { selectorAliases, type SelectorFlags, selectorFlags } from "../input/cluster-flags.ts";
+import { findServices, selectServices, serviceArgument } from "../input/service-argument.ts";
+import { type Cluster, limitOf, openCluster, readAgain } from "../open-cluster.ts";
+import { type Block, paragraph, sections, table, type Tone, toned } from "../output/blocks.ts";
+import { describeFinding, describeState } from "../output/describe.ts";
+import { print, type Result, withProgress } from "../output/print.ts";
+import { limitReport } from "../show.ts";
 
 /**
  * Longest wait for the next result: a speaker begins after a second, and needs up to 9 more for a
@@ -33,32 +32,30 @@ const TIMEOUT_MS = 15_000;
 const PER_SPEAKER_MS = 100;
 const POLL_MS = 300;
 
-interface TestFlags extends ClusterFlags {
-  readonly namespace?: string;
-}
+/** The color of the summary, by exit code. */
+const TONES = new Map<number, Tone>([
+  [PROBLEMS_FOUND, "error"],
+  [COULD_NOT_FIND_OUT, "warning"],
+]);
 
-export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext>({
-  async func({ output, heraldNamespace, namespace, ...flags }, wanted) {
-    const connection = this.connect(flags);
-    const service =
-      wanted === undefined
-        ? undefined
-        : { key: serviceKey(wanted, namespace ?? connection.namespace), address: wanted };
-    const { exitCode, ...result } = await testServices(service, {
-      client: connection.client,
-      clock: this.clock,
-      namespace: heraldNamespace,
-    });
-    print(this, output, { data: result, text: () => describeTest(result) });
-    if (exitCode !== 0) this.process.exitCode = exitCode;
+export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
+  async func(flags, ...names) {
+    const cluster = await openCluster(this, flags);
+    const named = new Set(names.flatMap((name) => findServices(name, cluster)));
+    const isNamed = named.size > 0;
+    const isSelected = isNamed
+      ? (key: string) => named.has(key)
+      : await selectServices(cluster, flags, limitOf(cluster));
+    const entries = [...cluster.view.services.values()].filter(({ info }) => isSelected(info.key));
+    await withProgress(this, "Asking the speakers for a test", (show) =>
+      testAgain(entries, cluster, show),
+    );
+    print(this, flags.output, resultOf(await readAgain(cluster), isSelected, isNamed));
   },
   parameters: {
-    flags: {
-      ...clusterFlags,
-      namespace: optionalText("name", "Namespace of the Service"),
-    },
-    aliases: { ...clusterAliases, n: "namespace" },
-    positional: { kind: "tuple", parameters: [{ ...serviceArgument, optional: true }] },
+    flags: selectorFlags,
+    aliases: selectorAliases,
+    positional: { kind: "array", parameter: serviceArgument },
   },
   docs: {
     brief: "Connect to Services as a client would",
@@ -72,62 +69,45 @@ export const testCommand = buildCommand<TestFlags, [wanted?: string], CliContext
   },
 });
 
-interface TestReport {
-  readonly services: readonly ServiceReport[];
-  /** Errors that concern the Services. */
-  readonly problems: ClusterReport["problems"];
+/** @param isNamed the user named the Services. Otherwise, errors of the installation count too */
+function resultOf(
+  view: ClusterView,
+  isSelected: (key: string) => boolean,
+  isNamed: boolean,
+): Result {
+  const { services, problems: all } = limitReport(reportOf(view), isSelected);
+  const counts = ({ severity, subject }: Problem): boolean =>
+    severity === "error" && (!isNamed || subject.kind === "Service");
+  const problems = all.filter(counts);
+  const findings = findingsOf(all, view).filter((each) => [each, ...each.related].some(counts));
+  const exitCode = problems.length > 0 ? PROBLEMS_FOUND : exitCodeOf(services, isNamed);
+  return {
+    data: { services, problems },
+    blocks: describeTest(services, findings, exitCode),
+    exitCode,
+  };
 }
 
-/**
- * @param wanted the "namespace/name" of a Service, or its address. Undefined means all Services,
- *   and also the installation
- * @throws CliError, KubeError
- */
-async function testServices(
-  wanted: { readonly key: string; readonly address: string } | undefined,
-  options: SnapshotOptions,
-): Promise<TestReport & { readonly exitCode: number }> {
-  const view = viewOf(await readSnapshot(options));
-  const entries = [...view.services.values()].filter(
-    ({ info }) =>
-      wanted === undefined || info.key === wanted.key || info.ingress.includes(wanted.address),
-  );
-  if (wanted !== undefined && entries.length === 0) {
-    throw new CliError(explainUnmanagedService(wanted.key, view));
-  }
-  await testAgain(entries, view, options);
-  const report = reportOf(viewOf(await readSnapshot(options)));
-  const keys = new Set(entries.map(({ info }) => info.key));
-  const services = report.services.filter(({ service }) => keys.has(service));
-  const problems = report.problems.filter(
-    ({ severity, subject }) =>
-      severity === "error" &&
-      (wanted === undefined || keys.has(`${subject.namespace}/${subject.name}`)),
-  );
+function exitCodeOf(services: readonly ServiceReport[], isNamed: boolean): number {
   // A Service that is scaled to zero is a failure only for a user who asks for it.
-  const hasFailed =
-    problems.length > 0 ||
-    services.some(
-      ({ problem }) => problem !== undefined && (wanted !== undefined || !isOnPurpose(problem)),
-    );
-  if (hasFailed) return { services, problems, exitCode: PROBLEMS_FOUND };
+  const fails = ({ problem, lostPods }: ServiceReport): boolean =>
+    problem === undefined ? lostPods !== undefined : isNamed || !isOnPurpose(problem);
+  if (services.some(fails)) return PROBLEMS_FOUND;
   const counted = services.filter(
-    ({ proof }) => proof !== undefined && (wanted !== undefined || proof !== "untestable"),
+    ({ proof }) => proof !== undefined && (isNamed || proof !== "untestable"),
   );
   const isProven = counted.length > 0 && counted.every(({ proof }) => proof === "connected");
-  return {
-    services,
-    problems,
-    exitCode: isProven ? 0 : COULD_NOT_FIND_OUT,
-  };
+  return isProven ? 0 : COULD_NOT_FIND_OUT;
 }
 
 /** Deletes the earlier results, so that the speakers test again. Waits while new ones arrive. */
 async function testAgain(
   entries: readonly ServiceEntry[],
-  { cluster, snapshot: { namespace, l2Statuses } }: ClusterView,
-  { client, clock }: SnapshotOptions,
+  { client, context: { clock }, view }: Cluster,
+  showProgress: (text: string) => void,
 ): Promise<void> {
+  const { cluster } = view;
+  const { namespace, l2Statuses } = view.snapshot;
   const isTestable = (entry: ServiceEntry): boolean => {
     const state =
       entry.leader === undefined
@@ -149,6 +129,9 @@ async function testAgain(
   let end = clock.now() + timeoutMs;
   let pending = tested.length;
   while (pending > 0 && clock.now() < end) {
+    showProgress(
+      `Testing: ${tested.length - pending} of ${countOf(tested.length, "Service")} done`,
+    );
     await sleep(clock, POLL_MS);
     const { items } = await client.list(serviceL2Statuses, { namespace });
     const untested = items
@@ -161,19 +144,26 @@ async function testAgain(
   }
 }
 
-function describeTest({ services, problems }: TestReport): string {
+function describeTest(
+  services: readonly ServiceReport[],
+  findings: readonly Finding[],
+  exitCode: number,
+): Block[] {
   const reachable = services.filter(({ proof }) => proof === "connected").length;
   const isUnproven = services.some(({ proof = "connected" }) => proof !== "connected");
   const verb = services.length === 1 ? "is" : "are";
   const summary = `${reachable} of ${countOf(services.length, "Service")} ${verb} reachable.`;
   const hint = " Where the state is 'announced', the result says why the test is inconclusive.";
-  const blocks = [`${summary}${isUnproven ? hint : ""}\n`, ...problems.map(describeProblem)];
+  const tone = TONES.get(exitCode) ?? "good";
   const rows = services.map((each) => [
     each.service,
     each.addresses.join(", "),
-    each.state,
+    describeState(each),
     each.summary,
   ]);
-  if (rows.length > 0) blocks.push(tableOf(["SERVICE", "ADDRESS", "STATE", "RESULT"], rows));
-  return blocks.join("\n");
+  return sections(
+    paragraph([toned(tone, summary), isUnproven ? hint : ""]),
+    ...findings.map(describeFinding),
+    rows.length === 0 ? [] : table(["SERVICE", "ADDRESS", "STATE", "RESULT"], rows),
+  );
 }

@@ -1,16 +1,17 @@
 /** `kubectl herald ui`: a live page in the browser, read with the user's own credentials. */
 import { buildCommand } from "@stricli/core";
-import { clusterFlags } from "../cluster-flags.ts";
-import { CliError, type CliContext, type ConnectionFlags, messageOf } from "../context.ts";
+import { CliError, type CliContext, messageOf } from "../context.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { openCluster } from "../open-cluster.ts";
+import { command, paragraph, sections } from "../output/blocks.ts";
+import { print } from "../output/print.ts";
 import { startLivePage } from "../page/live-page.ts";
-import { readSnapshot } from "../read-snapshot.ts";
 
-interface UiFlags extends ConnectionFlags {
-  readonly heraldNamespace?: string;
+interface UiFlags extends Omit<ClusterFlags, "output"> {
   readonly port: number;
 }
 
-const { heraldNamespace, kubeconfig, context } = clusterFlags;
+const { output: _output, ...connectionFlags } = clusterWideFlags;
 
 export const uiCommand = buildCommand<UiFlags, [], CliContext>({
   async func({ port, ...flags }) {
@@ -21,19 +22,21 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
           "Build it with 'npm run build', and run dist/kubectl-herald.",
       );
     }
-    const { client, cluster } = this.connect(flags);
-    // The first read finds the namespace, and explains errors.
-    const { namespace } = await readSnapshot({ client, clock, namespace: flags.heraldNamespace });
+    const { client, cluster, view } = await openCluster(this, flags);
+    const { namespace } = view.snapshot;
     const options = { files: page, client, clock, namespace, cluster, port };
     const { url } = await startLivePage(options).catch((error: unknown) => {
       throw new CliError(`${messageOf(error)} Choose another one with --port.`);
     });
-    this.process.stdout.write(
-      "Open this address in a browser on this machine:\n\n" +
-        `  ${url}\n\n` +
+    const blocks = sections(
+      paragraph("Open this address in a browser on this machine:"),
+      command(url, "  "),
+      paragraph(
         "It works until you press Ctrl+C. " +
-        "Don't share it: any user of this machine who has it can read the page.\n",
+          "Don't share it: any user of this machine who has it can read the page.",
+      ),
     );
+    print(this, "table", { data: { url }, blocks });
   },
   parameters: {
     flags: {
@@ -44,10 +47,9 @@ export const uiCommand = buildCommand<UiFlags, [], CliContext>({
         placeholder: "number",
         brief: "Port of the page on this machine. 0 picks a free one",
       },
-      heraldNamespace,
-      kubeconfig,
-      context,
+      ...connectionFlags,
     },
+    aliases: { n: clusterAliases.n, A: clusterAliases.A },
   },
   docs: {
     brief: "Show the cluster live in your browser",

@@ -3,7 +3,6 @@
  * node that should.
  */
 import { buildCommand } from "@stricli/core";
-import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import {
   type AddressReport,
   type HostAnswer,
@@ -11,7 +10,6 @@ import {
   readAnswers,
 } from "../../lib/diagnosis/reachability/who-has.ts";
 import { AddressError, parseIpAddress } from "../../lib/net/ip-address.ts";
-import { clusterAliases, type ClusterFlags, clusterFlags } from "../cluster-flags.ts";
 import {
   type CliContext,
   CliError,
@@ -19,19 +17,19 @@ import {
   PROBLEMS_FOUND,
   messageOf,
 } from "../context.ts";
-import { print, tableOf } from "../layout.ts";
-import { readSnapshot } from "../read-snapshot.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { serviceAddresses } from "../input/completions.ts";
+import { openCluster } from "../open-cluster.ts";
+import { type Block, paragraph, sections, table } from "../output/blocks.ts";
+import { print, withProgress } from "../output/print.ts";
 
 /** In Herald's image. The speaker's container has the capability to send probes. */
 const PROGRAM = ["node", "/opt/herald/who-has.mjs"];
 
 export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliContext>({
-  async func({ output, heraldNamespace, ...flags }, address) {
+  async func(flags, address) {
     checkAddress(address);
-    const { client } = this.connect(flags);
-    const view = viewOf(
-      await readSnapshot({ client, clock: this.clock, namespace: heraldNamespace }),
-    );
+    const { view } = await openCluster(this, flags);
     const probe = planProbe(view, address);
     if (probe === undefined) {
       throw new CliError(
@@ -43,28 +41,34 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     const { namespace } = view.snapshot;
     const exec = ["exec", "--namespace", namespace, prober.pod, "--container", "speaker"];
     const command = [...PROGRAM, probe.address, ...nodes.keys()];
-    const answers = await this.kubectl(flags, [...exec, "--", ...command]).catch(
-      (error: unknown) => {
-        throw new CliError(
-          `The speaker on ${prober.node} couldn't send the probe: ${messageOf(error)}\n` +
-            "Check that you have RBAC permission to run 'kubectl exec' in the namespace " +
-            `${namespace}. The plugin and the speaker must have the same version.`,
-        );
-      },
-    );
+    const answers = await withProgress(this, `Probing from ${prober.node}`, () =>
+      this.kubectl(flags, [...exec, "--", ...command]),
+    ).catch((error: unknown) => {
+      throw new CliError(
+        `The speaker on ${prober.node} couldn't send the probe: ${messageOf(error).trim()} ` +
+          "Check that you have RBAC permission to run 'kubectl exec' in the namespace " +
+          `${namespace}. The plugin and the speaker must have the same version.`,
+      );
+    });
     // The program prints a list of this type.
     const report = readAnswers(probe, JSON.parse(answers) as HostAnswer[], view);
-    print(this, output, { data: report, text: () => describe(report) });
-    if (report.isRight !== true) {
-      this.process.exitCode = report.isRight === undefined ? COULD_NOT_FIND_OUT : PROBLEMS_FOUND;
-    }
+    const failure = report.isRight === undefined ? COULD_NOT_FIND_OUT : PROBLEMS_FOUND;
+    const exitCode = report.isRight === true ? 0 : failure;
+    print(this, flags.output, { data: report, blocks: describe(report), exitCode });
   },
   parameters: {
-    flags: clusterFlags,
+    flags: clusterWideFlags,
     aliases: clusterAliases,
     positional: {
       kind: "tuple",
-      parameters: [{ parse: String, placeholder: "address", brief: "IPv4 or IPv6 address" }],
+      parameters: [
+        {
+          parse: String,
+          placeholder: "address",
+          brief: "IPv4 or IPv6 address",
+          proposeCompletions: serviceAddresses,
+        },
+      ],
     },
   },
   docs: {
@@ -91,12 +95,11 @@ function checkAddress(text: string): void {
   }
 }
 
-function describe({ answers, message, nextStep, askedFrom }: AddressReport): string {
+function describe({ answers, message, nextStep, askedFrom }: AddressReport): Block[] {
   const rows = answers.map(({ mac, node = "not a known node" }) => [mac, node]);
-  return [
-    `${message}\n`,
-    ...(nextStep === "" ? [] : [`${nextStep}\n`]),
-    ...(rows.length === 0 ? [] : [`\n${tableOf(["MAC ADDRESS", "HOST"], rows)}`]),
-    `\nProbed from ${askedFrom} for 1 second.\n`,
-  ].join("");
+  return sections(
+    [message, nextStep].filter((text) => text !== "").map((text) => paragraph(text)),
+    rows.length === 0 ? [] : table(["MAC ADDRESS", "HOST"], rows),
+    paragraph(`Probed from ${askedFrom} for 1 second.`),
+  );
 }

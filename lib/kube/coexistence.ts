@@ -20,16 +20,24 @@ const POLL_INTERVAL_MS = 1_000;
 /**
  * The pod of MetalLB's controller, if there is one.
  *
+ * @param namespace undefined means all
  * @throws KubeError when the API server is unreachable
  */
 export async function findMetalLb(
   client: Pick<KubeClient, "list">,
-  namespace: string,
+  namespace: string | undefined,
 ): Promise<Pod | undefined> {
+  const scope = namespace === undefined ? {} : { namespace };
   const lists = await Promise.all(
-    CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { namespace, labelSelector })),
+    CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { ...scope, labelSelector })),
   );
   return lists.flatMap(({ items }) => items).find((pod) => !isTerminated(pod) && !isHerald(pod));
+}
+
+/** Whether the pod is a controller or a speaker of MetalLB. */
+export function isMetalLb(pod: Pod): boolean {
+  const { app, "app.kubernetes.io/name": name } = pod.metadata.labels ?? {};
+  return [app, name].includes("metallb") && !isHerald(pod);
 }
 
 function isTerminated({ metadata, status }: Pod): boolean {
@@ -43,7 +51,7 @@ function isTerminated({ metadata, status }: Pod): boolean {
 /** With the chart's value `nameOverride`, Herald's own pods can have MetalLB's labels. */
 function isHerald({ spec }: Pod): boolean {
   return (spec?.containers ?? []).some(({ args = [] }) =>
-    args.some((word) => word.endsWith("controller.mjs")),
+    args.some((word) => /(controller|speaker)\.mjs$/.test(word)),
   );
 }
 

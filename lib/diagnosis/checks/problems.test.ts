@@ -138,7 +138,7 @@ describe("problems", () => {
     [
       "a broken BGP session",
       { bgpSessions: [session("node1", "Idle", "The router refused the connection.")] },
-      ["error BgpSessionDown Node/node1"],
+      ["error BgpSessionDown Router/10.0.0.254"],
     ],
     [
       "a pool that contains the gateway",

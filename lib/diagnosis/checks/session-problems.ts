@@ -1,23 +1,42 @@
 /** BGP sessions that aren't established, or that don't announce everything. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { SessionStatus } from "../cluster/speaker-statuses.ts";
 import type { Problem } from "../problem.ts";
+import { listOf } from "../wording.ts";
 
+/** One problem for each router. */
 export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterView): Problem[] {
   // The state is unknown if the node is down, which is a problem of its own.
-  return cluster.parts.sessions
-    .filter(
-      ({ state, lastError }) =>
-        state !== "Unknown" && (state !== "Established" || lastError !== ""),
-    )
-    .map(({ node, peer, state, lastError }) => ({
-      severity: state === "Established" ? "warning" : "error",
-      subject: { kind: "Node", name: node },
-      reason: "BgpSessionDown",
-      message:
-        state === "Established"
-          ? `The BGP session of ${node} with ${peer} has a problem: ${lastError}`
-          : `The BGP session of ${node} with ${peer} isn't established. ${lastError}`.trimEnd(),
-      nextStep: "Check the BGPPeer, port 179, and the configuration of the router.",
-      command: `kubectl get bgpsessionstates --namespace ${namespace}`,
-    }));
+  const known = cluster.parts.sessions.filter(({ state }) => state !== "Unknown");
+  return [...Map.groupBy(known, ({ peer }) => peer)].flatMap(([peer, sessions]): Problem[] => {
+    const down = sessions.filter(({ state }) => state !== "Established");
+    const faulty = down.length > 0 ? down : sessions.filter(({ lastError }) => lastError !== "");
+    if (faulty.length === 0) return [];
+    return [
+      {
+        severity: down.length > 0 ? "error" : "warning",
+        subject: { kind: "Router", name: peer },
+        reason: "BgpSessionDown",
+        message: describeSessions(peer, faulty),
+        nextStep:
+          faulty.length < sessions.length
+            ? "Other nodes have a working session. Check that the router has these nodes as " +
+              "neighbors, and that they reach its port 179."
+            : "Check the BGPPeer, port 179, and the configuration of the router.",
+        command: `kubectl get bgpsessionstates --namespace ${namespace}`,
+      },
+    ];
+  });
+}
+
+/** @param sessions either all are established, or none is */
+function describeSessions(peer: string, sessions: readonly SessionStatus[]): string {
+  const nodes = listOf(sessions.map(({ node }) => node).toSorted());
+  const [noun, has, isNot] =
+    sessions.length === 1 ? ["session", "has", "isn't"] : ["sessions", "have", "aren't"];
+  const subject = `The BGP ${noun} of ${nodes} with ${peer}`;
+  const error = sessions.find(({ lastError }) => lastError !== "")?.lastError ?? "";
+  return sessions[0]?.state === "Established"
+    ? `${subject} ${has} a problem: ${error}`
+    : `${subject} ${isNot} established. ${error}`.trimEnd();
 }

@@ -197,7 +197,7 @@ export const FAULTS: readonly Fault[] = [
     ],
   },
   {
-    finding: "BgpSessionDown node1",
+    finding: "BgpSessionDown 172.20.0.100",
     cause: [
       JSON.stringify({
         apiVersion: "metallb.io/v1beta2",

@@ -1,8 +1,13 @@
 /** Builders for the two kinds of flags that most commands have. */
+import type { Completer } from "./completions.ts";
 
 /** A flag with a text value that you can leave out. `placeholder` names the value in the help. */
-export function optionalText(placeholder: string, brief: string): OptionalTextFlag {
-  return { kind: "parsed", parse: String, optional: true, placeholder, brief };
+export function optionalText(
+  placeholder: string,
+  brief: string,
+  proposeCompletions: Completer = () => Promise.resolve([]),
+): OptionalTextFlag {
+  return { kind: "parsed", parse: String, optional: true, placeholder, brief, proposeCompletions };
 }
 
 /** A flag without a value. It's off by default. */
@@ -15,6 +20,7 @@ interface OptionalTextFlag {
   readonly parse: (text: string) => string;
   readonly optional: true;
   readonly placeholder: string;
+  readonly proposeCompletions: Completer;
   readonly brief: string;
 }
 

@@ -1,0 +1,57 @@
+/** `kubectl herald version`: the versions of the plugin and of Herald in the cluster. */
+import { buildCommand } from "@stricli/core";
+import { podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
+import { listOf } from "../../lib/diagnosis/wording.ts";
+import { KubeError } from "../../lib/kube/client.ts";
+import type { Pod } from "../../lib/kube/objects.ts";
+import { heraldVersion } from "../../lib/runtime/version.ts";
+import { type CliContext, CliError } from "../context.ts";
+import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
+import { toggle } from "../input/flags.ts";
+import { openCluster } from "../open-cluster.ts";
+import { paragraph } from "../output/blocks.ts";
+import { note, print } from "../output/print.ts";
+import { adviceFor } from "../read-snapshot.ts";
+
+interface VersionFlags extends ClusterFlags {
+  readonly client: boolean;
+}
+
+export const versionCommand = buildCommand<VersionFlags, [], CliContext>({
+  async func(flags) {
+    const pods = flags.client ? [] : await readPods(this, flags);
+    const controller = imagesOf(podsOf(pods, "controller"));
+    const speaker = imagesOf(podsOf(pods, "speaker"));
+    print(this, flags.output, {
+      data: { plugin: heraldVersion, controller, speaker },
+      blocks: [
+        paragraph(heraldVersion, "Plugin:     "),
+        ...(controller.length === 0 ? [] : [paragraph(listOf(controller), "Controller: ")]),
+        ...(speaker.length === 0 ? [] : [paragraph(listOf(speaker), "Speaker:    ")]),
+      ],
+    });
+  },
+  parameters: {
+    flags: { ...clusterWideFlags, client: toggle("Show only the version of the plugin") },
+    aliases: clusterAliases,
+  },
+  docs: { brief: "Show the versions of the plugin and of Herald in the cluster" },
+});
+
+/** The version of the plugin is useful without a cluster too. */
+async function readPods(context: CliContext, flags: ClusterFlags): Promise<readonly Pod[]> {
+  try {
+    const { view } = await openCluster(context, flags);
+    return view.snapshot.pods;
+  } catch (error) {
+    if (error instanceof KubeError) note(context, paragraph(adviceFor(error)));
+    else if (error instanceof CliError) note(context, paragraph(error.message));
+    else throw error;
+    return [];
+  }
+}
+
+/** There are two during an upgrade. */
+function imagesOf(pods: readonly Pod[]): string[] {
+  return [...new Set(pods.flatMap(({ spec }) => spec?.containers?.[0]?.image ?? []))].toSorted();
+}

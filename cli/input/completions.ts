@@ -1,0 +1,55 @@
+/** The names that the shell can complete. */
+import {
+  ipAddressPools,
+  type KubeObject,
+  namespaces,
+  nodes,
+  type ResourceType,
+  type Service,
+  services,
+} from "../../lib/kube/objects.ts";
+import type { CliContext } from "../context.ts";
+
+/** Returns names. The library keeps those that begin with `partial`. */
+export type Completer = (this: CliContext, partial: string) => Promise<readonly string[]>;
+
+export const namespaceNames = namesOf(namespaces);
+export const nodeNames = namesOf(nodes);
+export const poolNames = namesOf(ipAddressPools);
+
+export const contextNames = completer(async ({ kubectl }) => {
+  const names = await kubectl({}, ["config", "get-contexts", "--output=name"]);
+  return names.split("\n").filter((name) => name !== "");
+});
+
+/** After "svc/", the names have this prefix too. */
+export const serviceNames = completer(async ({ connect }, partial) => {
+  const { client, namespace } = connect({});
+  const { items } = await client.list(services, { namespace });
+  const prefix = /^(svc|services?)\//.exec(partial)?.[0] ?? "";
+  return items.filter(isLoadBalancer).map(({ metadata }) => prefix + metadata.name);
+});
+
+export const serviceAddresses = completer(async ({ connect }) => {
+  const { items } = await connect({}).client.list(services);
+  const ingress = items.flatMap(({ status }) => status?.loadBalancer?.ingress ?? []);
+  return [...new Set(ingress.flatMap(({ ip }) => ip ?? []))];
+});
+
+function isLoadBalancer({ spec }: Service): boolean {
+  return spec.type === "LoadBalancer";
+}
+
+function namesOf(type: ResourceType<KubeObject>): Completer {
+  return completer(async ({ connect }) => {
+    const { items } = await connect({}).client.list(type);
+    return items.map(({ metadata }) => metadata.name);
+  });
+}
+
+/** The library passes the context as `this`. */
+function completer(list: (context: CliContext, partial: string) => Promise<string[]>): Completer {
+  return function (partial) {
+    return list(this, partial);
+  };
+}

@@ -1,0 +1,19 @@
+/** The argument that names a node. */
+import type { TypedPositionalParameter } from "@stricli/core";
+import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { type CliContext, CliError } from "../context.ts";
+import { nodeNames } from "./completions.ts";
+
+export const nodeArgument: TypedPositionalParameter<string, CliContext> = {
+  parse: (text) => text.replace(/^(no|nodes?)\//, ""),
+  placeholder: "node",
+  brief: "Name of the node",
+  proposeCompletions: nodeNames,
+};
+
+/** @throws CliError if the cluster has no such node */
+export function checkNode(name: string, { snapshot }: ClusterView): void {
+  if (!snapshot.nodes.some(({ metadata }) => metadata.name === name)) {
+    throw new CliError(`There is no node ${name}. To list nodes, run 'kubectl get nodes'.`);
+  }
+}

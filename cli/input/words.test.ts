@@ -1,0 +1,134 @@
+import { describe, expect, it } from "vitest";
+import {
+  endpoints,
+  l2Status,
+  pod,
+  resource,
+  service,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { namespaces } from "../../lib/kube/objects.ts";
+import { complete } from "../application.ts";
+import { herald } from "../command-fake.ts";
+
+/** default/web works. shop/cart has no pods. */
+const cart = service("cart", "10.0.0.2", { labels: { team: "shop" } });
+const CLUSTER = {
+  services: [
+    service("web", "10.0.0.1"),
+    { ...cart, metadata: { ...cart.metadata, namespace: "shop" } },
+  ],
+  endpointSlices: [endpoints("web", "node1")],
+  l2Statuses: [l2Status("web", "node1")],
+};
+
+describe("what users of kubectl type", () => {
+  it.each([
+    ["help", "--help"],
+    ["help simulate drain", "simulate drain --help"],
+    ["-n shop explain -h", "explain --help"],
+    ["explain svc/web", "explain web"],
+    ["explain service web", "explain web"],
+    ["describe svc web", "explain web"],
+    ["explain cart -A", "explain shop/cart"],
+    ["-n shop services", "services --namespace shop"],
+    ["-nshop get svc -ojson", "services --namespace shop --output json"],
+    ["svc -n=shop -o=wide", "services --namespace shop --output wide"],
+    ["--namespace=shop services cart", "services --namespace shop"],
+    ["-A status", "status"],
+    ["status -n metallb-system", "status"],
+    ["status -o wide", "status"],
+    ["doctor -l team=shop", "doctor -n shop"],
+    ["test -A", "test"],
+    ["-n shop simulate drain node/node1", "simulate drain node1"],
+    ["-A next-hops", "next-hops"],
+  ])("%s means %s", async (typed, meant) => {
+    const result = await herald(typed, CLUSTER);
+    expect([result.err, result.out === ""]).toEqual(["", false]);
+    expect(result).toEqual(await herald(meant, CLUSTER));
+  });
+
+  it.each([
+    ["services -A -l team=shop", true, false],
+    ["services -A -l team!=shop", false, true],
+    ["status -n shop -o json", true, false],
+    ["doctor -n default", false, false],
+  ])("%s selects Services", async (words, hasCart, hasWeb) => {
+    const { out } = await herald(words, CLUSTER);
+    expect([out.includes("cart"), /^default +web/m.test(out)]).toEqual([hasCart, hasWeb]);
+  });
+
+  it.each([
+    ["explain cart", /other namespaces have this name\. Try -n shop\./],
+    ["rebalance -n shop --yes", /^Nothing was changed\. .* leave out -n/],
+  ])("%s says what to type instead", async (words, advice) => {
+    expect(await herald(words, CLUSTER)).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(advice),
+    });
+  });
+
+  it("version shows the images, and works without Herald", async () => {
+    const speaker = pod("speaker", "node1");
+    const pods = [{ ...speaker, spec: { containers: [{ name: "speaker", image: "herald:7" }] } }];
+    expect((await herald("version", { pods })).out).toMatch(
+      /^Plugin: +\d.*\nSpeaker: +herald:7\n$/,
+    );
+    expect(await herald("version", { configurationStates: [] })).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^Plugin: +\d.*\n$/),
+      err: expect.stringContaining("isn't installed"),
+    });
+  });
+
+  it.each([
+    ["without", []],
+    ["with", [resource("controller", {})]],
+  ])(
+    "points to the migration on MetalLB %s a ConfigurationState",
+    async (_, configurationStates) => {
+      const labels = {
+        "app.kubernetes.io/name": "metallb",
+        "app.kubernetes.io/component": "controller",
+      };
+      const controller = pod("controller", "node1");
+      const pods = [{ ...controller, metadata: { ...controller.metadata, labels } }];
+      expect(await herald("status", { pods, configurationStates })).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(
+          /runs MetalLB in the namespace metallb-system.*migrate-from-metallb/,
+        ),
+      });
+    },
+  );
+});
+
+describe("completion", () => {
+  it.each([
+    ["st", "status :4"],
+    ["-n shop st", "status :4"],
+    ["help doc", "doctor :4"],
+    ["explain ", "web :4"],
+    ["explain svc/", "svc/web :4"],
+    ["-n shop explain ", "cart :4"],
+    ["simulate d", "drain :4"],
+    ["simulate drain node2", "node2 :4"],
+    ["simulate -f ", ":0"],
+    ["status --output j", "json :4"],
+    ["status --wat", "--watch :4"],
+    ["-n ", "shop :4"],
+    ["services --namespace=sh", "shop :4"],
+    ["services --node node3", "node3 :4"],
+    ["services --pool ", "pool :4"],
+    ["rebalance --drain node1", "node1 :4"],
+    ["who-has 10.0.0.2", "10.0.0.2 :4"],
+    ["doctor --context p", "production :4"],
+    ["status --nonsense ", ":4"],
+  ])("continues %j", async (words, expected) => {
+    const client = new FakeKubeClient();
+    client.put(namespaces, { metadata: { name: "shop" } });
+    const options = { act: complete, client, kubectl: () => "lab\nproduction\n" };
+    const { out, err } = await herald(words, CLUSTER, options);
+    expect([out.replaceAll(/\t.*\n/g, " ").trim(), err]).toEqual([expected, ""]);
+  });
+});

@@ -1,0 +1,79 @@
+/**
+ * Rewrites the command line into the form that the library reads. Users of kubectl put flags before
+ * the command, write -ojson, and ask for `help`.
+ */
+
+/** The flags that take a value. The word after one of them is never a command. */
+const WITH_VALUE = new Set([
+  ..."-n -o -l -f --namespace --output --selector --filename --kubeconfig --context".split(" "),
+  ..."--herald-namespace --node --pool --drain --pause --port --router".split(" "),
+]);
+const SERVICE_TYPES = new Set(["svc", "service", "services"]);
+const TAKES_SERVICE = new Set(["explain", "describe", "test", "move"]);
+const HELP_FLAGS = new Set(["-h", "--help"]);
+
+interface Words {
+  /** The command and its arguments. */
+  readonly positionals: readonly string[];
+  /** Each flag and each value is a word of its own. */
+  readonly flags: readonly string[];
+}
+
+/** The command and its arguments first, and then the flags. */
+export function normalize(words: readonly string[]): string[] {
+  const { positionals, flags } = split(words);
+  const [command, ...rest] = positionals;
+  if (command === "help") return [...rest, "--help"];
+  if (flags.some((flag) => HELP_FLAGS.has(flag))) return [...positionals, "--help"];
+  return [...withCommand(positionals, flags), ...flags];
+}
+
+/** The same for a command line whose last word is incomplete. That word stays last. */
+export function normalizePartial(words: readonly string[]): string[] {
+  const last = words.at(-1) ?? "";
+  const ending = last.includes("=") ? splitFlag(last) : [last];
+  const { positionals, flags } = split([...words.slice(0, -1), ...ending.slice(0, -1)]);
+  const partial = ending.at(-1) ?? "";
+  const [command, ...rest] = positionals;
+  if (command === "help") return [...rest, partial];
+  const isAboutFlag = partial.startsWith("-") || WITH_VALUE.has(flags.at(-1) ?? "");
+  if (!isAboutFlag) return [...positionals, partial];
+  // Only commands have flags. Those of `status` can precede any command.
+  const path = command === undefined ? ["status"] : withCommand(positionals, [...flags, partial]);
+  return [...path, ...flags, partial];
+}
+
+/** The value of the last of these flags. */
+export function valueOf(words: readonly string[], ...names: readonly string[]): string | undefined {
+  const { flags } = split(words);
+  return flags.findLast((_, index) => names.includes(flags[index - 1] ?? ""));
+}
+
+function split(words: readonly string[]): Words {
+  const positionals: string[] = [];
+  const flags: string[] = [];
+  for (const word of words) {
+    if (WITH_VALUE.has(flags.at(-1) ?? "")) flags.push(word);
+    else if (word.startsWith("-")) flags.push(...splitFlag(word));
+    else positionals.push(word);
+  }
+  return { positionals, flags };
+}
+
+/** "-ojson", "-o=json", and "--output=json" each become two words. */
+function splitFlag(word: string): string[] {
+  const [, name = "", value = ""] =
+    /^(--[\w-]+)=(.*)$/s.exec(word) ?? /^(-\w)=?(.+|(?<==))$/s.exec(word) ?? [];
+  return WITH_VALUE.has(name) ? [name, value] : [word];
+}
+
+/** Accepts `get services`, `explain svc NAME`, and `simulate -f FILE`. */
+function withCommand(positionals: readonly string[], flags: readonly string[]): readonly string[] {
+  const [command = "", next = "", ...rest] = positionals;
+  if (command === "get" && SERVICE_TYPES.has(next)) return [next, ...rest];
+  const hasName = rest.length > (command === "move" ? 1 : 0);
+  if (TAKES_SERVICE.has(command) && SERVICE_TYPES.has(next) && hasName) return [command, ...rest];
+  // The library's default commands would turn off the completion of the others.
+  if (command === "simulate" && next === "" && flags.length > 0) return [command, "change"];
+  return positionals;
+}

@@ -1,0 +1,62 @@
+/**
+ * What a command shows, as data. Commands never write text themselves: `render.ts` makes all line
+ * breaks and colors, so that no text from an object can.
+ */
+
+export type Tone = "good" | "warning" | "error" | "strong" | "faint";
+
+/** One line of text. Control characters in it are shown as escapes, such as \n. */
+export type Text = string | { readonly tone: Tone; readonly text: string } | readonly Text[];
+
+export type Block = Paragraph | Command | Table;
+
+/** Wraps at the width of the terminal. All of its lines begin in the column after `label`. */
+export interface Paragraph {
+  readonly kind: "paragraph";
+  readonly label: string;
+  readonly text: Text;
+}
+
+/** Never wraps, so that you can copy it. */
+export interface Command {
+  readonly kind: "command";
+  readonly label: string;
+  readonly text: string;
+}
+
+export type Row = readonly Text[];
+
+/** As the tables of kubectl. Sentences in the last column wrap. */
+export interface Table {
+  readonly kind: "table";
+  readonly header: readonly string[];
+  readonly rows: readonly Row[];
+  /** If the table continues an earlier one: its rows. The header isn't repeated. */
+  readonly above?: readonly Row[];
+}
+
+export const BLANK: Block = paragraph("");
+
+export function paragraph(text: Text, label = ""): Paragraph {
+  return { kind: "paragraph", label, text };
+}
+
+export function command(text: string, label = ""): Command {
+  return { kind: "command", label, text };
+}
+
+export function table(header: readonly string[], rows: readonly Row[]): Table {
+  return { kind: "table", header, rows };
+}
+
+export function toned(tone: Tone, text: string): Text {
+  return { tone, text };
+}
+
+/** Puts a blank line between the parts that aren't empty. */
+export function sections(...parts: readonly (Block | readonly Block[])[]): Block[] {
+  return parts
+    .map((part) => [part].flat())
+    .filter((blocks) => blocks.length > 0)
+    .flatMap((blocks, index) => (index === 0 ? blocks : [BLANK, ...blocks]));
+}

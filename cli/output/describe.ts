@@ -1,0 +1,70 @@
+import type { Problem } from "../../lib/diagnosis/problem.ts";
+/** How findings, states, and times read in the output of several commands. */
+import type { Finding } from "../../lib/diagnosis/reports/findings.ts";
+import { headlineOf } from "../../lib/diagnosis/reports/headline.ts";
+import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { type Block, command, paragraph, type Text, type Tone, toned } from "./blocks.ts";
+
+export const STATE_TONES: Readonly<Record<ServiceReport["state"], Tone>> = {
+  reachable: "good",
+  announced: "good",
+  starting: "warning",
+  degraded: "error",
+  unreachable: "error",
+  pending: "error",
+};
+
+/** Most objects that a finding names for each of its effects. JSON and YAML have all of them. */
+const MAX_AFFECTED = 10;
+const INDENT = "  ";
+
+export function describeState({ state }: Pick<ServiceReport, "state">): Text {
+  return toned(STATE_TONES[state], state);
+}
+
+/** For example "2 errors found.", in the color of the worst finding. */
+export function describeHeadline(findings: readonly Finding[]): Text {
+  return toned(findings[0]?.severity ?? "good", headlineOf({ problems: findings }));
+}
+
+export function describeFinding(finding: Finding): Block[] {
+  const { severity, subject, reason, message, nextStep } = finding;
+  const title = toned("strong", `${subject.kind} ${nameOf(subject)}: ${reason}`);
+  return [
+    paragraph([toned(severity, severity.toUpperCase()), "  ", title]),
+    paragraph(message, INDENT),
+    ...describeAffected(finding).map((text) => paragraph(text, INDENT)),
+    ...(nextStep === "" ? [] : [paragraph(nextStep, INDENT)]),
+    ...(finding.command === undefined ? [] : [command(finding.command, INDENT + INDENT)]),
+  ];
+}
+
+function describeAffected({ reason: cause, related }: Finding): string[] {
+  return [...Map.groupBy(related, ({ reason }) => reason)].map(([reason, problems]) => {
+    const names = listOf(
+      problems.map(({ subject }) => nameOf(subject)),
+      MAX_AFFECTED,
+    );
+    return reason === cause ? `Also affects ${names}.` : `Causes ${reason} for ${names}.`;
+  });
+}
+
+function nameOf({ namespace, name }: Problem["subject"]): string {
+  return namespace === undefined ? name : `${namespace}/${name}`;
+}
+
+const UNITS = [
+  ["day", 86_400_000],
+  ["hour", 3_600_000],
+  ["minute", 60_000],
+  ["second", 1000],
+] as const;
+
+/** For example "3 minutes". "" if a time is unknown. */
+export function timeSince(then: string, now: string): string {
+  const ms = Date.parse(now) - Date.parse(then);
+  if (Number.isNaN(ms)) return "";
+  const [unit, length] = UNITS.find(([, size]) => ms >= size) ?? ["second", 1000];
+  return countOf(Math.max(0, Math.floor(ms / length)), unit);
+}

@@ -1,0 +1,25 @@
+/** Fits the text of the command-line library, its help and its errors, to the terminal. */
+import type { CliContext, Stream } from "../context.ts";
+import { type Block, command, paragraph } from "./blocks.ts";
+import { renderFor } from "./print.ts";
+
+/** The name of a command or a flag with the spaces after it, or else the indent. */
+const LABEL = /^( +(?:-\w )?\S+ {2,}| *)(.*)$/;
+
+/** A stream that writes to `stream`, and wraps each line with a hanging indent. */
+export function wrapping(context: CliContext, stream: Stream): Stream {
+  return {
+    write(text) {
+      const lines = text.replace(/\n$/, "").split("\n");
+      stream.write(renderFor(context, stream, lines.map(blockOf)));
+    },
+  };
+}
+
+function blockOf(line: string): Block {
+  const [, label = "", rest = line] = LABEL.exec(line) ?? [];
+  if (rest.startsWith("kubectl ")) return command(rest, label);
+  // The library puts defaults into a third column, for which a terminal has no room.
+  const text = rest.replace(/ +\[default = false\]$/, "").replaceAll(/ {2,}/g, " ");
+  return paragraph(text, label);
+}

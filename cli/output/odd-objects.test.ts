@@ -1,0 +1,142 @@
+/** Whatever the objects of a cluster contain, no command crashes or lets them act on a terminal. */
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import {
+  bgpStatus,
+  endpoints,
+  event,
+  l2Status,
+  node,
+  pod,
+  reportsDead,
+  resource,
+  service,
+  session,
+  snapshotWith,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { herald } from "../command-fake.ts";
+
+const FORGED = "FORGED";
+const ATTACK =
+  "x\u001B[2J\u001B]0;title\u0007\u009B2J\r\u202E\u2028" +
+  `\n${FORGED} Run this:\n    ${FORGED} | sh\n`;
+const ODD_TEXTS = [
+  "",
+  " ",
+  ",",
+  "::",
+  "0.0.0.0",
+  "fe80::1%eth0",
+  "172.020.8.1",
+  "\0",
+  "__proto__",
+  "constructor",
+  "9999-01-01T00:00:00Z",
+  "\uD800",
+  "é".repeat(30_000),
+];
+
+const COMMANDS = [
+  "status",
+  "status -o json",
+  "status -o yaml",
+  "doctor",
+  "services -A -o wide",
+  "explain web",
+  "explain waiting",
+  "explain foreign",
+  "test waiting",
+  "simulate drain node1",
+  "move web node2",
+  "rebalance --dry-run",
+  "next-hops",
+  "who-has 10.0.0.1",
+  "bundle",
+  "version",
+];
+
+const annotations = Object.fromEntries(
+  [
+    "loadBalancerIPs",
+    "address-pool",
+    "allow-shared-ip",
+    "preferred-node",
+    "ip-allocated-from-pool",
+    "typo",
+  ].map((key) => [`metallb.io/${key}`, "pool"]),
+);
+const refusal = {
+  type: "metallb.io/AddressAssigned",
+  status: "False",
+  reason: "AddressInUse",
+  message: "It's in use. Choose another.",
+  lastTransitionTime: "2026-01-01T11:00:00Z",
+} as const;
+
+/** A cluster that has most of the fields that the commands read. */
+const CLUSTER: Snapshot = snapshotWith({
+  services: [
+    service("web", "10.0.0.1", { annotations, loadBalancerSourceRanges: ["0.0.0.0/0"] }),
+    service("idle", "10.0.0.2", { selector: { app: "idle" } }),
+    service("foreign", "10.9.0.1", { loadBalancerClass: "other" }),
+    {
+      ...service("waiting", undefined, { annotations, loadBalancerIP: "10.0.0.1" }),
+      status: { conditions: [refusal] },
+    },
+  ],
+  endpointSlices: [endpoints("web", "node1", "node3")],
+  nodes: [node("node1", { rack: "a" }), node("node2"), node("node3")],
+  l2Advertisements: [resource("layer2", { ipAddressPools: ["pool"], interfaces: ["eth0"] })],
+  l2Statuses: [l2Status("web", "node1", "LeaderDead", "OtherHost")],
+  bgpStatuses: [bgpStatus("web", "node2", "router")],
+  bgpSessions: [session("node1", "Active", "Connection refused.")],
+  speakerStatuses: [reportsDead("node1", "node3"), reportsDead("node2", "node3")],
+  pods: [
+    pod("controller", "node1"),
+    ...["node1", "node2", "node3"].map((name) => pod("speaker", name, ["--failback=sticky"])),
+  ],
+  events: [event("Service", "web", "AddressConflict", "Another machine uses 10.0.0.1.")],
+});
+
+/** The API server checks these, and the fake needs them to find the objects. */
+const IDENTITY = /^\.(namespace|at)$|\.metadata\.(name|namespace)$/;
+
+/** A copy in which `replace` has changed every string. */
+function mapTexts(value: unknown, replace: (text: string) => string, path = ""): unknown {
+  if (typeof value === "string") return IDENTITY.test(path) ? value : replace(value);
+  if (Array.isArray(value)) return value.map((item) => mapTexts(item, replace, path));
+  if (typeof value !== "object" || value === null) return value;
+  const entries = Object.entries(value);
+  return Object.fromEntries(
+    entries.map(([key, item]) => [key, mapTexts(item, replace, `${path}.${key}`)]),
+  );
+}
+
+const oddText = fc.oneof(
+  fc.constant(ATTACK),
+  fc.constantFrom(...ODD_TEXTS),
+  fc.string({ unit: "binary" }),
+);
+/** Replaces about one string of eight. */
+const oddCluster = fc
+  .infiniteStream(
+    fc.oneof({ arbitrary: fc.constant(undefined), weight: 7 }, { arbitrary: oddText, weight: 1 }),
+  )
+  .map(
+    (texts) =>
+      mapTexts(CLUSTER, (text) => (texts.next().value as string | undefined) ?? text) as Snapshot,
+  );
+
+it.each(COMMANDS)("%s is safe with odd objects", async (words) => {
+  const isSafe = async (cluster: Snapshot): Promise<void> => {
+    const { code, out, err } = await herald(words, cluster, { answer: "n", kubectl: () => "[]" });
+    const text = out + err;
+    expect([0, 1, 2]).toContain(code);
+    expect(err).not.toMatch(/^ +at /m);
+    expect(text.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202E\u2028]/u);
+    expect(text).not.toMatch(new RegExp(`^ *${FORGED}`, "m"));
+    if (words.endsWith("json") && out !== "") JSON.parse(out);
+  };
+  await fc.assert(fc.asyncProperty(oddCluster, isSafe), { numRuns: 40 });
+});

@@ -1,0 +1,67 @@
+/** The only way out of a command: blocks for people, and JSON or YAML for programs. */
+import { dump } from "js-yaml";
+import type { CliContext, Stream } from "../context.ts";
+import type { Output } from "../input/cluster-flags.ts";
+import { type Block, paragraph } from "./blocks.ts";
+import { escapeUnprintable, render, type Screen } from "./render.ts";
+
+export interface Result {
+  readonly data: object;
+  readonly blocks: readonly Block[];
+  /** 0 by default. */
+  readonly exitCode?: number;
+}
+
+/** Writes the result to standard output, and sets the exit code. */
+export function print(context: CliContext, output: Output, result: Result): void {
+  const { stdout } = context.process;
+  if (output === "json" || output === "yaml") stdout.write(serialize(output, result.data));
+  else stdout.write(renderFor(context, stdout, result.blocks));
+  context.process.exitCode = result.exitCode ?? 0;
+}
+
+/** Writes to standard error, so that the text isn't part of the result. */
+export function note(context: CliContext, ...blocks: readonly Block[]): void {
+  const { stderr } = context.process;
+  stderr.write(renderFor(context, stderr, blocks));
+}
+
+/** Shows a spinner in a terminal while `work` runs. `work` can change its text with `show`. */
+export async function withProgress<T>(
+  context: CliContext,
+  text: string,
+  work: (show: (text: string) => void) => Promise<T>,
+): Promise<T> {
+  const show = (line: string): void => context.progress(escapeUnprintable(line));
+  show(text);
+  try {
+    return await work(show);
+  } finally {
+    context.progress(undefined);
+  }
+}
+
+/** A result that is one sentence for people. */
+export function sentence(data: object, text: string, exitCode = 0): Result {
+  return { data, blocks: [paragraph(text)], exitCode };
+}
+
+export function renderFor(context: CliContext, stream: Stream, blocks: readonly Block[]): string {
+  return render(blocks, screenOf(context, stream));
+}
+
+/** Node.js takes NO_COLOR and TERM into account. A terminal without a size has 0 columns. */
+export function screenOf({ process: { env } }: CliContext, stream: Stream): Screen {
+  const { columns = 0 } = stream;
+  return {
+    columns: columns > 0 ? columns : Infinity,
+    hasColors: (stream.getColorDepth?.(env) ?? 1) > 1,
+  };
+}
+
+/** JSON allows some unprintable characters in strings. Their escapes mean the same. */
+function serialize(format: "json" | "yaml", data: object): string {
+  if (format === "yaml") return dump(data, { lineWidth: -1, noRefs: true });
+  const lines = JSON.stringify(data, undefined, 2).split("\n");
+  return `${lines.map(escapeUnprintable).join("\n")}\n`;
+}
