@@ -33,8 +33,7 @@ manifests: ## write the chart with its default values as plain YAML, dist/manife
 
 plugin: ## pack the kubectl plugin for this machine with Node.js as one program, in dist/plugin
 	@scripts/setup npm
-	@npm exec --yes --package=node-linux-$$($(BIN)/node --print process.arch)@26 -- \
-		node scripts/plugin.ts
+	@scripts/with-node 26 scripts/plugin.ts
 
 release: ## build dist/release; REGISTRY=HOST/PATH for the image; DRAFT=1 with uncommitted changes
 	@scripts/setup image helm

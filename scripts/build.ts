@@ -79,7 +79,8 @@ rmSync(staging, { recursive: true, force: true });
 mkdirSync(staging, { recursive: true });
 try {
   await bundle(staging);
-  copyKoffi(staging, values.arch);
+  // Only the plugin runs on other systems.
+  if (process.platform === "linux") copyKoffi(staging, values.arch);
   writeFileSync(join(staging, "VERSION"), `${heraldVersion}\n`);
   for (const name of existsSync(values.out) ? readdirSync(values.out) : []) {
     if (MADE_BY_OTHERS.test(name)) renameSync(join(values.out, name), join(staging, name));

@@ -4,15 +4,7 @@
  */
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -39,8 +31,7 @@ let answer: (response: ServerResponse, content: Buffer) => void;
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), "herald-setup-"));
   mkdirSync(join(folder, "bin"));
-  writeFileSync(join(folder, "bin/micromamba"), MICROMAMBA);
-  chmodSync(join(folder, "bin/micromamba"), 0o755);
+  fake("micromamba", MICROMAMBA);
   requests = [];
   answer = (response, content) => response.end(content);
   publisher = createServer(({ url = "" }, response) => {
@@ -71,7 +62,7 @@ test("programs are downloaded and are executable", async () => {
     `/dl.k8s.io/release/${kubernetesVersion()}/bin/linux/${ARCHITECTURE}/kubectl.sha256`,
   );
   const before = requests.length;
-  expect(await setup("kubernetes", "helm")).toMatchObject({ code: 0 });
+  expect(await setup("kubernetes", "helm")).toEqual({ code: 0, said: "" });
   expect(requests.length, "requests when all is there").toBe(before);
 });
 
@@ -79,7 +70,7 @@ test("a program with a wrong checksum is deleted, and all come from conda-forge"
   answer = (response, content) =>
     response.end(content.toString().replace("published kube-proxy", "something else"));
   const { code, said } = await setup("kubernetes");
-  expect(said).toContain("kube-proxy: FAILED");
+  expect(logOfKubernetes()).toContain("kube-proxy: FAILED");
   expect(said).toContain("differs from its publisher's checksum and was deleted");
   expect(code).toBe(0);
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map(() => "from conda-forge\n"));
@@ -96,21 +87,59 @@ test("a download that breaks off once is tried again", async () => {
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map((name) => `published ${name}`));
 });
 
-test("offline, all programs come from conda-forge, and no other source is tried", async () => {
+test("offline, all programs come from conda-forge, with one line for each step", async () => {
   await new Promise((closed) => publisher.close(closed));
   const { code, said } = await setup("kubernetes", "helm");
-  expect(said).toContain(`port ${port}`);
-  expect(said.match(/can't be reached/g)).toHaveLength(1);
+  expect(said).toMatch(/^setup: installing kubernetes-\S+\nsetup: installing helm-\S+\n$/);
+  expect(logOfKubernetes()).toContain(`port ${port}`);
   expect(code).toBe(0);
   expect([...PROGRAMS, "helm"].map(installed)).toEqual(
     [...PROGRAMS, "helm"].map(() => "from conda-forge\n"),
   );
 });
 
+test("a step that fails shows the end of its log, and installs nothing", async () => {
+  await new Promise((closed) => publisher.close(closed));
+  fake("micromamba", "#!/bin/bash\nseq --format='line %g.' 100; exit 1");
+  const { code, said } = await setup("kubernetes", "helm");
+  expect(code).toBe(1);
+  expect(said).toContain(`This is the end of ${join(folder, "cache/logs")}`);
+  expect(said).toContain("line 100.");
+  expect(said).not.toContain("line 1.");
+  expect(said).not.toContain("helm");
+  expect(logOfKubernetes()).toContain("line 1.");
+});
+
+test("a requirement of the last part is checked before the first part begins", async () => {
+  fake("id", "#!/bin/sh\necho 1000");
+  fake("unshare", "#!/bin/sh\necho 'Operation not permitted' >&2; exit 1");
+  const { code, said } = await setup("helm", "playground");
+  expect(said).toContain('sudo env "PATH=$PATH" npm start');
+  expect({ code, requests }).toEqual({ code: 2, requests: [] });
+});
+
+test("macOS gets its own helm, and needs Linux only for the lab", async () => {
+  fake("uname", '#!/bin/sh\nif [ "$1" = -s ]; then echo Darwin; else echo arm64; fi');
+  expect(await setup("image", "helm")).toMatchObject({ code: 0 });
+  expect(installed("helm")).toBe("published helm");
+  expect(requests.at(-1)).toMatch(/-darwin-arm64\.tar\.gz$/);
+  const { code, said } = await setup("playground");
+  expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining("needs Linux") });
+});
+
+/** Puts a script in front of the machine's program. */
+function fake(program: string, script: string): void {
+  writeFileSync(join(folder, "bin", program), script, { mode: 0o755 });
+}
+
+function logOfKubernetes(): string {
+  return readFileSync(join(folder, `cache/logs/kubernetes-${kubernetesVersion()}.log`), "utf8");
+}
+
 /** A program, or helm's archive, as the address names it. */
 function published(url: string): Buffer {
   if (!url.endsWith(".tar.gz")) return Buffer.from(`published ${basename(url)}`);
-  const inner = `linux-${ARCHITECTURE}`;
+  const inner = /\w+-\w+(?=\.tar\.gz$)/.exec(url)?.[0] ?? "";
   if (!existsSync(join(folder, "helm.tar.gz"))) {
     mkdirSync(join(folder, inner));
     writeFileSync(join(folder, inner, "helm"), "published helm");

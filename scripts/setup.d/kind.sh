@@ -16,18 +16,26 @@ node_packages+=,ca-certificates,curl,jq,procps,busybox,nginx-light
 
 has_docker() { have docker && docker info >/dev/null 2>&1; }
 
+has_kind() { has_docker && have kind && have kubectl && have helm; }
+
 need_kind() {
-  if has_docker; then return; fi
+  if has_kind; then return; fi
+  if has_docker; then
+    [[ -x $cache/bin/kind-$kind_version/kind ]] || have go ||
+      missing "kind, kubectl, or helm is missing. Install all three, or install Go from" \
+        "go.dev/dl, so that this command can build kind."
+    return
+  fi
   [[ $(id -u) == 0 ]] && have apt-get && have go && have micromamba ||
     missing "no Docker engine answers." \
       "Start it, or install one from docs.docker.com/engine/install." \
-      "(Without one, this needs root on Debian, Go, and micromamba.)"
+      "(Without one, this needs root on Debian, Go, and micromamba.)" \
+      "To see a failover without Docker, run 'npm start'."
 }
 
 setup_kind() {
-  need_kind
   mkdir -p "$cache/kind/bin"
-  if has_docker && have kind && have kubectl && have helm; then return; fi
+  if has_kind; then return; fi
   local kubernetes_programs=(kubectl)
   provide "kind-$kind_version" build_kind kind sources & background+=($!)
   if ! has_docker; then

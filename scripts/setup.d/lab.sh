@@ -28,9 +28,9 @@ setup_helm() { provide "helm-$helm_version" get_helm helm; }
 setup_helm4() { (helm_version=$helm4_version && setup_helm); }
 
 get_helm() {
-  local scratch=$1 archive=helm-$helm_version-linux-$architecture.tar.gz
+  local scratch=$1 archive=helm-$helm_version-$system-$architecture.tar.gz
   if download "$scratch" "get.helm.sh/$archive"; then
-    tar -xzf "$scratch/$archive" -C "$scratch" --strip-components=1 "linux-$architecture/helm"
+    tar -xzf "$scratch/$archive" -C "$scratch" --strip-components=1 "$system-$architecture/helm"
   else
     from_conda "$scratch" kubernetes-helm="${helm_version#v}" -- helm
   fi

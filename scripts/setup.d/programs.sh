@@ -4,12 +4,10 @@
 # `provide FOLDER GET PROGRAM...` fills a directory of the cache.
 # `GET SCRATCH PROGRAM...` makes those that are missing.
 provide() {
-  local folder=$cache/bin/$1 get=$2
+  local name=$1 get=$2
   shift 2
-  if [[ -n $(absent "$folder" "$@") ]]; then
-    with_lock "${folder##*/}" fill "$folder" "$get" "$@"
-  fi
-  say "${folder##*/}: $* ready"
+  if [[ -z $(absent "$cache/bin/$name" "$@") ]]; then return; fi
+  step "$name" "installing $name" fill "$cache/bin/$name" "$get" "$@"
 }
 
 absent() {
@@ -21,9 +19,9 @@ absent() {
 }
 
 fill() {
-  local folder=$1 get=$2 program programs scratch=$1/.new started=$SECONDS
+  local folder=$1 get=$2 program programs scratch=$1/.new
   shift 2
-  mapfile -t programs < <(absent "$folder" "$@")
+  read -ra programs <<<"$(absent "$folder" "$@" | xargs)"
   if ((${#programs[@]} == 0)); then return; fi
   rm -rf "$scratch"
   mkdir -p "$scratch"
@@ -34,7 +32,6 @@ fill() {
     mv "$scratch/$program" "$folder/$program"
   done
   rm -rf "$scratch"
-  say "${programs[*]} took $((SECONDS - started)) s"
 }
 
 # --- Downloads ----------------------------------------------------------------------------
@@ -45,31 +42,27 @@ case $(uname -m) in
   *) architecture=$(uname -m) ;;
 esac
 
-can_download=true
-
 # `download FOLDER HOST/PATH...` fetches files, each of which has its publisher's checksum at the
 # same address with .sha256.
 # It fails, with the reason and without a file, if a file is missing or has another checksum.
 download() {
   local folder=$1 address addresses=() curl
   shift
-  $can_download || return 1
   for address in "$@"; do addresses+=("${HERALD_DOWNLOADS:-https:/}/$address"); done
   curl=(
     curl --fail --fail-early --silent --show-error --location --proto-redir =https
     --connect-timeout 5 --remote-name-all
   )
   say "downloading from ${addresses[0]%/*}"
-  # The checksums are small and come first: without a connection this costs 5 s, once.
+  # The checksums are small and come first: without a connection this costs only 5 s.
   if ! (cd "$folder" && "${curl[@]}" --max-time 30 "${addresses[@]/%/.sha256}") >&2; then
-    can_download=false
     say "the publisher can't be reached; curl's message is above"
   elif ! (cd "$folder" &&
     "${curl[@]}" --parallel --retry 2 --retry-all-errors --speed-limit 10000 \
     --speed-time 30 "${addresses[@]}") >&2; then
     say "the download was interrupted; curl's message is above"
   elif ! (cd "$folder" && check_sums "${@##*/}") >&2; then
-    say "a downloaded file differs from its publisher's checksum and was deleted; its name is above"
+    warn "a download from ${1%%/*} differs from its publisher's checksum and was deleted"
   else
     return 0
   fi
@@ -80,7 +73,7 @@ download() {
 check_sums() {
   local file
   for file in "$@"; do printf '%s  %s\n' "$(cut -d' ' -f1 "$file.sha256")" "$file"; done |
-    sha256sum --check --strict --quiet
+    sha256 --check --strict --quiet
 }
 
 # `from_conda FOLDER PACKAGE... -- PROGRAM...` takes programs from conda-forge, for machines that
@@ -117,20 +110,9 @@ go_build() {
   local scratch=$1 module=$2 ldflags=$3
   shift 3
   need_go
-  say "building ${*##*/} from $module"
   (cd "$root/$module" &&
-    CGO_ENABLED=0 GOFLAGS=-mod=readonly GOWORK=off go build -v -o "$scratch/" \
-    -ldflags="-s -w $ldflags" "$@" 2>&1) | show_progress >&2 ||
-    failed "the build failed; the message of go is above"
-}
-
-# go -v names every package it compiles, some 600 for MetalLB: one line per hundred tells enough.
-show_progress() {
-  awk '
-    /^go: downloading/ { if (++downloads % 50 == 0) say(downloads " modules fetched"); next }
-    /[: ]/ { print; next }
-    { if (++packages % 100 == 0) say(packages " packages compiled") }
-    function say(what) { print "setup: " what; fflush() }'
+    CGO_ENABLED=0 GOFLAGS=-mod=readonly GOWORK=off go build -o "$scratch/" \
+    -ldflags="-s -w $ldflags" "$@")
 }
 
 # `required MODULE-FOLDER MODULE`: a version has one home, the require line of a go.mod.
@@ -139,6 +121,6 @@ required() { sed -n "s|^require $2 ||p" "$root/$1/go.mod"; }
 # Names what is built from a Go module of ours, so that other sources have another name.
 # test/lab/programs.ts makes the same sum.
 go_sources_sum() {
-  (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256sum |
+  (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256 |
     cut -c1-16)
 }
