@@ -48,13 +48,14 @@ const SYSTEM_PROGRAMS = [
   "sysctl",
   "nsenter",
   "curl",
-  "arping",
-  "tcpdump",
 ] as const;
+/** Only tests use these. */
+const OBSERVER_PROGRAMS = ["arping", "tcpdump"] as const;
 
 export type ProgramName =
   | (typeof KUBERNETES_PROGRAMS)[number]
   | (typeof SYSTEM_PROGRAMS)[number]
+  | (typeof OBSERVER_PROGRAMS)[number]
   | "helm";
 
 /**
@@ -84,7 +85,7 @@ export function searchedFolders(name: ProgramName): string[] {
   if (name === "helm") return [...folders, join(cacheFolder(), "bin", `helm-${versionOf("helm")}`)];
   folders.push(join(cacheFolder(), "bin", `kubernetes-${kubernetesVersion()}`));
   // A Kubernetes program from PATH could have another version.
-  if (isOneOf(SYSTEM_PROGRAMS, name)) folders.push(...searchPath().split(delimiter));
+  if (!isOneOf(KUBERNETES_PROGRAMS, name)) folders.push(...searchPath().split(delimiter));
   return folders;
 }
 

@@ -229,12 +229,16 @@ export function writeKubeconfig({
   folder,
   path,
   token,
+  server = API_SERVER_URL,
 }: {
   readonly folder: LabFolder;
   readonly path: string;
   readonly token: string;
+  /** A URL that is forwarded to the API server. */
+  readonly server?: string;
 }): void {
   const certificate = readFileSync(folder.certificate).toString("base64");
+  const serverName = server === API_SERVER_URL ? {} : { "tls-server-name": "kubernetes" };
   const config = {
     apiVersion: "v1",
     kind: "Config",
@@ -242,7 +246,7 @@ export function writeKubeconfig({
     clusters: [
       {
         name: "lab",
-        cluster: { server: API_SERVER_URL, "certificate-authority-data": certificate },
+        cluster: { server, ...serverName, "certificate-authority-data": certificate },
       },
     ],
     users: [{ name: "admin", user: { token } }],

@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { networkInterfaces } from "node:os";
 import { promisify } from "node:util";
 import {
   type Host,
@@ -40,6 +41,25 @@ export async function buildNetwork(lab: string, hosts: readonly Host[]): Promise
     ]),
   ]);
   await Promise.all(hosts.map((host) => configureHost(lab, host, hosts)));
+}
+
+/**
+ * Connects the network namespace of this process to the lab's switch, as 172.20.0.101.
+ *
+ * @throws Error if that namespace already has a link, so that no real network is ever connected.
+ */
+export async function joinNetwork(lab: string): Promise<void> {
+  if (Object.keys(networkInterfaces()).length > 0) {
+    throw new Error("only a new network namespace can join a lab");
+  }
+  const bridge = namespaceOf(lab, "switch");
+  await batch(undefined, [
+    "link set lo up",
+    `link add eth0 type veth peer name visitor netns ${bridge}`,
+    "link set eth0 up",
+    "addr add 172.20.0.101/16 dev eth0",
+  ]);
+  await batch(bridge, ["link set visitor master br0", "link set visitor up"]);
 }
 
 /** Name of the namespace for the pods of a node: `node1-pods`. */

@@ -1,0 +1,79 @@
+/**
+ * `npm start`: a playground on the lab. This process stays on your machine, and owns two ports and
+ * one directory there. Everything else runs below `scene.ts`, in new namespaces, and ends with it.
+ *
+ * Usage: `node main.ts [--keep | --no-keep]`
+ */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { constants } from "node:os";
+import { delimiter, join } from "node:path";
+import { parseArgs } from "node:util";
+import { NODE, cacheFolder, searchPath } from "../programs.ts";
+import { PORTS } from "./ports.ts";
+
+const { values } = parseArgs({
+  options: { keep: { type: "boolean", default: process.stdout.isTTY === true } },
+  allowNegative: true,
+});
+
+mkdirSync(cacheFolder(), { recursive: true });
+const folder = mkdtempSync(join(cacheFolder(), "playground-"));
+try {
+  process.exitCode = await supervise(startScene());
+} finally {
+  rmSync(folder, { recursive: true, force: true });
+}
+
+/**
+ * The scene is process 1 of its PID namespace. When it ends, the kernel ends all other processes
+ * there, and removes their networks and their /run.
+ */
+function startScene(): ChildProcess {
+  const asRoot = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
+  const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const withOwnRun = ["sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "-"];
+  const scene = [NODE, join(import.meta.dirname, "scene.ts"), folder, values.keep ? "keep" : "end"];
+  return spawn("unshare", [...asRoot, ...namespaces, ...withOwnRun, ...scene], {
+    // Ctrl+C reaches only this process.
+    detached: true,
+    stdio: ["ignore", "inherit", "inherit", "ipc"],
+    env: {
+      ...withoutProxies(process.env),
+      // scripts/setup unpacks the programs there that the machine doesn't have.
+      PATH: [searchPath(), join(cacheFolder(), "tools/bin")].join(delimiter),
+      XDG_STATE_HOME: "/run",
+      TMPDIR: "/run",
+      KUBECACHEDIR: "/run/kubectl",
+      HERALD_DIST: join(folder, "dist"),
+    },
+  });
+}
+
+/** The lab can't reach a proxy, and needs none. */
+function withoutProxies(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !/_proxy$/i.test(name)));
+}
+
+/** Returns the exit code, when all processes of the scene have ended. */
+async function supervise(scene: ChildProcess): Promise<number> {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+    process.on(signal, () => {
+      if (scene.connected) scene.disconnect();
+    });
+  }
+  scene.once("message", () => void sendPorts(scene));
+  const [code] = (await once(scene, "exit")) as [number | null];
+  return code ?? 128 + constants.signals.SIGKILL;
+}
+
+/** A socket stays in the network namespace where it was opened, whichever process uses it. */
+async function sendPorts(scene: ChildProcess): Promise<void> {
+  for (const name of PORTS) {
+    const server = createServer().listen(0, "127.0.0.1");
+    await once(server, "listening");
+    scene.send(name, server, () => server.close());
+  }
+}

@@ -1,0 +1,54 @@
+/** Runs `npm start` as a user does. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { poll } from "../poll.ts";
+import { CHECKOUT } from "../programs.ts";
+
+export class NpmStart {
+  /** Standard output and standard error so far. */
+  output = "";
+  /** The exit code. It resolves when no process has the output open any more. */
+  readonly ended: Promise<number | null>;
+  readonly #child: ChildProcess;
+
+  /** @param command ends with `npm start` and its arguments. */
+  constructor(command: readonly [string, ...string[]], environment: NodeJS.ProcessEnv = {}) {
+    const [program, ...args] = command;
+    this.#child = spawn(program, args, {
+      cwd: CHECKOUT,
+      // Its own process group, as in a terminal.
+      detached: true,
+      stdio: ["ignore", "pipe", "pipe"],
+      env: { ...process.env, FORCE_COLOR: "0", ...environment },
+    });
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
+      stream?.setEncoding("utf8").on("data", (text: string) => (this.output += text));
+    }
+    this.ended = once(this.#child, "close").then(([code]) => code as number | null);
+  }
+
+  /**
+   * Waits until the output matches, and returns the match.
+   *
+   * @throws Error with the output if the command ends before, or after ten minutes.
+   */
+  waitFor(pattern: RegExp): Promise<string> {
+    const match = (): string | undefined => {
+      const found = pattern.exec(this.output)?.[0];
+      if (found !== undefined || this.#isRunning()) return found;
+      throw new Error(`npm start ended without ${pattern}:\n${this.output}`);
+    };
+    return poll(match, { timeoutMs: 600_000, what: `npm start to print ${pattern}` });
+  }
+
+  /** Presses Ctrl+C, and waits for the end. */
+  async interrupt(): Promise<void> {
+    const { pid } = this.#child;
+    if (pid !== undefined && this.#isRunning()) process.kill(-pid, "SIGINT");
+    await this.ended;
+  }
+
+  #isRunning(): boolean {
+    return this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+}

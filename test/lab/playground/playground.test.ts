@@ -1,0 +1,109 @@
+/** `npm start`, from the command to the failover, the live map, and the end. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { eventually } from "../eventually.ts";
+import { whyNoLab } from "../lab.ts";
+import { Browser, whyNoBrowser } from "../observers/browser.ts";
+import { WITHIN } from "../observers/observe.ts";
+import { cacheFolder } from "../programs.ts";
+import { MapPage } from "./map-page.ts";
+import { NpmStart } from "./npm-start.ts";
+
+/** Runs a command with another user ID and without capabilities, but with access to our files. */
+const AS_USER = ["unshare", "--user", "--map-user=1000", "--map-group=1000"] as const;
+
+const reason = whyNoLab() ?? whyNoBrowser();
+describe.skipIf(reason !== undefined)(`npm start${reason ? ` (${reason})` : ""}`, () => {
+  test("without root and a terminal, it measures a failover and leaves nothing", async () => {
+    const before = directories();
+    const { start, processes } = run([...AS_USER, "npm", "start"]);
+    await start.waitFor(/Installing Herald/);
+    expect(processes().join("\n")).toContain("kube-apiserver");
+
+    expect(await start.ended, start.output).toBe(0);
+    const node = /(node\d) loses power/.exec(start.output)?.[1];
+    const rows = start.output.matchAll(/^ +\d+ s {2}([.x]+)/gm);
+    const failed = [...rows].flatMap(([, marks = ""]) => marks.match(/x/g) ?? []).length;
+    expect(start.output.trimEnd().split("\n").at(-1)).toMatch(
+      new RegExp(`^Result: .* failed \\d+\\.\\d s after ${node} lost power \\(${failed} failed`),
+    );
+    expect(start.output).toMatch(new RegExp(`(?!${node})node\\d announces the VIP`));
+    expect(processes()).toEqual([]);
+    expect(directories().difference(before)).toEqual(new Set());
+  });
+
+  test("with --keep, you can use kubectl, and pull a plug on the map", async () => {
+    const { start, processes } = run(["npm", "start", "--", "--keep"]);
+    await start.waitFor(/Press Ctrl\+C/);
+    const script = await start.waitFor(/(?<=^ {2}\. ).*env$/m);
+    expect(await shell(`. ${script} && kubectl get services`)).toMatch(/^web .* 172.20.255.200 /m);
+    await eventually(
+      async () => assert.match(await shell(`. ${script} && kubectl herald services`), /\bweb\b/),
+      { ...WITHIN, what: "the plugin to list the Services" },
+    );
+
+    const browser = await Browser.open(undefined, await start.waitFor(/http:\S+/));
+    try {
+      await pullThePlug(new MapPage(browser));
+      expect(browser.errors).toEqual([]);
+    } finally {
+      await browser.close();
+    }
+
+    await start.interrupt();
+    expect(processes()).toEqual([]);
+    expect(existsSync(dirname(script))).toBe(false);
+  });
+});
+
+async function pullThePlug(map: MapPage): Promise<void> {
+  const { name, vips } = await map.waitForLeader();
+  await map.press(name, "Pull the plug");
+  await eventually(
+    async () => {
+      const nodes = await map.nodes();
+      const others = nodes.filter((node) => node.name !== name);
+      expect(nodes).toContainEqual({ name, state: "down", vips: [] });
+      expect(others.flatMap((node) => node.vips)).toEqual(expect.arrayContaining([...vips]));
+    },
+    { ...WITHIN, what: `${name} to turn red, and its VIPs to move` },
+  );
+  await map.press(name, "Plug it in");
+  await map.waitForLeader();
+}
+
+/** Starts the command. `processes` lists the command lines of all that descend from it. */
+function run(command: readonly [string, ...string[]]): {
+  start: NpmStart;
+  processes: () => string[];
+} {
+  const mark = randomUUID();
+  const start = new NpmStart(command, { HERALD_TEST_RUN: mark });
+  onTestFinished(() => start.interrupt());
+  const processes = (): string[] =>
+    globSync("/proc/[0-9]*")
+      .filter((folder) => readIfThere(`${folder}/environ`).includes(mark))
+      .map((folder) => readIfThere(`${folder}/cmdline`));
+  return { start, processes };
+}
+
+function readIfThere(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+function directories(): Set<string> {
+  return new Set(globSync("playground-*", { cwd: cacheFolder() }));
+}
+
+async function shell(command: string): Promise<string> {
+  return (await promisify(execFile)("sh", ["-c", command])).stdout;
+}

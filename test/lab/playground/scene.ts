@@ -1,0 +1,149 @@
+/**
+ * The playground: a lab with a router and some Services, one failover, and then the live page.
+ * This process joins the lab's network, where it's also the client. main.ts starts it.
+ *
+ * Usage: `node scene.ts DIRECTORY keep|end`
+ */
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { promisify, styleText } from "node:util";
+import { messageOf } from "../../../cli/context.ts";
+import { startLivePage } from "../../../cli/page/live-page.ts";
+import { createKubeClient, loadKubeConfig } from "../../../lib/kube/http-client.ts";
+import { systemClock as clock } from "../../../lib/runtime/clock.ts";
+import { buildPage } from "../../../scripts/build-plugin.ts";
+import { API_SERVER_URL } from "../cluster/control-plane.ts";
+import { UPSTREAM_HOST, hostsOf } from "../cluster/hosts.ts";
+import { ProcessTable } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import { joinNetwork } from "../cluster/topology.ts";
+import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
+import { Lab, poll } from "../lab.ts";
+import { CHECKOUT, NODE, cacheFolder } from "../programs.ts";
+import { Client } from "./client.ts";
+import { resultOf, showFailover } from "./failover.ts";
+import { LabPlayground } from "./lab-playground.ts";
+import { forward, receivePorts } from "./ports.ts";
+import { writeUserTools } from "./user-tools.ts";
+
+const NAME = "playground";
+const NODES = 3;
+/** Kubernetes' default. Tests use a shorter time. */
+const NODE_GRACE_SECONDS = 50;
+/** The VIP of the Service `web` in cluster.yaml. */
+const WEB = "172.20.255.200";
+/** The exit code of a program that Ctrl+C ended early. */
+const INTERRUPTED = 130;
+
+const [folder = "", mode] = process.argv.slice(2);
+
+// main.ts disconnects when the user presses Ctrl+C, or when it's killed.
+process.exitCode = INTERRUPTED;
+process.on("disconnect", () => process.exit());
+try {
+  await play();
+  process.exitCode = 0;
+  if (mode !== "keep") process.exit();
+} catch (error) {
+  console.error(`The playground failed: ${messageOf(error)}`);
+  keepLogs();
+  process.exit(1);
+}
+
+async function play(): Promise<void> {
+  const lab = await startCluster();
+  const client = new Client(WEB);
+  const playground = new LabPlayground(lab, client);
+  const failover = await showFailover({
+    client,
+    nodes: new Map(hostsOf(NODES).map(({ mac, name }) => [mac, name])),
+    async unplug(node) {
+      const at = Date.now();
+      await playground.unplug(node);
+      return at;
+    },
+  });
+  console.log(`\n${styleText("bold", resultOf(failover))}`);
+  if (mode !== "keep") return;
+  await playground.plugIn(failover.node);
+  await invite(lab, playground);
+}
+
+async function startCluster(): Promise<Lab> {
+  console.log(`Starting Kubernetes with ${NODES} nodes, and a BGP router`);
+  const [lab] = await Promise.all([
+    Lab.up({ name: NAME, nodes: NODES, nodeGraceSeconds: NODE_GRACE_SECONDS }),
+    buildHerald(),
+  ]);
+  await joinNetwork(NAME);
+  startRouter(lab);
+
+  console.log("Installing Herald");
+  await lab.startHerald();
+
+  console.log(`Creating Services. The client uses web (${WEB}), which has a pod on every node`);
+  await lab.kubectl(["apply", "-f", join(import.meta.dirname, "cluster.yaml")]);
+  await lab.kubectl(["wait", "deployments", "--all", "--for=condition=Available", "--timeout=2m"]);
+  await poll(() => hasRoutes(lab), { timeoutMs: 120_000, what: "the router to learn a route" });
+  return lab;
+}
+
+/** The playground has its own copy, so that a build in the checkout doesn't disturb it. */
+async function buildHerald(): Promise<void> {
+  const build = join(CHECKOUT, "scripts/build.ts");
+  await promisify(execFile)(NODE, [build, "--out", join(folder, "dist")]);
+}
+
+function startRouter(lab: Lab): void {
+  new ProcessTable(labFolder(NAME).path).start({
+    name: "router",
+    namespace: lab.namespace(UPSTREAM_HOST),
+    argv: ["bird", "-f", "-s", "/run/bird.ctl", "-c", join(import.meta.dirname, "router.conf")],
+  });
+}
+
+async function hasRoutes(lab: Lab): Promise<boolean> {
+  const { stdout } = await lab.exec(UPSTREAM_HOST, ["ip", "route", "show", "proto", "bird"]);
+  return stdout !== "";
+}
+
+/** Opens the live page and the API server to the user's machine, and says how to use them. */
+async function invite(lab: Lab, playground: LabPlayground): Promise<void> {
+  const kubeConfig = loadKubeConfig({ file: labFolder(NAME).kubeconfig });
+  const page = await startLivePage({
+    files: (await buildPage()).files,
+    client: createKubeClient({ kubeConfig, userAgent: "herald-playground", clock }),
+    clock,
+    namespace: HERALD_NAMESPACE,
+    cluster: NAME,
+    port: 0,
+    playground,
+  });
+  const ports = await receivePorts();
+  const url = forward(ports.page, page.url);
+  const server = new URL(forward(ports.apiServer, API_SERVER_URL)).origin;
+  console.log(`
+The node is plugged in again. Now it's your turn. Open the live map, and pull a plug:
+
+  ${styleText("cyan", url)}
+
+To use kubectl, run this in another terminal:
+
+  ${writeUserTools({ lab, folder, server })}
+  kubectl get services
+  kubectl herald explain web
+
+Press Ctrl+C to remove the playground.`);
+}
+
+/** The lab's directory ends with this process. */
+function keepLogs(): void {
+  const { logs, path } = labFolder(NAME);
+  const source = [logs, `${path}.failed/logs`].find((candidate) => existsSync(candidate));
+  if (source === undefined) return;
+  const kept = join(cacheFolder(), "logs", NAME);
+  rmSync(kept, { recursive: true, force: true });
+  cpSync(source, kept, { recursive: true });
+  console.error(`The logs of all its programs are in ${kept}.`);
+}

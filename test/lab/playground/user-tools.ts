@@ -1,0 +1,43 @@
+/** Lets the user run `kubectl` and `kubectl herald` against the playground, in another terminal. */
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readToken, writeKubeconfig } from "../cluster/control-plane.ts";
+import { labFolder } from "../cluster/state.ts";
+import type { Lab } from "../lab.ts";
+import { NODE, programPath } from "../programs.ts";
+
+export interface UserToolsOptions {
+  readonly lab: Lab;
+  /** A directory that only the user can read, with Herald's programs in `dist`. */
+  readonly folder: string;
+  /** The URL of the API server on the user's machine. */
+  readonly server: string;
+}
+
+/** Writes a kubeconfig and both programs. Returns the shell command that selects them. */
+export function writeUserTools({ lab, folder, server }: UserToolsOptions): string {
+  const kubeconfig = join(folder, "kubeconfig");
+  const ofLab = labFolder(lab.name);
+  writeKubeconfig({ folder: ofLab, path: kubeconfig, token: readToken(ofLab), server });
+
+  const bin = join(folder, "bin");
+  mkdirSync(bin);
+  symlinkSync(programPath("kubectl"), join(bin, "kubectl"));
+  // The machine's own Node.js can be too old for the plugin.
+  const plugin = `exec ${quoted(NODE)} ${quoted(join(folder, "dist/kubectl-herald"))} "$@"`;
+  writeFileSync(join(bin, "kubectl-herald"), `#!/bin/sh\n${plugin}\n`, { mode: 0o755 });
+
+  const script = join(folder, "env");
+  const variables = [
+    `KUBECONFIG=${quoted(kubeconfig)}`,
+    `KUBECACHEDIR=${quoted(join(folder, "cache"))}`,
+    `PATH=${quoted(bin)}:"$PATH"`,
+  ];
+  writeFileSync(script, `export ${variables.join(" ")}\n`);
+  return `. ${quoted(script)}`;
+}
+
+/** A path as one word of the shell. */
+function quoted(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
+}
