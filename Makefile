@@ -6,7 +6,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
 .PHONY: help setup build image package manifests plugin release publish site
-.PHONY: demo lab test test-e2e coverage bench clean
+.PHONY: demo recording lab test test-e2e coverage bench clean
 
 help: ## list these commands
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | \
@@ -50,9 +50,14 @@ site: ## build the documentation as a web site in dist/site, and check its links
 	@scratch=$$(mktemp -d) && trap 'rm -r "$$scratch"' EXIT && \
 		$(MKDOCS) --config-file scripts/mkdocs-links.yml --site-dir "$$scratch"
 
-demo: image ## show a failover on a kind cluster, which is removed at the end
-	@scripts/setup kind
-	@scripts/with-docker scripts/demo
+demo: ## install Herald with Helm on kind, and show a failover; KEEP=1 keeps the cluster
+	@scripts/setup image kind
+	@scripts/image >/dev/null
+	@scripts/with-docker scripts/demo $(if $(KEEP),--keep)
+
+recording: ## record a failover on the live map of `npm start`, for the README
+	@scripts/setup playground recording
+	@$(BIN)/node test/lab/playground/record.ts docs/images/map.webp
 
 lab: ## start a small cluster on this machine to experiment with
 	@scripts/setup rights light
