@@ -192,12 +192,18 @@ test.skipIf(reason !== undefined)(
     }
     pair.ip(pair.client, "link", "set", "lo", "up");
     const show = startRouters(pair);
-    const sessions = new BgpSessions({
+    // A router that is still starting can close the first connections, which is no failure.
+    const established = new Set<string>();
+    const interrupted = new Set<string>();
+    const sessions: BgpSessions = new BgpSessions({
       clock: systemClock,
       random: systemRandom,
       log: silentLogger,
       turnMs: () => 0,
-      onChanged: () => {},
+      onChanged(name) {
+        if (sessions.status(name)?.state === "Established") established.add(name);
+        else if (established.has(name)) interrupted.add(name);
+      },
       // The odd routers are programs on this machine.
       connect: (target, events) =>
         target.port === 179
@@ -233,7 +239,8 @@ test.skipIf(reason !== undefined)(
       }
     }, WITHIN);
     for (const name of ["GoBGP", "OpenBGPD"]) {
-      expect(sessions.status(name)).toMatchObject({ state: "Established", sent: { 1: 1 } });
+      expect(established).toContain(name);
+      expect(interrupted).not.toContain(name);
     }
   },
   90_000,
