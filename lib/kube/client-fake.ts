@@ -210,6 +210,9 @@ export class FakeKubeClient implements KubeClient {
     options: PatchOptions = {},
   ): Promise<T> {
     await this.#enter({ verb: "patch", plural: type.plural, name, body: asJson(patch), options });
+    if (options.type === "json" || options.dryRun === true) {
+      throw new Error("the fake has no JSON patches and no dry runs: test with an API server");
+    }
     const copy = asJson(patch);
     const existing = this.#table(type).get(keyOf(name));
     const mayCreate = options.type === "apply" && options.subresource === undefined;
@@ -245,6 +248,8 @@ export class FakeKubeClient implements KubeClient {
     this.#find(type, name);
     this.remove(type, name);
   }
+
+  closeIdleConnections(): void {}
 
   async probe(_timeoutMs: number): Promise<void> {
     await this.#reach();

@@ -59,8 +59,13 @@ export type WatchEvent<T> =
 
 export interface PatchOptions {
   readonly subresource?: "status";
-  /** JSON merge patch (RFC 7386, the default), strategic merge patch, or server-side apply. */
-  readonly type?: "merge" | "strategic" | "apply";
+  /**
+   * JSON merge patch (RFC 7386, the default), strategic merge patch, server-side apply, or JSON
+   * patch (RFC 6902), whose failed test rejects with code 422.
+   */
+  readonly type?: "merge" | "strategic" | "apply" | "json";
+  /** The API server validates and admits the change, but doesn't store it. */
+  readonly dryRun?: boolean;
   readonly fieldManager?: string;
   /** Server-side apply only: take ownership of conflicting fields. */
   readonly force?: boolean;
@@ -95,4 +100,6 @@ export interface KubeClient {
    * and doesn't queue behind other calls.
    */
   probe(timeoutMs: number): Promise<void>;
+  /** Makes the next calls connect again. Calls and watches in progress continue. */
+  closeIdleConnections(): void;
 }

@@ -42,12 +42,15 @@ export interface KubeClientOptions {
    * a bookmark every minute.
    */
   readonly watchIdleMs?: number;
+  /**
+   * Watches end after this time or up to twice as long, so that they spread over all API servers
+   * again; 300 by default.
+   */
+  readonly watchSeconds?: number;
 }
 
 /** Maximum number of objects in one page of a list. */
 const pageSize = 500;
-/** Watches end after 5 to 10 minutes, so that they spread over all API servers again. */
-const watchSeconds = 300;
 
 /**
  * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
@@ -94,6 +97,7 @@ class HttpKubeClient implements KubeClient {
   readonly #random: Random;
   readonly #requestTimeoutMs: number;
   readonly #watchIdleMs: number;
+  readonly #watchSeconds: number;
 
   constructor(options: KubeClientOptions) {
     this.#connection = new HttpConnection(options);
@@ -101,10 +105,15 @@ class HttpKubeClient implements KubeClient {
     this.#random = options.random ?? systemRandom;
     this.#requestTimeoutMs = options.requestTimeoutMs ?? 10_000;
     this.#watchIdleMs = options.watchIdleMs ?? 150_000;
+    this.#watchSeconds = options.watchSeconds ?? 300;
   }
 
   close(): void {
     this.#connection.close();
+  }
+
+  closeIdleConnections(): void {
+    this.#connection.closeIdle();
   }
 
   get<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<T> {
@@ -150,7 +159,7 @@ class HttpKubeClient implements KubeClient {
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent<T>> {
     const { signal, resourceVersion, transform = unchanged } = options;
-    const timeoutSeconds = String(Math.round(watchSeconds * (1 + this.#random.next())));
+    const timeoutSeconds = String(Math.round(this.#watchSeconds * (1 + this.#random.next())));
     const query = {
       ...selection(options),
       watch: "1",
@@ -220,6 +229,7 @@ class HttpKubeClient implements KubeClient {
     const apply = options.type === "apply";
     const query = {
       fieldManager: options.fieldManager ?? (apply ? "herald" : undefined),
+      dryRun: options.dryRun === true ? "All" : undefined,
       force: apply && options.force === true ? "true" : undefined,
     };
     const path =
@@ -293,6 +303,7 @@ class HttpKubeClient implements KubeClient {
 const patchTypes = {
   merge: "application/merge-patch+json",
   strategic: "application/strategic-merge-patch+json",
+  json: "application/json-patch+json",
   apply: "application/apply-patch+yaml",
 } as const;
 

@@ -6,10 +6,10 @@ import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
 
 export class DeadNodes {
   readonly #clock: Clock;
-  readonly #writer: Pick<SpeakerStatusWriter, "update">;
+  readonly #writer: Pick<SpeakerStatusWriter, "update" | "reconnect">;
   readonly #dead = new Map<string, DeadNode>();
 
-  constructor(clock: Clock, writer: Pick<SpeakerStatusWriter, "update">) {
+  constructor(clock: Clock, writer: Pick<SpeakerStatusWriter, "update" | "reconnect">) {
     this.#clock = clock;
     this.#writer = writer;
   }
@@ -20,6 +20,8 @@ export class DeadNodes {
       const { node, silentForMs } = message;
       const since = new Date(this.#clock.wallMs() - silentForMs).toISOString();
       this.#dead.set(node, { node, since });
+      // The dead node may have run an API server.
+      this.#writer.reconnect();
       this.#publish();
     }
     if (message.kind === "member" && message.state !== "dead" && this.#dead.delete(message.node)) {

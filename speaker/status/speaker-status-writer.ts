@@ -41,6 +41,11 @@ export class SpeakerStatusWriter {
     return this.#queue.stop();
   }
 
+  /** Makes the next write use a new connection. */
+  reconnect(): void {
+    this.#options.client.closeIdleConnections();
+  }
+
   /** Replaces these fields of the status. */
   update(fields: SpeakerStatus): void {
     this.#status = { ...this.#status, ...fields };
