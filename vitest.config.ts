@@ -22,6 +22,7 @@ const FILES = {
   rights: ["test/rights-of-run.test.ts"],
   /** Tests that need no cluster, but take too long for `make test`. */
   slow: [
+    "test/apiserver/dead-node.test.ts",
     "test/apiserver/hostile.test.ts",
     "test/chart/installation.test.ts",
     "test/crds/crds.test.ts",

@@ -43,6 +43,14 @@ export const controllerFlags = defineFlags({
       "Handle only Services with this loadBalancerClass. " +
       "If empty, handle only Services without one",
   },
+  "mark-dead-node-pods": {
+    kind: "enum",
+    choices: ["auto", "true", "false"],
+    default: "false",
+    help:
+      "Mark the pods of a dead node as not ready, so that Herald's Services stop using them. " +
+      "auto: only if an admission policy limits the controller to this change",
+  },
   "ml-secret-name": {
     ...string,
     env: "METALLB_ML_SECRET_NAME",

@@ -1,5 +1,5 @@
-/** The allocator's metrics, under MetalLB's names. They are computed when Prometheus reads them. */
-import { Gauge, Histogram, type Registry } from "prom-client";
+/** The controller's metrics. Those of the allocator have MetalLB's names. */
+import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Allocator } from "./allocator/allocator.ts";
 import type { AddressCount } from "./allocator/pool-set.ts";
 
@@ -92,4 +92,28 @@ export function registerAllocatorMetrics(registry: Registry, allocator: Allocato
       },
     }),
   );
+}
+
+/** Adds the metrics about dead nodes. Returns the counter of marked pods. */
+export function registerDeadNodeMetrics(
+  registry: Registry,
+  downNodes: () => Iterable<string>,
+): Counter {
+  registry.registerMetric(
+    new Gauge({
+      name: "herald_node_down",
+      help: "1 for each node that is down, by the vote of the speakers.",
+      labelNames: ["node"],
+      registers: [],
+      collect() {
+        this.reset();
+        for (const node of downNodes()) this.set({ node }, 1);
+      },
+    }),
+  );
+  return new Counter({
+    name: "herald_dead_node_pods_marked_total",
+    help: "Number of pods that this replica marked as not ready, because their node was down.",
+    registers: [registry],
+  });
 }

@@ -85,6 +85,8 @@ export interface Node extends KubeObject {
 }
 
 interface NodeStatus extends Fields<k8s.V1NodeStatus, "addresses"> {
+  /** In JSON, the field begins with a capital letter, unlike in the official model. */
+  daemonEndpoints?: { kubeletEndpoint?: { Port?: number } };
   conditions?: Fields<k8s.V1NodeCondition, "type" | "status">[];
 }
 
@@ -133,7 +135,10 @@ export interface EndpointSlice extends KubeObject {
   ports?: object[] | null;
 }
 
-export type Endpoint = Fields<k8s.V1Endpoint, "addresses" | "nodeName" | "conditions">;
+export type Endpoint = Fields<
+  k8s.V1Endpoint,
+  "addresses" | "nodeName" | "conditions" | "targetRef"
+>;
 
 export interface Lease extends KubeObject {
   /** In a merge patch, `null` removes a field. */

@@ -94,7 +94,7 @@ function stripNode(object: KubeObject): object {
   if (status === undefined) return {};
   return {
     status: {
-      ...defined(status, ["addresses"]),
+      ...defined(status, ["addresses", "daemonEndpoints"]),
       ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
     },
   };

@@ -4,7 +4,11 @@
  */
 import { Registry } from "prom-client";
 import { Allocator } from "../../controller/allocator/allocator.ts";
-import { registerAllocatorMetrics, registerAssignmentTimes } from "../../controller/metrics.ts";
+import {
+  registerAllocatorMetrics,
+  registerAssignmentTimes,
+  registerDeadNodeMetrics,
+} from "../../controller/metrics.ts";
 import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
@@ -51,6 +55,7 @@ export function controllerMetrics(): Registry {
   const registry = new Registry();
   registerAllocatorMetrics(registry, new Allocator());
   registerAssignmentTimes(registry);
+  registerDeadNodeMetrics(registry, () => []);
   registerFreshness(registry, () => true);
   return registry;
 }

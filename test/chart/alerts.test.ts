@@ -147,6 +147,12 @@ const PROBLEMS: readonly (readonly [
       "Open UDP and TCP port 7947 between all nodes",
   ],
   [
+    "HeraldNodeDown",
+    { [`herald_node_down{${OF.controller},node="node3"}`]: "1x20" },
+    { namespace: "lb", node: "node3" },
+    "Node node3 doesn't answer the other nodes. Check its power and its network",
+  ],
+  [
     "HeraldNodeDead",
     { [`herald_node_deaths_total{${OF.speaker1}}`]: "3x5 4x15" },
     { namespace: "lb" },

@@ -5,10 +5,13 @@ import { eventually } from "../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { AddressHistory } from "../lab/observers/address-history.ts";
 import { addressesOfAll } from "../lab/observers/observe.ts";
-import { pool } from "../lab/resources.ts";
+import { Prober } from "../lab/prober.ts";
+import { advertisement, pool } from "../lab/resources.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
+import { expectMembers } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import type { KindLab } from "./kind-lab.ts";
+import { backends } from "./workloads.ts";
 
 /** Number of Services that wait for an address when the active controller fails. */
 const PENDING = 50;
@@ -68,6 +71,44 @@ describeOnKind(
         "nothing changes when the lost one returns",
       );
       assert.deepEqual(history.moves(), []);
+    });
+
+    test("its node loses power: the standby takes the node's pod out of a Service", async () => {
+      await lab.apply(pool("web", ["172.20.251.1/32"]) + advertisement("all"));
+      await lab.apply(JSON.stringify(backends("web")));
+      await lab.apply(service({ name: "web", udp: true }));
+      await lab.kubectl(["rollout", "status", "daemonset/web", "--timeout=180s"]);
+      const { node } = await settledController(lab);
+      await expectMembers(lab);
+      const address = (await addressesOfAll(lab)).get("web") ?? "";
+      const prober = await Prober.start({ lab, address, tcpPort: 80, udpPort: 81 });
+      onTestFinished(async () => void (await prober.stop()));
+      const condition = (): Promise<string> =>
+        lab.kubectl([
+          "get",
+          "pods",
+          "--selector=app=web",
+          `--field-selector=spec.nodeName=${node}`,
+          '-o=jsonpath={range .items[0].status.conditions[?(@.type=="Ready")]}' +
+            "{.status}{.reason}{end}",
+        ]);
+
+      const offAt = Date.now();
+      await lab.powerOff(node);
+      onTestFailed(() => lab.restore(node));
+      // Kubernetes gives no reason when it marks a pod.
+      await eventually(async () => assert.equal(await condition(), "FalseNodeDown"), {
+        ...BUDGET,
+        what: "Herald to mark the pod",
+      });
+      await prober.untilSteady(offAt);
+
+      await lab.restore(node);
+      await eventually(async () => assert.equal(await condition(), "True"), {
+        ...BUDGET,
+        what: "the kubelet to make the pod ready again",
+      });
+      await lab.waitForHerald();
     });
 
     async function createServices(

@@ -9,6 +9,8 @@ export interface OnLabOptions {
   /** Name of the lab. No other test can use it. */
   readonly name: string;
   readonly nodes: number;
+  /** Time until a silent Node becomes NotReady. The default is 20. */
+  readonly nodeGraceSeconds?: number;
   readonly herald?: HeraldOptions;
 }
 
@@ -32,7 +34,7 @@ export function describeOnLab(
       // Set until the lab is ready, so that the logs of a failed start are kept too.
       let failed = true;
       const start = async (): Promise<void> => {
-        running = await Lab.up({ name: options.name, nodes: options.nodes });
+        running = await Lab.up(options);
         await running.startHerald(options.herald);
         failed = false;
       };

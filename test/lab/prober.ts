@@ -145,6 +145,14 @@ export class Attempts {
     return this.#all.filter(([each, , answered]) => each === protocol && answered === null).length;
   }
 
+  /** When the last attempt without an answer was sent (Unix ms). -Infinity if there is none. */
+  lastFailureAt(protocol: Protocol): number {
+    return this.results(protocol).reduce(
+      (last, { sentAt, isAnswered }) => (isAnswered ? last : Math.max(last, sentAt)),
+      -Infinity,
+    );
+  }
+
   /** The attempts that were sent from this time on. */
   failedSince(protocol: Protocol, since: number): number {
     return this.#all.filter(

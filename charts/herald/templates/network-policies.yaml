@@ -28,6 +28,11 @@ spec:
     - ports:
         - port: {{ .Values.networkpolicies.apiPort }}
           protocol: TCP
+        {{- if ne (include "herald.markDeadNodePods" .) "false" }}
+        # The controller probes the kubelet's port of a node that the speakers report dead.
+        - port: 10250
+          protocol: TCP
+        {{- end }}
 {{- end }}
 {{- if .Values.networkpolicies.defaultDeny }}
 ---

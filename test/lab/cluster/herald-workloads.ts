@@ -69,6 +69,8 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
     "--port=9121",
     "--health-probe-port=17473",
     "--webhook-mode=disabled",
+    // The lab's controllers are administrators, whom no admission policy limits.
+    "--mark-dead-node-pods=true",
     ...(options.controllerArgs ?? []),
   ];
   return [

@@ -75,6 +75,7 @@ spec:
             - /opt/herald/controller.mjs
             {{- include "herald.flags" (dict "root" . "values" .Values.controller "certificate" $certificate) | nindent 12 }}
             - --webhook-mode={{ .Values.controller.webhookMode }}
+            - --mark-dead-node-pods={{ include "herald.markDeadNodePods" . }}
           env:
             - name: METALLB_NAMESPACE
               valueFrom:

@@ -29,6 +29,12 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]
+  {{- if ne (include "herald.markDeadNodePods" .) "false" }}
+  # Mark the pods of a dead node as not ready. pod-policy.yaml refuses all other changes.
+  - apiGroups: [""]
+    resources: [pods/status]
+    verbs: [patch]
+  {{- end }}
   # Check the connection to the API server.
   - nonResourceURLs: [/version]
     verbs: [get]
@@ -91,6 +97,10 @@ rules:
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]
     verbs: [patch]
+  # Learn which nodes are dead.
+  - apiGroups: [metallb.io]
+    resources: [speakerstatuses]
+    verbs: [list, watch]
   # Explain why a Service isn't reachable.
   - apiGroups: [metallb.io]
     resources: [l2advertisements, bgpadvertisements, servicel2statuses, servicebgpstatuses, bgpsessionstates]

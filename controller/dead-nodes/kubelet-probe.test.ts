@@ -1,0 +1,62 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { describe, expect, it } from "vitest";
+import type { Node } from "../../lib/kube/objects.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import {
+  CONTROL_TIMEOUT_MS,
+  type Knock,
+  knockByTcp,
+  probeKubelet,
+  type ProbeResult,
+  SILENCE_MS,
+} from "./kubelet-probe.ts";
+
+function nodeAt(...addresses: string[]): Node {
+  return {
+    metadata: { name: "node" },
+    status: { addresses: addresses.map((address) => ({ type: "InternalIP", address })) },
+  };
+}
+
+/** @param delays by host: when it answers (milliseconds). Other hosts are silent. */
+async function probe(delays: Record<string, number>, suspect: Node): Promise<ProbeResult> {
+  const clock = new FakeClock();
+  const knock: Knock = ({ host }, _, onAnswer) => {
+    const delay = delays[host];
+    if (delay !== undefined) clock.after(delay, onAnswer);
+  };
+  const result = probeKubelet({ suspect, controls: [nodeAt("control")] }, { clock, knock });
+  await clock.advance(CONTROL_TIMEOUT_MS + SILENCE_MS);
+  return result;
+}
+
+describe("the probe of a kubelet", () => {
+  it.each([
+    ["silent", { control: 1 }],
+    ["silent", { control: 1, "192.0.2.1": SILENCE_MS + 2 }],
+    ["answered", { "192.0.2.1": 1 }],
+    ["answered", { control: 1, "2001:db8::1": SILENCE_MS }],
+    ["answered", { control: CONTROL_TIMEOUT_MS - 1, "192.0.2.1": CONTROL_TIMEOUT_MS + 100 }],
+    ["inconclusive", {}],
+  ])("is %s with the answers %o", async (expected, delays) => {
+    expect(await probe(delays, nodeAt("192.0.2.1", "2001:db8::1"))).toBe(expected);
+  });
+
+  it("is inconclusive for a Node without an address", async () => {
+    expect(await probe({ control: 1 }, nodeAt())).toBe("inconclusive");
+  });
+
+  it("takes an open port and a closed one for an answer", async () => {
+    const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    const answers = (): Promise<boolean> =>
+      new Promise((resolve) => {
+        knockByTcp({ host: "127.0.0.1", port }, new AbortController().signal, () => resolve(true));
+      });
+    expect(await answers()).toBe(true);
+    server.close();
+    expect(await answers()).toBe(true);
+  });
+});
