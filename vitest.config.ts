@@ -24,6 +24,7 @@ const FILES = {
   slow: [
     "test/apiserver/dead-node.test.ts",
     "test/apiserver/hostile.test.ts",
+    "test/apiserver/node-token.test.ts",
     "test/chart/installation.test.ts",
     "test/crds/crds.test.ts",
     "test/image/image.test.ts",
