@@ -12,6 +12,8 @@ import { type EventBody, keyOf, type Service, services } from "../lib/kube/objec
 import { versionOf, wasRestored } from "../lib/kube/resource-version.ts";
 import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
+import { STATUS_CONTESTED } from "../lib/placement/contested-services.ts";
+import { warningOf } from "../lib/placement/network-faults.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
@@ -74,6 +76,8 @@ export interface ServiceReconcilerOptions {
   readonly onResult: (key: string, result: WorkResult, error?: unknown) => void;
   /** The number of addresses in use of this pool may have changed. */
   readonly onPoolUse: (pool: string) => void;
+  /** Another program keeps overwriting the status of this Service. */
+  readonly onContested: (key: string) => void;
   /** A Service got an address. `ms`: the time since the Service changed. */
   readonly onAssigned: (ms: number) => void;
 }
@@ -413,11 +417,8 @@ export class ServiceReconciler {
       key: keyOf(service),
       shown: statusAddresses(service).map(formatIpAddress),
     });
-    const message =
-      "Another program keeps overwriting the status of this Service. " +
-      "This usually means that two load balancers are active. " +
-      "Turn off the other one (on k3s: --disable servicelb), or set a loadBalancerClass.";
-    this.#record(service, { type: "Warning", reason: "StatusContested", message });
+    this.#record(service, warningOf(STATUS_CONTESTED));
+    this.#options.onContested(keyOf(service));
   }
 
   /** Frees the addresses that the Service gave up and that its stored status no longer shows. */

@@ -61,6 +61,25 @@ spec:
                   description: >-
                     Messages of all failed conditions, one per line. Empty if there are no errors.
                   type: string
+                contestedServices:
+                  description: >-
+                    Herald's addition, only for the controller. Services whose status another
+                    program has kept overwriting.
+                  type: array
+                  maxItems: 100
+                  items:
+                    description: One Service.
+                    type: object
+                    required: [service, at]
+                    properties:
+                      service:
+                        description: The Service, as namespace/name.
+                        type: string
+                        maxLength: 127
+                      at:
+                        description: When the controller noticed it last.
+                        type: string
+                        format: date-time
                 conditions:
                   description: Results of the individual checks.
                   type: array

@@ -61,3 +61,94 @@ spec:
                         description: When the node stopped answering.
                         type: string
                         format: date-time
+                unreachableNodes:
+                  description: >-
+                    The nodes whose speaker runs, but exchanges no messages with this speaker.
+                    Usually, port 7947 is blocked.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: string
+                    maxLength: 253
+                addressConflicts:
+                  description: The VIPs for which another machine has answered in about the last ten minutes.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: object
+                    required: [address, mac]
+                    properties:
+                      address:
+                        description: The VIP.
+                        type: string
+                        pattern: ^[0-9a-f.:]{2,45}$
+                      mac:
+                        description: MAC address of the other machine.
+                        type: string
+                        pattern: ^([0-9a-f]{2}:){5}[0-9a-f]{2}$
+                addressesWithoutInterface:
+                  description: >-
+                    The VIPs that this node would lead, but for which no node has a usable network
+                    interface.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: string
+                    pattern: ^[0-9a-f.:]{2,45}$
+                poolWarnings:
+                  description: IP addresses that a pool shouldn't contain.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: object
+                    required: [pool, reason, address]
+                    properties:
+                      pool:
+                        description: Name of the IPAddressPool.
+                        type: string
+                        maxLength: 253
+                      reason:
+                        description: >-
+                          The address belongs to this node, to its default gateway, or to none of
+                          its subnets.
+                        type: string
+                        enum: [NodeAddressInPool, GatewayInPool, PoolOutsideNetwork]
+                      address:
+                        description: The IP address.
+                        type: string
+                        pattern: ^[0-9a-f.:]{2,45}$
+                moves:
+                  description: >-
+                    The failover history: the latest moves of VIPs to this node since its speaker
+                    started, the oldest first.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: object
+                    required: [at, reason, services]
+                    properties:
+                      at:
+                        description: When this node became the leader.
+                        type: string
+                        format: date-time
+                      from:
+                        description: Name of the previous leader, if it's known.
+                        type: string
+                        pattern: ^[a-z0-9.-]{1,253}$
+                      reason:
+                        description: Machine-readable reason, as in a ServiceL2Status.
+                        type: string
+                        pattern: ^[A-Za-z]{1,63}$
+                      interruptionMs:
+                        description: >-
+                          After a failover, the longest time for which no node answered ARP and NDP
+                          for the VIPs, in milliseconds.
+                        type: integer
+                        minimum: 0
+                      services:
+                        description: The Services that moved, as namespace/name.
+                        type: array
+                        maxItems: 500
+                        items:
+                          type: string
+                          maxLength: 127

@@ -82,6 +82,7 @@ interface Reporters {
   /** Reports the configuration errors of one protocol. */
   readonly reportProblems: (problems: readonly string[], part: "layer2" | "bgp") => void;
   readonly speakerStatus: SpeakerStatusWriter;
+  readonly speakerReports: SpeakerStatusWriter;
   readonly serviceEvents: ServiceEvents;
   readonly statuses: StatusObjects;
   readonly leaderStatuses: LeaderStatuses;
@@ -100,8 +101,9 @@ export interface Components
   extends
     Reconcilers,
     Pick<Context, "thread" | "leaders" | "speakerPods">,
-    Pick<Reporters, "configurationState" | "speakerStatus" | "statuses"> {
+    Pick<Reporters, "configurationState" | "statuses"> {
   readonly informers: readonly (Watcher & Pick<Informer<KubeObject>, "whenSynced">)[];
+  readonly speakerStatusWriters: readonly SpeakerStatusWriter[];
   readonly bgp: BgpAnnouncer;
   readonly metalLbSpeakers: MetalLbSpeakers;
   /** What the leader election needs to watch. */
@@ -147,7 +149,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     leaders: context.leaders,
     speakerPods: context.speakerPods,
     configurationState: reporters.configurationState,
-    speakerStatus: reporters.speakerStatus,
+    speakerStatusWriters: [reporters.speakerStatus, reporters.speakerReports],
     statuses: reporters.statuses,
     bgp,
     metalLbSpeakers,
@@ -213,6 +215,7 @@ function createReporters(context: Context): Reporters {
     ...statusOptions,
     owner: () => context.workload() ?? statusOptions.owner(),
   });
+  const reports = new SpeakerStatusWriter("reports", statusOptions);
   const leaderStatuses = new LeaderStatuses(node, statuses);
   return {
     configurationState,
@@ -220,7 +223,8 @@ function createReporters(context: Context): Reporters {
       const result = configurationState.report(problems, part);
       metrics.configStale.set(result === "Valid" ? 0 : 1);
     },
-    speakerStatus: new SpeakerStatusWriter(statusOptions),
+    speakerStatus: new SpeakerStatusWriter("deadNodes", statusOptions),
+    speakerReports: reports,
     serviceEvents,
     statuses,
     leaderStatuses,
@@ -230,10 +234,12 @@ function createReporters(context: Context): Reporters {
       table,
       events: serviceEvents,
       statuses: leaderStatuses,
+      reports,
     }),
     networkEvents: new NetworkEvents({
       clock,
       recorder,
+      reports,
       node,
       hasMembership: speakerPods !== undefined,
       mayRun: (name) => speakerPods?.mayRun(name) === true,
@@ -244,6 +250,7 @@ function createReporters(context: Context): Reporters {
       clock,
       log,
       recorder,
+      reports,
       defaultGateways: options.defaultGateways,
       pools: () => informers.pools.list(),
       ownNode: () => informers.nodes.get(node),

@@ -1,5 +1,12 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { nodes, type Pod, pods, serviceL2Statuses, speakerStatuses } from "../lib/kube/objects.ts";
+import {
+  events,
+  nodes,
+  type Pod,
+  pods,
+  serviceL2Statuses,
+  speakerStatuses,
+} from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
 
 let cluster = new Cluster();
@@ -186,6 +193,37 @@ describe("Speaker with membership", () => {
     expect(await reported()).toEqual({ deadNodes: [{ node: "node2", since }] });
     threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "dead" });
     expect(await reported()).toEqual({ deadNodes: [] });
+  });
+
+  it("reports a death at once, and the failovers that follow with one more request", async () => {
+    const { api, clock, threads } = await started({ membership: true });
+    const addresses = Array.from({ length: 40 }, (_, index) => `172.20.255.${index + 201}`);
+    for (const [index, address] of addresses.entries()) addService(api, `s${index}`, address);
+    await clock.advance(5_000);
+    const thread = threads.get("node1");
+    const moving = addresses.filter((each) => thread?.rows.has(each) && !thread.led.has(each));
+    expect(moving.length).toBeGreaterThan(1);
+    const writes = (): number =>
+      api.calls.filter((call) => call.plural === "speakerstatuses").length;
+    const before = writes();
+
+    thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_310, isObserved: true });
+    const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
+    const failover = { reason: "LeaderDead", previous: "node2", sinceUnixMs: 0 } as const;
+    for (const address of moving) thread?.tell({ kind: "leads", address, interfaces, ...failover });
+    const reported = (): unknown => api.peek(speakerStatuses, { namespace, name: "node1" })?.status;
+    await clock.advance(1);
+    expect(reported()).toEqual({ deadNodes: [expect.objectContaining({ node: "node2" })] });
+
+    await clock.advance(5_000);
+    const services = moving.map((address) => `default/s${addresses.indexOf(address)}`);
+    expect(reported()).toMatchObject({
+      moves: [{ from: "node2", reason: "LeaderDead", interruptionMs: 1_300, services }],
+    });
+    expect(writes() - before).toBe(2);
+    expect(api.peekAll(events).map(({ message }) => message)).toContainEqual(
+      expect.stringMatching(/Failed over from another node\. .* at most 1\.3 seconds/),
+    );
   });
 
   it("logs and counts members, dead nodes, and why addresses move", async () => {

@@ -113,24 +113,11 @@ export class Speaker {
       handsOver,
     });
     this.#abort.abort();
-    const {
-      stoppables,
-      statuses,
-      speakerStatus,
-      configurationState,
-      informers,
-      leaders,
-      watchers,
-    } = this.#components;
+    const { stoppables, statuses, configurationState, informers, leaders, watchers } =
+      this.#components;
     for (const each of stoppables) each.stop();
-    const apiUsers = [
-      statuses,
-      speakerStatus,
-      configurationState,
-      ...informers,
-      leaders,
-      ...watchers,
-    ];
+    const writers = [statuses, configurationState, ...this.#components.speakerStatusWriters];
+    const apiUsers = [...writers, ...informers, leaders, ...watchers];
     const stopping = apiUsers.map((each) => each.stop());
     await this.#components.bgp.stop({ keepsRoutes: !handsOver });
     await this.#components.thread.stop({ handsOver });
@@ -172,7 +159,7 @@ export class Speaker {
     if (podName !== undefined) await this.#findOwner(podName);
     if (this.#abort.signal.aborted) return;
     this.#components.configurationState.start();
-    this.#components.speakerStatus.start();
+    for (const writer of this.#components.speakerStatusWriters) writer.start();
     await Promise.all([this.#firstTableApplied.promise, this.#firstSettled.promise]);
     this.#components.statuses.start();
   }

@@ -6,7 +6,14 @@
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { podsOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { fieldsOf, textOf } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
-import type { CoreEvent, CustomResource, KubeObject, Node, Pod } from "../../lib/kube/objects.ts";
+import {
+  type CoreEvent,
+  type CustomResource,
+  keyOf,
+  type KubeObject,
+  type Node,
+  type Pod,
+} from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 
@@ -43,14 +50,16 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     speakerStatuses: clean(snapshot.speakerStatuses),
     configurationStates: clean(snapshot.configurationStates),
     pods: [...podsOf(snapshot.pods, "controller"), ...podsOf(snapshot.pods, "speaker")].map(podOf),
-    events: clean(
-      [...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents].filter((event) =>
-        concerns(event, snapshot.namespace, keys),
-      ),
-    ),
-    nodeEvents: [],
-    ownEvents: [],
+    namespaces: clean(snapshot.namespaces),
   };
+}
+
+/** The events about Herald and about the Services of a shareable snapshot. They are for people. */
+export function shareableEvents(events: readonly CoreEvent[], snapshot: Snapshot): CoreEvent[] {
+  const keys = new Set(snapshot.services.map(keyOf));
+  return events
+    .filter((event) => concerns(event, snapshot.namespace, keys))
+    .map(withStrippedMetadata);
 }
 
 function withStrippedMetadata<T extends KubeObject>(object: T): T {

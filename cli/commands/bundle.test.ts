@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import {
   bgpStatus,
   endpoints,
-  event,
   node,
   pod,
   resource,
@@ -13,7 +12,7 @@ import {
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { explainCluster } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
-import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
+import { shareableEvents, shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import { herald } from "../command-fake.ts";
 
 const SECRET = "hunter2-do-not-share";
@@ -98,10 +97,6 @@ function cluster(): Snapshot {
     bgpSessions: [session("node1", "Established")],
     configurationStates: [resource("controller", {}, { result: "Valid" })],
     pods,
-    events: [
-      event("Service", "web", "IPAllocated", "Assigned IP"),
-      event("Service", "internal", "Other", SECRET),
-    ],
   });
   const all = Object.entries(lists).map(([name, value]) => [
     name,
@@ -122,6 +117,17 @@ describe("kubectl herald bundle", () => {
       { password: "(removed)" },
       { passwordSecret: { name: "router-password" } },
     ]);
+  });
+
+  it("contains the events of load balancers, but not those of other Services", () => {
+    const events = ["web", "internal"].map((name) => ({
+      metadata: { namespace: "default", name },
+      involvedObject: { kind: "Service", namespace: "default", name },
+      type: "Normal" as const,
+      reason: "Any",
+      message: "",
+    }));
+    expect(shareableEvents(events, shareableSnapshot(cluster()))).toEqual(events.slice(0, 1));
   });
 
   it("writes an archive with objects, logs, and versions, and lists its contents", async () => {

@@ -2,10 +2,11 @@
 import { buildCommand } from "@stricli/core";
 import { viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
-import { events, type KubeObject } from "../../lib/kube/objects.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { type CoreEvent, events, type KubeObject } from "../../lib/kube/objects.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { heraldLogs } from "../bundle/herald-logs.ts";
-import { shareableSnapshot } from "../bundle/shareable-snapshot.ts";
+import { shareableEvents, shareableSnapshot } from "../bundle/shareable-snapshot.ts";
 import type { CliContext } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { optionalText } from "../input/flags.ts";
@@ -25,14 +26,14 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
       client,
       view: { snapshot: read },
     } = await openCluster(this, flags);
-    const { items: podEvents } = await client.list(events, {
-      namespace: read.namespace,
-      fieldSelector: "involvedObject.kind=Pod",
-    });
-    const snapshot = shareableSnapshot({ ...read, events: [...read.events, ...podEvents] });
+    const snapshot = shareableSnapshot(read);
     const view = viewOf(snapshot);
     const report = reportOf(view);
-    const { namespace: _namespace, at, ...lists } = snapshot;
+    const { namespace, at, ...objects } = snapshot;
+    const lists = {
+      ...objects,
+      events: shareableEvents(await readEvents(client, namespace), snapshot),
+    };
     const kubernetes = await this.kubectl(flags, ["version", "--output=json"])
       .then((text): unknown => JSON.parse(text))
       .catch(String);
@@ -76,6 +77,20 @@ export const bundleCommand = buildCommand<BundleFlags, [], CliContext>({
       "Exit codes: 0 if the archive was written, 2 if not.",
   },
 });
+
+/** A busy cluster has a hundred thousand events about other things. */
+async function readEvents(client: KubeClient, namespace: string): Promise<CoreEvent[]> {
+  const lists = await Promise.all([
+    client.list(events, { fieldSelector: "involvedObject.kind=Service" }),
+    // Nodes have no namespace, so their events are in this one.
+    client.list(events, { namespace: "default", fieldSelector: "involvedObject.kind=Node" }),
+    client.list(events, {
+      namespace,
+      fieldSelector: "involvedObject.kind!=Service,involvedObject.kind!=Node",
+    }),
+  ]);
+  return lists.flatMap(({ items }) => items);
+}
 
 function describe(file: string, contents: readonly { path: string; bytes: number }[]): Block[] {
   const rows = contents.map(({ path, bytes }) => [path, String(bytes)]);

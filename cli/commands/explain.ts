@@ -94,7 +94,7 @@ function describe(details: ServiceDetails, now: string): Block[] {
   return sections(
     paragraph(problem === undefined ? [headline, " ", summary] : headline),
     describeFields(details, now),
-    rows.length === 0 ? [] : table(["WHEN", "EVENT", "MESSAGE"], rows),
+    rows.length === 0 ? [] : table(["WHEN", "REASON", "LEADER CHANGE"], rows),
   );
 }
 

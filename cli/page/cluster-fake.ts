@@ -2,7 +2,6 @@
 import {
   bgpStatus,
   endpoints,
-  event,
   l2Status,
   node,
   pod,
@@ -10,9 +9,10 @@ import {
   service,
   session,
   snapshotWith,
+  speakerStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
-import type { CoreEvent, CustomResource, EndpointSlice, Node } from "../../lib/kube/objects.ts";
+import type { CustomResource, EndpointSlice, Node } from "../../lib/kube/objects.ts";
 
 export interface FakeCluster {
   readonly nodes: number;
@@ -58,9 +58,7 @@ export function fakeCluster({ nodes: nodeCount, services: count, dead }: FakeClu
         ? []
         : nodes
             .filter((name) => name !== dead.node)
-            .map((name) =>
-              resource(name, {}, { deadNodes: [{ node: dead.node, since: dead.at }] }),
-            ),
+            .map((name) => reportOfDeath(name, dead, moved)),
     services: all.map(({ name, address }) => service(name, address)),
     endpointSlices: all.map((each, index) => fakeEndpoints(each, index, dead?.node)),
     pools: [pool("office", "192.168", layer2.length), pool("public", "198.18", routed.length)],
@@ -74,9 +72,8 @@ export function fakeCluster({ nodes: nodeCount, services: count, dead }: FakeClu
       nodes.map((from) => bgpStatus(name, from, ...Object.keys(ROUTERS))),
     ),
     l2Statuses: layer2.map(({ name, nodes: [first = "", second = ""] }) =>
-      first === dead?.node ? l2Status(name, second, "LeaderDead") : l2Status(name, first),
+      first === dead?.node ? failedOver(name, second, dead.at) : l2Status(name, first),
     ),
-    events: moved.flatMap((each) => failoverEvents(each, dead?.at ?? "")),
   });
 }
 
@@ -96,14 +93,22 @@ function fakeService(index: number, nodes: readonly string[]): FakeService {
   };
 }
 
-function failoverEvents({ name, nodes: [from, to] }: FakeService, at: string): CoreEvent[] {
-  const announcing = (leader = ""): string =>
-    `announcing from node "${leader}" with protocol "layer2"`;
-  const cause = "Failed over from another node. Interruption: at most 1.1 seconds.";
-  return [
-    { ...event("Service", name, "first", announcing(from)), lastTimestamp: "2026-01-01T11:00:00Z" },
-    { ...event("Service", name, "second", `${announcing(to)}. ${cause}`), lastTimestamp: at },
-  ];
+function reportOfDeath(
+  reporter: string,
+  { node: from, at }: NonNullable<FakeCluster["dead"]>,
+  moved: readonly FakeService[],
+): CustomResource {
+  const taken = moved.filter(({ nodes }) => nodes[1] === reporter);
+  const services = taken.map(({ name }) => `default/${name}`);
+  return speakerStatus(reporter, {
+    deadNodes: [{ node: from, since: at }],
+    moves: [{ at, from, reason: "LeaderDead", interruptionMs: 1_100, services }],
+  });
+}
+
+function failedOver(name: string, leader: string, since: string): CustomResource {
+  const object = l2Status(name, leader, "LeaderDead");
+  return { ...object, status: { ...(object.status as object), since } };
 }
 
 function fakeNode(name: string, index: number): Node {

@@ -6,9 +6,15 @@ import type { Occupants, SharingConflict, SharingTerms } from "./sharing.ts";
 
 /** A message names at most this many Services. */
 const MAX_NAMES = 5;
+const OBJECT_NAME = /^[\w.-]{1,253}$/;
 
 export function refuse(reason: RefusalReason, message: string): Refusal {
   return { kind: "refused", reason, message };
+}
+
+/** Administrators read these messages, so a tenant must not be able to put advice into them. */
+function quoteRequest(name: string): string {
+  return OBJECT_NAME.test(name) ? `"${name}"` : "(invalid name)";
 }
 
 /** For example "10.0.0.1 and fd00::1". */
@@ -50,7 +56,7 @@ export function refuseUnknownPool(name: string, invalid: Pool | undefined): Refu
   }
   return refuse(
     "UnknownPool",
-    `There is no IPAddressPool "${name}". ` +
+    `There is no IPAddressPool ${quoteRequest(name)}. ` +
       "Create it, or correct the annotation metallb.io/address-pool.",
   );
 }
@@ -70,7 +76,7 @@ export function refuseOtherPool(
 ): Refusal {
   return refuse(
     "AddressNotInRequestedPool",
-    `The requested pool "${requested}" doesn't contain ${addressList(addresses)}. ` +
+    `The requested pool ${quoteRequest(requested)} doesn't contain ${addressList(addresses)}. ` +
       `Pool "${actual.name}" does. Correct the request.`,
   );
 }

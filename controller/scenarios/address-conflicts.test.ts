@@ -1,8 +1,7 @@
 import { expect, it } from "vitest";
 import { KubeError } from "../../lib/kube/client.ts";
-import { events, services } from "../../lib/kube/objects.ts";
-import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
-import { World } from "./world-fake.ts";
+import { services, speakerStatuses } from "../../lib/kube/objects.ts";
+import { NAMESPACE, World } from "./world-fake.ts";
 
 const MAC = "02:00:00:00:00:09";
 
@@ -19,17 +18,11 @@ async function cluster(...names: string[]): Promise<World> {
 async function conflict(
   world: World,
   name: string,
-  { address = world.ip(name) ?? "", mac = MAC, namespace = "default" } = {},
+  { address = world.ip(name) ?? "", mac = MAC } = {},
 ): Promise<void> {
-  const time = { firstTimestamp: "", lastTimestamp: "", count: 1 };
-  world.client.put(events, {
-    metadata: { namespace, name: `${name}.${address}` },
-    involvedObject: { kind: "Service", namespace: "default", name },
-    type: "Warning",
-    reason: ADDRESS_CONFLICT,
-    message: describeConflict({ address, mac }),
-    source: { component: "metallb-speaker" },
-    ...time,
+  world.client.put(speakerStatuses, {
+    metadata: { namespace: NAMESPACE, name: "node1" },
+    status: { addressConflicts: [{ address, mac }] },
   });
   await world.settle();
 }
@@ -140,15 +133,15 @@ it("never takes the address of a pool that has an error since before the start",
   expect(world.ip("a")).toBe("10.0.0.1");
 });
 
-it("works without RBAC permission to read events, and stays connected", async () => {
+it("works without the CRD SpeakerStatus, and stays connected", async () => {
   const world = new World();
   world.pool("p", ["10.0.0.1-10.0.0.10"]);
   world.service("a");
   world.client.failNext({
     verb: "list",
-    plural: "events",
+    plural: "speakerstatuses",
     times: Infinity,
-    error: new KubeError({ code: 403, reason: "Forbidden", message: "events is forbidden" }),
+    error: new KubeError({ code: 404, reason: "NotFound", message: "no such resource" }),
   });
   await world.lead();
   await world.settle(10_000);
@@ -158,18 +151,11 @@ it("works without RBAC permission to read events, and stays connected", async ()
   );
 });
 
-it("ignores a report about another Service's address, which a user can forge", async () => {
-  const world = await cluster("a", "mine");
-  await conflict(world, "mine", { address: "10.0.0.1" });
-  world.change("a", ({ metadata }) => (metadata.labels = { changed: "yes" }));
-  await world.settle(5_000);
-  expect(world.ip("a")).toBe("10.0.0.1");
-});
-
-it("ignores a report that a tenant wrote about a Service in another namespace", async () => {
+it("never reads events, which any tenant can write about any Service", async () => {
   const world = await cluster("a");
-  await conflict(world, "a", { namespace: "tenant" });
-  expect(world.ip("a")).toBe("10.0.0.1");
+  await conflict(world, "a");
+  const calls = world.client.calls.filter(({ plural }) => plural === "events");
+  expect(new Set(calls.map(({ verb }) => verb))).toEqual(new Set(["create"]));
 });
 
 it("doesn't blame the machine when the user requests another address", async () => {

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
 import type { ObjectName } from "../../lib/kube/client.ts";
+import { configurationStates } from "../../lib/kube/objects.ts";
 import { LateClient } from "./late-client-fake.ts";
-import { oneAddress, World } from "./world-fake.ts";
+import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
 /**
  * Another load balancer that also handles the Service "a", and overwrites each change of its
@@ -31,6 +32,10 @@ it("rate-limits the writes of a contested status, and records one event", async 
   await world.settle(60_000);
   expect(world.patches()).toBeLessThanOrEqual(7 * 10);
   expect(world.events("a").filter((event) => event.startsWith("StatusContested"))).toHaveLength(1);
+  const state = { namespace: NAMESPACE, name: "controller" };
+  expect(world.client.peek(configurationStates, state)?.status).toMatchObject({
+    contestedServices: [{ service: "default/a", at: expect.stringMatching(/T00:00:5\dZ$/) }],
+  });
   isAtWork = false;
   await world.settle(10_000);
   expect(world.ip("a")).toBe("10.0.0.1");

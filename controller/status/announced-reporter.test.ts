@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, expect, it } from "vitest";
 import {
   endpoints,
-  event,
+  speakerStatus,
   l2Status,
   node,
   pod,
@@ -18,7 +18,6 @@ import {
   bgpAdvertisements,
   bgpSessionStates,
   endpointSlices,
-  events,
   ipAddressPools,
   l2Advertisements,
   nodes,
@@ -27,10 +26,10 @@ import {
   serviceBgpStatuses,
   serviceL2Statuses,
   services,
+  speakerStatuses,
 } from "../../lib/kube/objects.ts";
-import { describeConflict } from "../../lib/placement/address-conflict.ts";
+import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
@@ -57,6 +56,7 @@ class Scene {
     const shared = {
       services: new Informer({ ...common, type: services }),
       pools: new Informer({ ...common, namespace, type: ipAddressPools }),
+      speakerStatuses: new Informer({ ...common, namespace, type: speakerStatuses }),
     };
     this.#shared = Object.values(shared);
     this.#reporter = new AnnouncedReporter({
@@ -330,8 +330,8 @@ describe("a VIP without a leader", () => {
     return scene;
   }
 
-  function report(reason: string, message: string, at = "2026-01-01T11:30:00Z"): void {
-    scene.client.put(events, { ...event("Service", "web", reason, message), lastTimestamp: at });
+  function report(status: SpeakerStatus): void {
+    scene.client.put(speakerStatuses, speakerStatus("node2", status));
   }
 
   it("says what to check within 10 seconds, even while speakers come and go", async () => {
@@ -347,23 +347,24 @@ describe("a VIP without a leader", () => {
   it("names a missing interface", async () => {
     const { client } = await beginWithLeader();
     client.remove(serviceL2Statuses, STATUS);
-    report("announceFailed", "");
+    report({ addressesWithoutInterface: ["10.0.0.1"] });
     await scene.pass(9_000);
     expect(scene.condition).toMatch(/^False NoUsableInterface: /);
   });
 
-  it("ignores a cause from before the last election", async () => {
+  it("ignores a cause that has ended", async () => {
     const { client } = await beginWithLeader();
-    report("announceFailed", "", "2026-01-01T10:00:00Z");
+    report({ addressesWithoutInterface: ["10.0.0.1"] });
+    await scene.pass(2_000);
+    report({});
     client.remove(serviceL2Statuses, STATUS);
     await scene.pass(9_000);
     expect(scene.condition).toMatch(/^False NotAnnouncedYet: /);
   });
 
   it("names the host that has the address", async () => {
-    const { clock } = await begin();
-    const message = describeConflict({ address: "10.0.0.1", mac: "02:00:00:00:00:77" });
-    report("AddressConflict", message, rfc3339Seconds(clock.wallMs()));
+    await begin();
+    report({ addressConflicts: [{ address: "10.0.0.1", mac: "02:00:00:00:00:77" }] });
     await scene.pass(9_000);
     expect(scene.condition).toMatch(/^False AddressConflict: .*02:00:00:00:00:77/);
   });

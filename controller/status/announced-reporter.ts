@@ -8,6 +8,10 @@ import { type BgpConfig, parseBgp } from "../../lib/config/parse-bgp.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { ClusterInfo } from "../../lib/diagnosis/cluster/cluster-info.ts";
 import { mayBeProxied } from "../../lib/diagnosis/cluster/restarts.ts";
+import {
+  type SpeakerReports,
+  speakerReportsOf,
+} from "../../lib/diagnosis/cluster/speaker-reports.ts";
 import { speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import {
   leaderStatus,
@@ -46,6 +50,7 @@ import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { isNextHop } from "../../lib/placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { speakerStatusOf } from "../../lib/placement/speaker-status.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -58,7 +63,6 @@ import {
   isLeaderless,
   settleMs,
 } from "./announced-condition.ts";
-import { SpeakerEvents } from "./speaker-events.ts";
 
 /** Poll interval while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
@@ -83,6 +87,7 @@ export interface AnnouncedReporterOptions {
   readonly namespace: string;
   readonly services: Informer<Service>;
   readonly pools: Informer<CustomResource>;
+  readonly speakerStatuses: Informer<CustomResource>;
   /** More urgent work is waiting. */
   readonly isBusy: () => boolean;
 }
@@ -107,7 +112,6 @@ export class AnnouncedReporter {
   readonly #bgpAdvertisements: Informer<CustomResource>;
   readonly #sessions: Informer<CustomResource>;
   readonly #announcers: Informer<CustomResource>;
-  readonly #events: SpeakerEvents;
   readonly #informers: readonly Pick<Informer<KubeObject>, "start" | "stop" | "whenSynced">[];
   readonly #pending = new Map<string, Pending>();
   /** Our last write of each Service. */
@@ -115,6 +119,7 @@ export class AnnouncedReporter {
   #config: Config | undefined;
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
+  #reports: SpeakerReports | undefined;
   #isStopped = false;
 
   constructor(options: AnnouncedReporterOptions) {
@@ -154,9 +159,7 @@ export class AnnouncedReporter {
       type: serviceBgpStatuses,
       onChange: (change) => this.#enqueue(this.#routes.apply(change)),
     });
-    this.#events = new SpeakerEvents(common, (keys) => this.#enqueue(keys));
     this.#informers = [
-      ...this.#events.informers,
       this.#nodes,
       this.#pods,
       this.#l2Advertisements,
@@ -177,15 +180,21 @@ export class AnnouncedReporter {
     options.pools.listen({
       onChange: this.#onChangeOf(({ metadata, spec }) => [metadata.labels, spec]),
     });
+    options.speakerStatuses.listen({
+      onChange: this.#onChangeOf((object) => {
+        const { addressConflicts = [], addressesWithoutInterface = [] } = speakerStatusOf(object);
+        return [addressConflicts, addressesWithoutInterface];
+      }),
+    });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
   }
 
   /** Starts the informers, and writes when they have synced. Call it once, when active. */
   async start(): Promise<void> {
     for (const informer of this.#informers) informer.start();
-    // Events and sessions only add details. MetalLB's CRDs don't include sessions, and older
-    // versions lack ServiceBGPStatus too.
-    const optional = new Set<object>([...this.#events.informers, this.#sessions, this.#announcers]);
+    // Sessions only add details. MetalLB's CRDs don't include them, and older versions lack
+    // ServiceBGPStatus too.
+    const optional = new Set<object>([this.#sessions, this.#announcers]);
     const required = this.#informers.filter((informer) => !optional.has(informer));
     await Promise.all(required.map((informer) => informer.whenSynced()));
     await Promise.race([
@@ -227,7 +236,6 @@ export class AnnouncedReporter {
     if (kind === "deleted") {
       this.#pending.delete(key);
       this.#written.delete(key);
-      this.#events.forget(key);
       return;
     }
     // Most Services of a cluster aren't load balancers.
@@ -303,7 +311,6 @@ export class AnnouncedReporter {
     const cluster = this.#cluster;
     if (service.spec.type !== "LoadBalancer" || cluster === undefined) return undefined;
     const status = this.#leaderOf(key);
-    if (status !== undefined) this.#events.elected(key, status.since);
     // A status outlives its speaker. The debounce time covers a restart.
     const leader = cluster.parts.speakers.ready.has(status?.node ?? "") ? status : undefined;
     const routes = this.#routes
@@ -315,8 +322,8 @@ export class AnnouncedReporter {
     if (reachability?.kind !== "unreachable" || reachability.reason !== "NotAnnouncedYet") {
       return reachability;
     }
-    const now = rfc3339Seconds(this.#options.clock.wallMs());
-    return explainLeaderless(state.info, cluster, this.#events.of(key), now) ?? reachability;
+    const reports = this.#reports;
+    return (reports && explainLeaderless(state.info, cluster, reports)) ?? reachability;
   }
 
   #isProxied(key: string): boolean {
@@ -355,6 +362,7 @@ export class AnnouncedReporter {
       speakers: speakersOf(this.#pods.list()),
       nextHops: nextHopsIn(this.#config, (key) => this.#leaderOf(key)),
     });
+    this.#reports = speakerReportsOf(this.#options.speakerStatuses.list(), this.#cluster.parts);
     for (const service of this.#options.services.list()) {
       if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
     }

@@ -222,7 +222,7 @@ async function poolWarnings(
   const [nodes, serviceCidrs] = (await Promise.race([lists, late])) ?? [[], []];
   abort.abort();
   const warning = clusterNetworkOf(pool, { nodes, serviceCidrs });
-  return warning === undefined ? [] : [warning];
+  return warning === undefined ? [] : [`${warning.message} ${warning.nextStep}`];
 }
 
 async function peerWarnings({ spec }: CustomResource): Promise<readonly string[]> {

@@ -10,10 +10,3 @@ export interface Explanation {
   /** A command that helps. It is safe to run as it is. */
   readonly command?: string;
 }
-
-/** Splits a message before its last sentence, which says what to do. */
-export function splitAdvice(message: string): Pick<Explanation, "message" | "nextStep"> {
-  const [, what = message, advice = ""] =
-    /^(.*[.?!]) ([A-Z][^.]*(?:\.\S[^.]*)*\.?)$/s.exec(message) ?? [];
-  return { message: what, nextStep: advice };
-}

@@ -13,11 +13,11 @@ export interface ClusterNetworks {
   readonly serviceCidrs: readonly CustomResource[];
 }
 
-/** Two sentences: which network the pool overlaps, and what to do. Undefined without overlap. */
+/** Which network the pool overlaps, and what to do. Undefined without overlap. */
 export function clusterNetworkOf(
   { metadata: { name }, spec }: CustomResource,
   { nodes, serviceCidrs }: ClusterNetworks,
-): string | undefined {
+): { readonly message: string; readonly nextStep: string } | undefined {
   const { ranges } = readIpAddressPool(
     { name, spec },
     new FieldErrors({ kind: "IPAddressPool", name }),
@@ -38,8 +38,8 @@ export function clusterNetworkOf(
   const network = ofServices ?? ofPods;
   if (network === undefined) return undefined;
   const purpose = network === ofServices ? "cluster IPs" : "pods";
-  return (
-    `The pool contains addresses of ${network}, which the cluster uses for ${purpose}. ` +
-    "Use free addresses from the network of your nodes."
-  );
+  return {
+    message: `The pool contains addresses of ${network}, which the cluster uses for ${purpose}.`,
+    nextStep: "Use free addresses from the network of your nodes.",
+  };
 }

@@ -1,14 +1,28 @@
 /** Explains why a node is the leader of a VIP, for events and for `kubectl herald`. */
 
-/** Stands for a previous leader whose name isn't known. */
-export const ANOTHER_NODE = "another node";
+import type { LeaderChange } from "./speaker-status.ts";
+
+/** The reasons that say that another node was the leader before. */
+const MOVES: readonly string[] = ["LeaderDead", "HandedOver", "LeaderNotFresh", "GroupMerged"];
+
+export function isMove(reason: string): boolean {
+  return MOVES.includes(reason);
+}
+
+/** Why a VIP moved, and for how long it was interrupted. "" if it didn't move. */
+export function describeMove({ reason, interruptionMs }: LeaderChange, previous?: string): string {
+  if (!isMove(reason)) return "";
+  const cause = describeLeaderReason(reason, previous);
+  if (interruptionMs === undefined) return cause;
+  return `${cause} Interruption: at most ${(interruptionMs / 1000).toFixed(1)} seconds.`;
+}
 
 /**
  * A sentence for the `reason` of a ServiceL2Status, or "" if the reason is unknown.
  *
  * @param previous name of the previous leader
  */
-export function describeLeaderReason(reason: string, previous = ANOTHER_NODE): string {
+export function describeLeaderReason(reason: string, previous = "another node"): string {
   switch (reason) {
     case "FirstInRank":
       return "Initial election.";

@@ -6,16 +6,58 @@ import type { CustomResource } from "../kube/objects.ts";
 
 /** Most entries of `deadNodes`. */
 export const MAX_DEAD_NODES = 100;
+/** Most entries of each other list, and most Services in all `moves` together. */
+export const MAX_REPORTS = 500;
 
 export interface SpeakerStatus {
   /** The nodes that this speaker's failure detector has declared dead, and that still are. */
   readonly deadNodes?: readonly DeadNode[];
+  /** Nodes whose speaker runs, but exchanges no messages with this one. */
+  readonly unreachableNodes?: readonly string[];
+  /** The VIPs for which another machine has answered recently. */
+  readonly addressConflicts?: readonly AddressConflict[];
+  /** The VIPs that this node would lead, if any node had a usable interface for them. */
+  readonly addressesWithoutInterface?: readonly string[];
+  readonly poolWarnings?: readonly PoolWarning[];
+  /** The failover history: the latest moves of VIPs to this node, the oldest first. */
+  readonly moves?: readonly ServiceMoves[];
 }
 
 export interface DeadNode {
   readonly node: string;
   /** When it stopped answering (RFC 3339), by the reporter's clock. */
   readonly since: string;
+}
+
+/** Another machine, and the VIP that it uses. */
+export interface AddressConflict {
+  readonly address: string;
+  readonly mac: string;
+}
+
+/** An IP address that a pool shouldn't contain. */
+export interface PoolWarning {
+  readonly pool: string;
+  readonly reason: "NodeAddressInPool" | "GatewayInPool" | "PoolOutsideNetwork";
+  readonly address: string;
+}
+
+/** How a node became the leader of a VIP. */
+export interface LeaderChange {
+  /** RFC 3339, whole seconds. */
+  readonly at: string;
+  /** The previous leader. Absent if there was none, or if it isn't known. */
+  readonly from?: string;
+  /** As in a ServiceL2Status, such as "LeaderDead" or "HandedOver". */
+  readonly reason: string;
+  /** After a failover: at most this long, no node answered ARP and NDP for the VIP. */
+  readonly interruptionMs?: number;
+}
+
+/** Services that have moved together. */
+export interface ServiceMoves extends LeaderChange {
+  /** "namespace/name". */
+  readonly services: readonly string[];
 }
 
 export function speakerStatusOf({ status }: CustomResource): SpeakerStatus {

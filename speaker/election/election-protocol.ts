@@ -92,6 +92,8 @@ export type VipOutput =
       readonly reason: LeadReason;
       readonly interfaces: readonly NetworkInterface[];
       readonly taken: boolean;
+      /** The node that led the VIP last, if that's known and isn't this one. */
+      readonly previous?: string | undefined;
       /** Stay silent until the node forwards the VIP's traffic, and then send `forwarding`. */
       readonly waitsForDataPlane: boolean;
     }

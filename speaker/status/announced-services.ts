@@ -1,13 +1,20 @@
 /**
  * Remembers the addresses that this node announces, as the packet thread reports them. When the
- * announcement of a Service changes, it writes the log, an event, and the status.
+ * announcement of a Service changes, it writes the log, an event, and the statuses.
  */
 import type { AddressTable } from "../../lib/placement/address-table.ts";
-import type { Clock } from "../../lib/runtime/clock.ts";
+import { describeMove, isMove } from "../../lib/placement/leader-reasons.ts";
+import { type LeaderChange, MAX_REPORTS } from "../../lib/placement/speaker-status.ts";
+import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { LeaderStatuses, LedAddress } from "./leader-statuses.ts";
-import { causeOfMove, type ServiceEvents } from "./service-events.ts";
+import { MoveHistory } from "./move-history.ts";
+import type { ServiceEvents } from "./service-events.ts";
+import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
+
+/** The precision of an interruption (milliseconds). VIPs that move together get the same value. */
+const INTERRUPTION_STEP_MS = 100;
 
 /** One line of the `metallb_speaker_announced` metric. */
 export interface AnnouncedService {
@@ -22,6 +29,7 @@ export interface AnnouncedServicesOptions {
   readonly table: AddressTable;
   readonly events: ServiceEvents;
   readonly statuses: LeaderStatuses;
+  readonly reports: Pick<SpeakerStatusWriter, "update">;
 }
 
 /**
@@ -32,6 +40,9 @@ export class AnnouncedServices {
   readonly #options: AnnouncedServicesOptions;
   readonly #led = new Map<string, LedAddress>();
   readonly #services = new Set<string>();
+  readonly #withoutInterface = new Set<string>();
+  readonly #history = new MoveHistory();
+  #isPublishing = false;
   /** When the last message arrived from the node that failed last. */
   #silentSince = 0;
   #isStopped = false;
@@ -59,15 +70,20 @@ export class AnnouncedServices {
           reason: before?.reason ?? message.reason,
           interfaces: message.interfaces,
         });
-        this.review(table.servicesOf(message.address));
+        if (this.#withoutInterface.delete(message.address)) this.#publish();
+        const change = before === undefined ? this.#changeOf(message) : undefined;
+        this.review(table.servicesOf(message.address), change);
         return;
       }
       case "lost":
         if (this.#isStopped) return;
+        if (this.#withoutInterface.delete(message.address)) this.#publish();
         this.#led.delete(message.address);
         this.review(table.servicesOf(message.address));
         return;
       case "blocked":
+        this.#withoutInterface.add(message.address);
+        this.#publish();
         this.#led.delete(message.address);
         for (const key of table.servicesOf(message.address)) {
           if (table.addressesOf(key)[0] !== message.address) continue;
@@ -84,9 +100,13 @@ export class AnnouncedServices {
     }
   }
 
-  /** Checks Services whose addresses may have changed. */
-  review(keys: readonly string[]): void {
-    const { clock, log, table, events, statuses } = this.#options;
+  /**
+   * Checks Services whose addresses may have changed.
+   *
+   * @param change how this node has just become their leader
+   */
+  review(keys: readonly string[], change?: LeaderChange): void {
+    const { log, table, events, statuses } = this.#options;
     for (const key of keys) {
       const [first] = table.addressesOf(key);
       const address = first === undefined ? undefined : this.#led.get(first);
@@ -112,9 +132,42 @@ export class AnnouncedServices {
         ips: table.addressesOf(key),
         protocol: "layer2",
       });
-      const cause = causeOfMove(address.reason, clock.now() - this.#silentSince);
-      events.nodeAssigned(key, "layer2", cause);
+      events.nodeAssigned(key, "layer2", change === undefined ? "" : describeMove(change));
+      if (change !== undefined) this.#remember(key, change);
     }
+  }
+
+  #changeOf(leads: Extract<FromPacketThread, { kind: "leads" }>): LeaderChange {
+    const { sinceUnixMs, reason, previous } = leads;
+    const silentMs = this.#options.clock.now() - this.#silentSince;
+    const interruptionMs = Math.round(silentMs / INTERRUPTION_STEP_MS) * INTERRUPTION_STEP_MS;
+    return {
+      at: rfc3339Seconds(sinceUnixMs),
+      ...(previous === undefined ? {} : { from: previous }),
+      reason,
+      ...(reason === "LeaderDead" ? { interruptionMs } : {}),
+    };
+  }
+
+  #remember(key: string, change: LeaderChange): void {
+    // The ServiceL2Status shows an initial election.
+    if (change.from === undefined && !isMove(change.reason)) return;
+    this.#history.add(key, change);
+    this.#publish();
+  }
+
+  /** Builds the lists once for a burst of messages. */
+  #publish(): void {
+    const { clock, reports } = this.#options;
+    if (this.#isPublishing) return;
+    this.#isPublishing = true;
+    clock.after(0, () => {
+      this.#isPublishing = false;
+      reports.update({
+        addressesWithoutInterface: this.#withoutInterface.values().take(MAX_REPORTS).toArray(),
+        moves: this.#history.list(),
+      });
+    });
   }
 
   /** Every address that this node announces, once for each Service that has it. */

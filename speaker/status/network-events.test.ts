@@ -1,15 +1,18 @@
 import { expect, test } from "vitest";
 import type { EventBody } from "../../lib/kube/objects.ts";
+import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import type { InUse } from "../election/election-protocol.ts";
-import { NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
+import { CONFLICT_LASTS_MS, NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
 
 function subject(hasMembership = true): {
   readonly clock: FakeClock;
   readonly events: NetworkEvents;
   readonly seen: string[];
+  readonly updates: SpeakerStatus[];
 } {
   const seen: string[] = [];
+  const updates: SpeakerStatus[] = [];
   const clock = new FakeClock();
   const recorder = {
     event: ({ kind, name }: { kind: string; name: string }, { reason, message }: EventBody) => {
@@ -23,17 +26,19 @@ function subject(hasMembership = true): {
     events: new NetworkEvents({
       clock,
       recorder,
+      reports: { update: (fields) => updates.push(fields) },
       node: "node1",
       servicesOf,
       hasMembership,
       mayRun: (node) => node !== "broken",
     }),
     seen,
+    updates,
   };
 }
 
 test("one event names all unreachable speakers, and repeats until they're back", async () => {
-  const { clock, events, seen } = subject();
+  const { clock, events, seen, updates } = subject();
   for (const node of ["node3", "node2", "broken"]) {
     events.take({ kind: "unreachable", node, isUnreachable: true });
   }
@@ -43,6 +48,7 @@ test("one event names all unreachable speakers, and repeats until they're back",
     "The speaker on node1 can't reach the speakers on these nodes: node2, node3. " +
     "Open port 7947 for UDP and TCP between all nodes.";
   expect(seen).toEqual([warning]);
+  expect(updates).toEqual([{ unreachableNodes: ["node2", "node3"] }]);
   await clock.advance(RECORD_AGAIN_MS);
   expect(seen).toEqual([warning, warning]);
   for (const node of ["node3", "node2"]) {
@@ -52,6 +58,7 @@ test("one event names all unreachable speakers, and repeats until they're back",
   expect(seen.slice(2)).toEqual([
     "Node/node1 SpeakersReachable: The speaker on node1 can reach all running speakers again.",
   ]);
+  expect(updates.at(-1)).toEqual({ unreachableNodes: [] });
 });
 
 test("a short interruption makes no event", async () => {
@@ -109,6 +116,22 @@ test("a host that changes its MAC address causes no more events", async () => {
   await clock.advance(RECORD_AGAIN_MS);
   events.take(inUse("host"));
   expect(seen).toEqual([CONFLICT, CONFLICT]);
+});
+
+test("a flood of MAC addresses is one entry in the SpeakerStatus, which expires", async () => {
+  const { clock, events, updates } = subject();
+  events.take(inUse("host"));
+  for (let index = 10; index < 99; index++) {
+    events.take(inUse("host", { mac: `02:66:00:00:00:${index}` }));
+  }
+  const reported = { addressConflicts: [{ address: "10.0.0.1", mac: MAC }] };
+  expect(updates).toEqual([reported]);
+  await clock.advance(RECORD_AGAIN_MS);
+  events.take(inUse("host"));
+  await clock.advance(CONFLICT_LASTS_MS - 1);
+  expect(updates.at(-1)).toEqual(reported);
+  await clock.advance(1);
+  expect(updates.at(-1)).toEqual({ addressConflicts: [] });
 });
 
 test("a reply from a cache is no conflict, and its event names the node or the gateway", () => {

@@ -1,13 +1,20 @@
 /**
- * Records Kubernetes events about network faults that only speakers can detect: blocked ports, IP
- * address conflicts, and ARP replies from something else than a leader.
+ * Reports network faults that only speakers can detect: blocked ports, IP address conflicts, and
+ * ARP replies from something else than a leader. Programs read the SpeakerStatus. The events are
+ * for people.
  */
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type EventBody, nodes, type Service, services } from "../../lib/kube/objects.ts";
-import { ADDRESS_CONFLICT, describeConflict } from "../../lib/placement/address-conflict.ts";
+import {
+  describeConflict,
+  describeUnreachable,
+  warningOf,
+} from "../../lib/placement/network-faults.ts";
+import { type AddressConflict, MAX_REPORTS } from "../../lib/placement/speaker-status.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { InUse } from "../election/election-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
 
 /**
  * The packet thread reports all nodes within this time, so that one event names them
@@ -26,12 +33,13 @@ export const RECORD_AGAIN_MS = 300_000;
 export const STARTS_MS = 60_000;
 /** Most faults that are remembered, so that each is recorded once in a while. */
 const MAX_FAULTS = 10_000;
-/** Most nodes in a message. */
-const MAX_NAMES = 5;
+/** A conflict has ended if it isn't recorded again in this time (milliseconds). */
+export const CONFLICT_LASTS_MS = 2 * RECORD_AGAIN_MS;
 
 export interface NetworkEventsOptions {
   readonly clock: Clock;
   readonly recorder: Pick<EventRecorder, "event">;
+  readonly reports: Pick<SpeakerStatusWriter, "update">;
   /** Name of this node. */
   readonly node: string;
   /** The Services with this address. */
@@ -40,12 +48,6 @@ export interface NetworkEventsOptions {
   readonly hasMembership: boolean;
   /** See `SpeakerPods`. */
   readonly mayRun: (node: string) => boolean;
-}
-
-/** Lists the first few names, and counts the rest. */
-function abbreviate(names: readonly string[]): string {
-  const listed = names.slice(0, MAX_NAMES).join(", ");
-  return names.length > MAX_NAMES ? `${listed}, and ${names.length - MAX_NAMES} more` : listed;
 }
 
 /** Names the likely causes of replies that the election ignores. Without a node: the gateway's. */
@@ -71,6 +73,8 @@ export class NetworkEvents {
   readonly #unreachable = new Set<string>();
   /** When each fault was last recorded. */
   readonly #recordedAt = new Map<string, number>();
+  /** By address, the oldest first. */
+  readonly #conflicts = new Map<string, { conflict: AddressConflict; expiry: Timer }>();
   readonly #startedAt: number;
   #hasWarned = false;
   #timer: Timer | undefined;
@@ -87,6 +91,7 @@ export class NetworkEvents {
 
   stop(): void {
     this.#timer?.cancel();
+    for (const { expiry } of this.#conflicts.values()) expiry.cancel();
   }
 
   #reachability({ node, isUnreachable }: Extract<FromPacketThread, { kind: "unreachable" }>): void {
@@ -101,23 +106,20 @@ export class NetworkEvents {
   }
 
   #record(): void {
-    const { recorder, node, mayRun } = this.#options;
+    const { recorder, reports, node, mayRun } = this.#options;
     const names = [...this.#unreachable].filter(mayRun).sort();
     const about = referenceTo(nodes, { metadata: { name: node } });
     if (names.length > 0) {
-      recorder.event(about, {
-        type: "Warning",
-        reason: "SpeakersUnreachable",
-        message:
-          `The speaker on ${node} can't reach the speakers on these nodes: ${abbreviate(names)}. ` +
-          "Open port 7947 for UDP and TCP between all nodes.",
-      });
+      recorder.event(about, warningOf(describeUnreachable(node, names)));
     } else if (this.#hasWarned) {
       recorder.event(about, {
         type: "Normal",
         reason: "SpeakersReachable",
         message: `The speaker on ${node} can reach all running speakers again.`,
       });
+    }
+    if (names.length > 0 || this.#hasWarned) {
+      reports.update({ unreachableNodes: names.slice(0, MAX_REPORTS) });
     }
     this.#hasWarned = names.length > 0;
     if (this.#unreachable.size > 0) this.#recordIn(RECORD_AGAIN_MS);
@@ -127,17 +129,31 @@ export class NetworkEvents {
     const { address, mac, by, node } = inUse;
     if (by === "cache") {
       // One cause affects all VIPs, so one event per node is enough.
-      this.#warn(`reply ${node ?? ""}`, address, {
-        reason: "UnexpectedARPReply",
-        message: describeUnexpectedReply(inUse),
-      });
-    } else if (!this.#mayBeOwnNode(inUse)) {
-      // The key has no MAC address, because a host can invent any number of them.
-      this.#warn(`conflict ${address}`, address, {
-        reason: ADDRESS_CONFLICT,
-        message: describeConflict({ address, mac }),
-      });
+      if (!this.#isDue(`reply ${node ?? ""}`)) return;
+      const message = describeUnexpectedReply(inUse);
+      this.#warn(address, { type: "Warning", reason: "UnexpectedARPReply", message });
+      return;
     }
+    // The key has no MAC address, because a host can invent any number of them.
+    if (this.#mayBeOwnNode(inUse) || !this.#isDue(`conflict ${address}`)) return;
+    this.#addConflict({ address, mac });
+    this.#warn(address, warningOf(describeConflict({ address, mac })));
+  }
+
+  #addConflict(conflict: AddressConflict): void {
+    const { address } = conflict;
+    this.#conflicts.get(address)?.expiry.cancel();
+    const expiry = this.#options.clock.after(CONFLICT_LASTS_MS, () => {
+      this.#conflicts.delete(address);
+      this.#publishConflicts();
+    });
+    this.#conflicts.set(address, { conflict, expiry });
+    this.#publishConflicts();
+  }
+
+  #publishConflicts(): void {
+    const latest = [...this.#conflicts.values()].slice(-MAX_REPORTS);
+    this.#options.reports.update({ addressConflicts: latest.map(({ conflict }) => conflict) });
   }
 
   /** If it's a node that can't be reached, "SpeakersUnreachable" says what to do. */
@@ -150,15 +166,20 @@ export class NetworkEvents {
     return unknownPeers.some((peer) => isStarting || mayRun(peer));
   }
 
-  /** Records a warning on the Services of the address, unless the fault was recorded recently. */
-  #warn(fault: string, address: string, event: Omit<EventBody, "type">): void {
-    const { clock, recorder, servicesOf } = this.#options;
-    const recordedAt = this.#recordedAt.get(fault) ?? -Infinity;
-    if (clock.now() < recordedAt + RECORD_AGAIN_MS) return;
+  /** Whether to record the fault now. True at most once in RECORD_AGAIN_MS. */
+  #isDue(fault: string): boolean {
+    const now = this.#options.clock.now();
+    if (now < (this.#recordedAt.get(fault) ?? -Infinity) + RECORD_AGAIN_MS) return false;
     if (this.#recordedAt.size >= MAX_FAULTS) this.#recordedAt.clear();
-    this.#recordedAt.set(fault, clock.now());
+    this.#recordedAt.set(fault, now);
+    return true;
+  }
+
+  /** Records the event on the Services of the address. */
+  #warn(address: string, event: EventBody): void {
+    const { recorder, servicesOf } = this.#options;
     for (const service of servicesOf(address)) {
-      recorder.event(referenceTo(services, service), { type: "Warning", ...event });
+      recorder.event(referenceTo(services, service), event);
     }
   }
 }

@@ -22,6 +22,7 @@ function warnings({
   defaultGateways?: PoolWarningsOptions["defaultGateways"];
 }): string[] {
   const seen: string[] = [];
+  let reported = 0;
   const recorder = {
     event: ({ name }: { name: string }, { reason, message }: EventBody) => {
       seen.push(`${name} ${reason}: ${message}`);
@@ -41,6 +42,7 @@ function warnings({
     clock: new FakeClock(),
     log: silentLogger,
     recorder,
+    reports: { update: ({ poolWarnings = [] }) => (reported = poolWarnings.length) },
     pools: () => POOLS,
     ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }),
     networks: () => networks,
@@ -48,6 +50,7 @@ function warnings({
   });
   subject.review(config.config);
   subject.stop();
+  expect(reported).toBe(seen.length);
   return seen;
 }
 
@@ -65,9 +68,9 @@ test("names the address and says what to do, on the pool that contains it", () =
   ];
   expect(warnings({ addresses, defaultGateways })).toEqual([
     "a NodeAddressInPool: The pool contains 10.0.0.7, an address of this node. " +
-      "Remove it from the pool: a Service that gets this address cuts the node off",
+      "Remove it from the pool: a Service that gets this address cuts the node off.",
     "b GatewayInPool: The pool contains 10.1.0.1, the default gateway of this node. " +
-      "Remove it from the pool: a Service that gets this address cuts the node off",
+      "Remove it from the pool: a Service that gets this address cuts the node off.",
   ]);
 });
 
@@ -84,7 +87,7 @@ test("warns of a layer 2 pool outside of this node's subnets", () => {
   const outside = (address: string): string =>
     `b PoolOutsideNetwork: The pool contains ${address}, ` +
     "which isn't in a subnet of a node that can announce it. " +
-    "Use addresses from the subnet of your nodes, or announce the pool over BGP";
+    "Use addresses from the subnet of your nodes, or announce the pool over BGP.";
   expect(warnings({ networks: ["192.0.2.5/24"] })).toEqual([outside("10.1.0.0")]);
   expect(warnings({ networks: ["10.1.0.5/16", "2001:db8::5/64", "fe80::1/64"] })).toEqual([
     outside("fd00::"),

@@ -3,8 +3,8 @@
  * gets such an address cuts the node off. Also warns about pools that this node announces on the
  * local network, although it isn't in their network.
  *
- * A warning is an event on the pool. It is repeated while it is true, because the API server
- * deletes events after an hour.
+ * A warning is an entry in the SpeakerStatus, and an event on the pool. The event is repeated while
+ * it is true, because the API server deletes events after an hour.
  */
 import type { Config, Pool } from "../../lib/config/config.ts";
 import { matchesAny } from "../../lib/config/label-selector.ts";
@@ -20,11 +20,14 @@ import {
   rangeContains,
   rangesOverlap,
 } from "../../lib/net/ip-address.ts";
+import { describePoolWarning, warningOf } from "../../lib/placement/network-faults.ts";
+import { MAX_REPORTS, type PoolWarning } from "../../lib/placement/speaker-status.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { DefaultGateway } from "../linux/network/routes.ts";
 import { SysError } from "../linux/sys-error.ts";
 import { isLinkLocal } from "../wire/ipv6-multicast.ts";
+import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
 
 /**
  * Time between two checks (milliseconds). Short enough for the recorder to count a repeated event
@@ -38,6 +41,7 @@ export interface PoolWarningsOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
+  readonly reports: Pick<SpeakerStatusWriter, "update">;
   readonly pools: () => readonly CustomResource[];
   readonly ownNode: () => Node | undefined;
   /** The networks of this node's interfaces, such as "10.0.0.5/24". */
@@ -50,18 +54,10 @@ export interface PoolWarningsOptions {
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
 }
 
-/** An address that no pool should contain. */
-interface ReservedAddress {
-  readonly address: string;
-  /** The reason of the event. */
-  readonly reason: string;
-  /** What the address is, for the message. */
-  readonly what: string;
-}
-
 export class PoolWarnings {
   readonly #options: PoolWarningsOptions;
   #timer: Timer | undefined;
+  #hasWarned = false;
 
   constructor(options: PoolWarningsOptions) {
     this.#options = options;
@@ -75,42 +71,23 @@ export class PoolWarnings {
     const own = (this.#options.ownNode()?.status?.addresses ?? [])
       .filter(({ type }) => type === "InternalIP" || type === "ExternalIP")
       .map(({ address }) => address);
-    for (const address of new Set(own)) {
-      this.#compare(pools, {
-        address,
-        reason: "NodeAddressInPool",
-        what: "an address of this node",
-      });
+    const warnings = [
+      ...poolsWith(own, pools, "NodeAddressInPool"),
+      ...poolsWith(this.#gateways(), pools, "GatewayInPool"),
+      ...this.#poolsOutsideNetworks(config),
+    ].slice(0, MAX_REPORTS);
+    for (const warning of warnings) this.#record(warning);
+    if (warnings.length > 0 || this.#hasWarned) {
+      this.#options.reports.update({ poolWarnings: warnings });
     }
-    for (const address of new Set(this.#gateways())) {
-      this.#compare(pools, {
-        address,
-        reason: "GatewayInPool",
-        what: "the default gateway of this node",
-      });
-    }
-    this.#compareNetworks(config);
+    this.#hasWarned = warnings.length > 0;
   }
 
   stop(): void {
     this.#timer?.cancel();
   }
 
-  #compare(pools: ReadonlyMap<string, Pool>, { address, reason, what }: ReservedAddress): void {
-    const pool = [...pools.values()].find(({ ranges }) =>
-      ranges.some((range) => contains(range, address)),
-    );
-    if (pool !== undefined) {
-      this.#warn(
-        pool,
-        reason,
-        `The pool contains ${address}, ${what}. ` +
-          "Remove it from the pool: a Service that gets this address cuts the node off",
-      );
-    }
-  }
-
-  #compareNetworks({ pools, l2Advertisements }: Config): void {
+  #poolsOutsideNetworks({ pools, l2Advertisements }: Config): PoolWarning[] {
     // An interface with a single address doesn't show which network it is in.
     const networks = this.#options
       .networks()
@@ -127,28 +104,20 @@ export class PoolWarnings {
         )
         .flatMap((advertisement) => advertisement.pools),
     );
-    for (const pool of pools.values()) {
-      const outside = pool.ranges.find((range) => isOutside(range, networks));
-      if (outside === undefined || !announced.has(pool.name)) continue;
+    return [...pools.values()].flatMap(({ name, ranges }) => {
+      const outside = ranges.find((range) => isOutside(range, networks));
+      if (outside === undefined || !announced.has(name)) return [];
       const address = formatIpAddress({ family: outside.family, value: outside.first });
-      this.#warn(
-        pool,
-        "PoolOutsideNetwork",
-        `The pool contains ${address}, which isn't in a subnet of a node that can announce it. ` +
-          "Use addresses from the subnet of your nodes, or announce the pool over BGP",
-      );
-    }
+      return [{ pool: name, reason: "PoolOutsideNetwork", address }];
+    });
   }
 
-  #warn({ name }: Pool, reason: string, message: string): void {
-    const object = this.#options.pools().find(({ metadata }) => metadata.name === name);
-    if (object !== undefined) {
-      this.#options.recorder.event(referenceTo(ipAddressPools, object), {
-        type: "Warning",
-        reason,
-        message,
-      });
-    }
+  #record(warning: PoolWarning): void {
+    const { pools, recorder } = this.#options;
+    const object = pools().find(({ metadata }) => metadata.name === warning.pool);
+    if (object === undefined) return;
+    const event = warningOf(describePoolWarning(warning, "this node"));
+    recorder.event(referenceTo(ipAddressPools, object), event);
   }
 
   #gateways(): string[] {
@@ -165,6 +134,19 @@ export class PoolWarnings {
       return [];
     }
   }
+}
+
+/** A warning for each of the addresses that a pool contains. */
+function poolsWith(
+  addresses: readonly string[],
+  pools: ReadonlyMap<string, Pool>,
+  reason: PoolWarning["reason"],
+): PoolWarning[] {
+  return [...new Set(addresses)].flatMap((text) => {
+    const pool = pools.values().find(({ ranges }) => ranges.some((range) => contains(range, text)));
+    if (pool === undefined) return [];
+    return [{ pool: pool.name, reason, address: formatIpAddress(parseIpAddress(text)) }];
+  });
 }
 
 /** Whether the node has networks of the range's family, and none of them overlaps the range. */

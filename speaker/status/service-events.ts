@@ -5,28 +5,6 @@
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import type { Informer } from "../../lib/kube/informer.ts";
 import { type EventBody, type Service, services } from "../../lib/kube/objects.ts";
-import { describeLeaderReason } from "../../lib/placement/leader-reasons.ts";
-import type { LeadReason } from "../election/election-protocol.ts";
-
-/**
- * Why an address moved to this node, in words. Empty if no other node had the address before.
- *
- * @param silentMs since the last message from a node that failed
- */
-export function causeOfMove(reason: LeadReason | undefined, silentMs: number): string {
-  switch (reason) {
-    case "LeaderDead": {
-      const seconds = (silentMs / 1000).toFixed(1);
-      return `${describeLeaderReason(reason)} Interruption: at most ${seconds} seconds.`;
-    }
-    case "HandedOver":
-    case "LeaderNotFresh":
-    case "GroupMerged":
-      return describeLeaderReason(reason);
-    default:
-      return "";
-  }
-}
 
 /** Writes events about Services ("namespace/name") on behalf of one node. */
 export class ServiceEvents {
@@ -44,7 +22,7 @@ export class ServiceEvents {
     this.#services = services;
   }
 
-  /** The node started to announce the Service. `cause`: see `causeOfMove`. */
+  /** The node started to announce the Service. `cause`: see `describeMove`. */
   nodeAssigned(key: string, protocol: "layer2" | "bgp", cause = ""): void {
     const node = JSON.stringify(this.#node);
     const announcing = `announcing from node ${node} with protocol "${protocol}"`;

@@ -1,25 +1,32 @@
 /**
- * The reconciler of this speaker's SpeakerStatus. A report of a dead node is on the path of a
- * failover, so each change is written at once, with one request.
+ * The reconciler of one part of this speaker's SpeakerStatus. Each part has its own field manager
+ * and its own requests, so that a report of a dead node never waits for other content.
  */
 import { KubeError } from "../../lib/kube/client.ts";
 import { speakerStatuses } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
-import type { StatusObjectsOptions } from "./status-objects.ts";
+import { GATHER_MS, type StatusObjectsOptions } from "./status-objects.ts";
 
 const KEY = "status";
-const FIELD_MANAGER = "herald-speaker";
+const PARTS = {
+  /** They are on the path of a failover, so each change is written at once. */
+  deadNodes: { fieldManager: "herald-speaker", gatherMs: 0 },
+  /** All other fields. The hundreds of moves after a node's death become one write. */
+  reports: { fieldManager: "herald-speaker-reports", gatherMs: GATHER_MS },
+} as const;
 /** Time until the next attempt if the CRD is missing, as among MetalLB's CRDs (milliseconds). */
 const NO_CRD_MS = 60_000;
 
 export class SpeakerStatusWriter {
   readonly #options: StatusObjectsOptions;
+  readonly #part: (typeof PARTS)[keyof typeof PARTS];
   readonly #queue: WorkQueue;
   #status: SpeakerStatus = {};
 
-  constructor(options: StatusObjectsOptions) {
+  constructor(part: keyof typeof PARTS, options: StatusObjectsOptions) {
     this.#options = options;
+    this.#part = PARTS[part];
     const { clock, random, log } = options;
     this.#queue = new WorkQueue({
       name: speakerStatuses.plural,
@@ -49,7 +56,7 @@ export class SpeakerStatusWriter {
   /** Replaces these fields of the status. */
   update(fields: SpeakerStatus): void {
     this.#status = { ...this.#status, ...fields };
-    this.#queue.add(KEY);
+    this.#queue.addAfter(KEY, this.#part.gatherMs);
   }
 
   /** @throws KubeError */
@@ -62,7 +69,7 @@ export class SpeakerStatusWriter {
         speakerStatuses,
         { namespace, name: node },
         { metadata, status: this.#status },
-        { type: "apply", fieldManager: FIELD_MANAGER, force: true },
+        { type: "apply", fieldManager: this.#part.fieldManager, force: true },
       );
       return "done";
     } catch (error) {

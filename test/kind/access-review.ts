@@ -44,6 +44,8 @@ export const MAY: Readonly<Record<string, readonly AccessRequest[]>> = {
 
 /** What neither program is allowed to do. */
 export const NEITHER_MAY: readonly AccessRequest[] = [
+  ["list", "events"],
+  ["watch", "events"],
   ["list", "secrets"],
   ["watch", "secrets"],
   ["list", "secrets", { namespace: "kube-system" }],

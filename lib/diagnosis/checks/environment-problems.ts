@@ -4,7 +4,6 @@
  */
 import type { CustomResource, KubeObject } from "../../kube/objects.ts";
 import { clusterNetworkOf, type ClusterNetworks } from "../../placement/cluster-networks.ts";
-import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterReport } from "../reports/cluster-report.ts";
 
@@ -86,7 +85,7 @@ function poolInClusterNetwork(
       severity: "error",
       subject: { kind: "IPAddressPool", namespace, name },
       reason: "PoolInClusterNetwork",
-      ...splitAdvice(inside),
+      ...inside,
       command: `kubectl edit ipaddresspool ${name} --namespace ${namespace}`,
     },
   ];

@@ -2,21 +2,11 @@
  * Pools that are full or that no advertisement includes, and the warnings that speakers write about
  * pools.
  */
-import type { Pool } from "../../config/config.ts";
-import { parseIpAddress, rangeContains } from "../../net/ip-address.ts";
-import { type ClusterView, subjectKey, timeOf } from "../cluster/cluster-view.ts";
-import { splitAdvice } from "../explanation.ts";
+import { describePoolWarning } from "../../placement/network-faults.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 import { createAdvertisement } from "../reachability/unannounced.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
-
-/** The speakers repeat a warning every 5 minutes while it is true (milliseconds). */
-const WARNING_LASTS_MS = 11 * 60_000;
-const POOL_WARNINGS: ReadonlyMap<string, Problem["severity"]> = new Map([
-  ["NodeAddressInPool", "error"],
-  ["GatewayInPool", "error"],
-  ["PoolOutsideNetwork", "warning"],
-]);
 
 export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): Problem[] {
   const { cluster } = view;
@@ -55,32 +45,23 @@ export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): P
   });
 }
 
-/** The warnings that speakers have recorded about the pool, if they still apply. */
+/** The warnings of the speakers about the pool. */
 function warningsAbout(
   { name, bgpAdvertisements }: PoolReport,
-  { snapshot: { namespace, at }, cluster, events }: ClusterView,
+  { cluster, reports }: ClusterView,
 ): Omit<Problem, "subject">[] {
   const { config } = cluster.parts;
-  const since = Date.parse(at) - WARNING_LASTS_MS;
   // An L2Advertisement for all pools also includes those that routers know.
   const hasNextHops = config.l2Advertisements.some(
     ({ nextHops, pools }) => nextHops !== undefined && pools.includes(name),
   );
   const isRouted = bgpAdvertisements.length > 0 || hasNextHops;
-  const recent = events
-    .get(subjectKey({ kind: "IPAddressPool", namespace, name }))
-    ?.filter((event) => Date.parse(timeOf(event)) >= since);
-
-  // Several nodes can record the same message.
-  const byMessage = new Map<string, Omit<Problem, "subject">>();
-  for (const { reason = "", message = "" } of recent ?? []) {
-    const severity = POOL_WARNINGS.get(reason);
-    if (severity === undefined) continue;
-    if (isRouted && reason === "PoolOutsideNetwork") continue;
-    if (!isStillTrue(message, config.pools.get(name))) continue;
-    byMessage.set(message, { severity, reason, ...splitAdvice(message) });
-  }
-  return [...byMessage.values()];
+  return reports.poolWarnings
+    .filter(({ pool, reason }) => pool === name && !(isRouted && reason === "PoolOutsideNetwork"))
+    .map((warning) => ({
+      severity: warning.reason === "PoolOutsideNetwork" ? "warning" : "error",
+      ...describePoolWarning(warning, warning.node),
+    }));
 }
 
 function withoutPools(namespace: string): Problem {
@@ -97,14 +78,4 @@ function withoutPools(namespace: string): Problem {
 
 function isFull({ used, free }: PoolUse): boolean {
   return used > 0 && free === 0;
-}
-
-/** Whether the pool still contains the address in the warning. */
-function isStillTrue(message: string, pool: Pool | undefined): boolean {
-  const [, address] = /^The pool contains ([\da-f.:]+),/.exec(message) ?? [];
-  return (
-    address === undefined ||
-    pool === undefined ||
-    pool.ranges.some((range) => rangeContains(range, parseIpAddress(address)))
-  );
 }

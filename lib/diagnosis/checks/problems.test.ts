@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { describeConflict } from "../../placement/address-conflict.ts";
+import type { SpeakerStatus } from "../../placement/speaker-status.ts";
 import {
   bgpStatus,
   endpoints,
-  event,
   l2Status,
   node,
   pod,
@@ -11,11 +10,28 @@ import {
   service,
   session,
   snapshotWith,
+  speakerStatus,
   unreadyEndpoints,
 } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { explainCluster } from "../reports/cluster-report.ts";
 import { problemsOf } from "../reports/report-fake.ts";
+
+const MAC = "02:00:00:00:00:09";
+
+function reported(status: SpeakerStatus): Partial<Snapshot> {
+  return { speakerStatuses: [speakerStatus("node1", status)] };
+}
+
+function contested(at: string): Partial<Snapshot> {
+  const contestedServices = [{ service: "default/web", at }];
+  return { configurationStates: [resource("controller", {}, { contestedServices })] };
+}
+
+function podSecurity(level: string): Partial<Snapshot> {
+  const labels = { "pod-security.kubernetes.io/enforce": level };
+  return { namespaces: [{ metadata: { name: "metallb-system", labels } }] };
+}
 
 describe("problems", () => {
   it("lists errors first", () => {
@@ -41,7 +57,7 @@ describe("problems", () => {
     ).toEqual([]);
   });
 
-  it("splits the controller's message into what happened and what to do", () => {
+  it("shows the controller's message as it is, and adds a command", () => {
     const pending = service("web");
     pending.status = {
       conditions: [
@@ -61,8 +77,8 @@ describe("problems", () => {
     ).toMatchObject([
       {
         reason: "NoFreeAddress",
-        message: 'Pool "p" doesn\'t have free IPv4 addresses.',
-        nextStep: "Add a range to a pool, or delete a Service that you don't need.",
+        message: pending.status.conditions?.[0]?.message,
+        command: "kubectl edit ipaddresspools --namespace metallb-system",
       },
     ]);
   });
@@ -142,45 +158,21 @@ describe("problems", () => {
     ],
     [
       "a pool that contains the gateway",
-      {
-        events: [
-          event(
-            "IPAddressPool",
-            "pool",
-            "GatewayInPool",
-            "The pool contains 10.0.0.254, the default gateway of this node. " +
-              "Remove it from the pool: a Service that gets this address cuts the node off",
-          ),
-        ],
-      },
+      reported({
+        poolWarnings: [{ pool: "pool", reason: "GatewayInPool", address: "10.0.0.254" }],
+      }),
       ["error GatewayInPool IPAddressPool/pool"],
-    ],
-    [
-      "a pool that no longer contains the gateway",
-      {
-        events: [
-          event(
-            "IPAddressPool",
-            "pool",
-            "GatewayInPool",
-            "The pool contains 10.9.0.254, the default gateway of this node. " +
-              "Remove it from the pool",
-          ),
-        ],
-      },
-      [],
     ],
     [
       "a pool outside of the network, unless routers know it",
       {
-        events: ["pool", "bgp", "hops"].map((name) =>
-          event(
-            "IPAddressPool",
-            name,
-            "PoolOutsideNetwork",
-            "The pool contains 10.0.0.0, which doesn't belong to a network of the node.",
-          ),
-        ),
+        ...reported({
+          poolWarnings: ["pool", "bgp", "hops"].map((pool) => ({
+            pool,
+            reason: "PoolOutsideNetwork",
+            address: "10.0.0.0",
+          })),
+        }),
         pools: ["pool", "bgp", "hops"].map((name, index) =>
           resource(name, { addresses: [`10.0.${index}.0/24`] }),
         ),
@@ -210,154 +202,46 @@ describe("problems", () => {
     ],
     [
       "speakers that can't reach each other",
-      {
-        events: [
-          event(
-            "Node",
-            "node1",
-            "SpeakersUnreachable",
-            "The speaker of node1 can't reach those of these nodes: node2. " +
-              "Open port 7947 for UDP and TCP between all nodes.",
-          ),
-        ],
-      },
+      reported({ unreachableNodes: ["node2"] }),
       ["error SpeakersUnreachable Node/node1"],
     ],
-    [
-      "no speakers that can reach each other again",
-      {
-        events: [
-          event(
-            "Node",
-            "node1",
-            "SpeakersUnreachable",
-            "The speaker of node1 can't reach those of these nodes: node2.",
-          ),
-          {
-            ...event(
-              "Node",
-              "node1",
-              "SpeakersReachable",
-              "The speaker of node1 can reach all others again.",
-            ),
-            lastTimestamp: "2026-01-01T11:59:00Z",
-          },
-        ],
-      },
-      [],
-    ],
+    ["no speakers that can reach each other again", reported({ unreachableNodes: [] }), []],
     [
       "nothing that a former speaker reported",
-      {
-        pods: [
-          pod("controller", "node1"),
-          ...["node1", "node2", "node3"].map((name) => ({
-            ...pod("speaker", name),
-            metadata: {
-              ...pod("speaker", name).metadata,
-              creationTimestamp: "2026-01-01T11:59:00Z",
-            },
-          })),
-        ],
-        events: [
-          event(
-            "Node",
-            "node1",
-            "SpeakersUnreachable",
-            "The speaker of node1 can't reach those of these nodes: node2.",
-          ),
-        ],
-      },
+      { speakerStatuses: [speakerStatus("gone", { unreachableNodes: ["node2"] })] },
       [],
     ],
     [
       "another machine with the address of a Service",
-      {
-        events: [
-          event(
-            "Service",
-            "web",
-            "AddressConflict",
-            describeConflict({ address: "10.0.0.1", mac: "02:00:00:00:00:09" }),
-          ),
-        ],
-      },
+      reported({ addressConflicts: [{ address: "10.0.0.1", mac: MAC }] }),
       ["error AddressConflict Service/web"],
     ],
     [
       "no machine with the former address of a Service",
-      {
-        events: [
-          event(
-            "Service",
-            "web",
-            "AddressConflict",
-            describeConflict({ address: "10.0.0.9", mac: "02:00:00:00:00:09" }),
-          ),
-        ],
-      },
+      reported({ addressConflicts: [{ address: "10.0.0.9", mac: MAC }] }),
       [],
     ],
     [
       "another program that writes the status of a Service",
-      {
-        events: [
-          {
-            ...event(
-              "Service",
-              "web",
-              "StatusContested",
-              "Another program keeps overwriting the status of this Service. Turn it off.",
-            ),
-            lastTimestamp: "2026-01-01T11:59:50Z",
-          },
-        ],
-      },
+      contested("2026-01-01T11:59:50Z"),
       ["error StatusContested Service/web"],
     ],
-    [
-      "no program that wrote the status of a Service before",
-      {
-        events: [
-          event(
-            "Service",
-            "web",
-            "StatusContested",
-            "Another program keeps overwriting the status of this Service.",
-          ),
-        ],
-      },
-      [],
-    ],
+    ["no program that wrote the status of a Service before", contested("2026-01-01T11:58:00Z"), []],
     [
       "speakers that Pod Security forbids",
       {
+        ...podSecurity("baseline"),
         pods: [pod("controller", "node1")],
         l2Statuses: [],
         services: [],
-        events: [
-          event(
-            "DaemonSet",
-            "speaker",
-            "FailedCreate",
-            'Error creating: pods "speaker-x" is forbidden: ' +
-              'violates PodSecurity "baseline:latest": host namespaces (hostNetwork=true)',
-          ),
-        ],
       },
       ["error SpeakersForbidden Namespace/metallb-system"],
     ],
     [
-      "a missing speaker that Pod Security allows again",
+      "a missing speaker that Pod Security allows",
       {
+        ...podSecurity("privileged"),
         pods: [pod("controller", "node1"), pod("speaker", "node1"), pod("speaker", "node2")],
-        events: [
-          event("DaemonSet", "speaker", "FailedCreate", "violates PodSecurity"),
-          {
-            ...event("DaemonSet", "speaker", "SuccessfulCreate", "Created pod: speaker-x"),
-            lastTimestamp: "2026-01-01T11:59:00Z",
-          },
-        ],
       },
       ["warning NoSpeaker Node/node3"],
     ],

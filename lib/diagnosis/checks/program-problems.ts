@@ -6,6 +6,8 @@ import type { NodeReport } from "../reports/node-report.ts";
 import { listOf } from "../wording.ts";
 import { faultOf, podProblems } from "./pod-problems.ts";
 
+const POD_SECURITY_LABEL = "pod-security.kubernetes.io/enforce";
+
 export function programProblems(view: ClusterView, nodes: readonly NodeReport[]): Problem[] {
   return [...podProblems(view), ...controllerProblems(view), ...speakerProblems(view, nodes)];
 }
@@ -39,6 +41,10 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
   const leftOut = missing.filter((node) => node.ready && isLeftOut(node));
   const down = missing.filter((node) => !node.ready);
   const command = `${listPods(namespace, "speaker")} --output wide`;
+  const advice =
+    speakers.length === 0
+      ? adviceWithoutPods(namespace)
+      : { nextStep: "Check the speaker pods.", command };
   return [
     ...aboutNodes(broken, (names, isOne) => ({
       severity: "error",
@@ -46,8 +52,7 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
       message:
         `${names} ${isOne ? "has" : "have"} no ready speaker, ` +
         `so ${isOne ? "it" : "they"} can't announce addresses.`,
-      nextStep: "Check the speaker pods.",
-      command,
+      ...advice,
     })),
     ...aboutNodes(leftOut, (names, isOne) => ({
       severity: "warning",
@@ -71,6 +76,16 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
       command: isOne ? `kubectl describe node ${first}` : "kubectl get nodes",
     })),
   ];
+}
+
+/** Some clusters, such as Talos, enforce Pod Security in namespaces without a label. */
+function adviceWithoutPods(namespace: string): Pick<Problem, "nextStep" | "command"> {
+  return {
+    nextStep:
+      "Check the events of the speaker DaemonSet. If Pod Security admission rejects its pods, " +
+      `add the label ${POD_SECURITY_LABEL}=privileged to the namespace ${namespace}.`,
+    command: `kubectl describe daemonsets --namespace ${namespace}`,
+  };
 }
 
 /** One finding for all of the nodes. */
@@ -98,18 +113,10 @@ function withoutController(namespace: string, command: string): Problem {
   };
 }
 
-/** Pod Security rejects the pods of the DaemonSet, and has accepted none since. */
-function arePodsForbidden({ snapshot: { namespace }, events }: ClusterView): boolean {
-  return [...events.values()].some((ofObject) => {
-    const latest = ofObject.findLast(
-      ({ reason }) => reason === "FailedCreate" || reason === "SuccessfulCreate",
-    );
-    return (
-      latest?.involvedObject.kind === "DaemonSet" &&
-      latest.involvedObject.namespace === namespace &&
-      (latest.message ?? "").includes("PodSecurity")
-    );
-  });
+/** Whether the label of Herald's namespace makes Pod Security admission reject the speakers. */
+function arePodsForbidden({ snapshot: { namespaces } }: ClusterView): boolean {
+  const level = namespaces[0]?.metadata.labels?.[POD_SECURITY_LABEL];
+  return level === "baseline" || level === "restricted";
 }
 
 function forbidden(namespace: string): Problem {
@@ -121,8 +128,6 @@ function forbidden(namespace: string): Problem {
       `Pod Security admission rejects the speaker pods in the namespace ${namespace}, ` +
       "because they use the host network.",
     nextStep: "Allow them with this command. They start within a few minutes.",
-    command:
-      `kubectl label namespace ${namespace} ` +
-      "pod-security.kubernetes.io/enforce=privileged --overwrite",
+    command: `kubectl label namespace ${namespace} ${POD_SECURITY_LABEL}=privileged --overwrite`,
   };
 }

@@ -1,6 +1,5 @@
 /** Services without an address, or with one that isn't reachable. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { splitAdvice } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import { CHECK_POD_NETWORK } from "../reachability/partial-failure.ts";
 import { isOnPurpose } from "../reachability/result.ts";
@@ -39,7 +38,9 @@ export function serviceProblems(
           severity: "warning",
           subject,
           reason: condition.reason,
-          ...splitAdvice(condition.message),
+          message: condition.message,
+          nextStep: "To change the request, edit the Service.",
+          command: `kubectl edit service ${name} --namespace ${namespace}`,
         },
       ];
     });

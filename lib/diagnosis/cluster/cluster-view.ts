@@ -3,17 +3,19 @@ import { compareText } from "../../compare-text.ts";
 import type { FieldError } from "../../config/config.ts";
 import { parseBgp } from "../../config/parse-bgp.ts";
 import { parseConfig } from "../../config/parse-config.ts";
-import { type CoreEvent, keyOf, type Service } from "../../kube/objects.ts";
+import { keyOf, type Service } from "../../kube/objects.ts";
 import { AddressTable, type TableChange } from "../../placement/address-table.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
+import { movesOf, type TimelineEntry } from "../reports/timeline.ts";
 import { ClusterInfo, type ClusterParts } from "./cluster-info.ts";
 import { type DownNodes, downNodesOf } from "./down-nodes.ts";
 import { isVouchedFor, mayBeProxied } from "./restarts.ts";
 import type { Snapshot } from "./snapshot.ts";
+import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 import { speakersOf } from "./speaker-settings.ts";
 import {
   leaderStatus,
@@ -46,8 +48,9 @@ export interface ClusterView {
   readonly table: AddressTable;
   /** The node that leads a group of addresses, by the name of the group. */
   readonly leaders: ReadonlyMap<string, string>;
-  /** By "Kind namespace/name", the oldest first. */
-  readonly events: ReadonlyMap<string, readonly CoreEvent[]>;
+  readonly reports: SpeakerReports;
+  /** By "namespace/name". */
+  readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
 }
 
 const UNKNOWN_SESSION = { state: "Unknown", bfd: "Unknown", lastError: "" };
@@ -90,7 +93,8 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     services,
     table,
     leaders: leadersOf(leaders, table),
-    events: eventsBySubject([...snapshot.events, ...snapshot.nodeEvents, ...snapshot.ownEvents]),
+    reports: speakerReportsOf(snapshot.speakerStatuses, cluster.parts),
+    moves: movesOf(snapshot.speakerStatuses),
   };
 }
 
@@ -129,17 +133,6 @@ function leaderStatusesOf(
     .filter(counts)
     .sort((a, b) => compareText(a.since, b.since));
   return new Map(statuses.map((status) => [status.service, status]));
-}
-
-interface Subject {
-  readonly kind: string;
-  readonly namespace?: string | undefined;
-  readonly name: string;
-}
-
-/** "Kind namespace/name". */
-export function subjectKey({ kind, namespace, name }: Subject): string {
-  return `${kind} ${namespace ?? ""}/${name}`;
 }
 
 function entriesOf(
@@ -197,17 +190,4 @@ function leadersOf(
     if (group !== undefined) leaders.set(group, node);
   }
   return leaders;
-}
-
-function eventsBySubject(events: readonly CoreEvent[]): ReadonlyMap<string, readonly CoreEvent[]> {
-  const sorted = events.toSorted((a, b) => compareText(timeOf(a), timeOf(b)));
-  return Map.groupBy(sorted, ({ involvedObject }) =>
-    subjectKey({ kind: "", name: "", ...involvedObject }),
-  );
-}
-
-/** When the event happened last (RFC 3339). */
-export function timeOf(event: CoreEvent): string {
-  // Programs that use the newer API for events leave this field empty.
-  return event.lastTimestamp ?? event.metadata.creationTimestamp ?? "";
 }

@@ -2,14 +2,8 @@
  * A small cluster for tests: three nodes, a pool that an L2Advertisement includes, and the Service
  * default/web on node1.
  */
-import type {
-  CoreEvent,
-  CustomResource,
-  EndpointSlice,
-  Node,
-  Pod,
-  Service,
-} from "../../kube/objects.ts";
+import type { CustomResource, EndpointSlice, Node, Pod, Service } from "../../kube/objects.ts";
+import type { SpeakerStatus } from "../../placement/speaker-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const NAMESPACE = "metallb-system";
@@ -46,9 +40,7 @@ export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
       pod("speaker", "node2"),
       pod("speaker", "node3"),
     ],
-    events: [],
-    nodeEvents: [],
-    ownEvents: [],
+    namespaces: [{ metadata: { name: NAMESPACE } }],
     ...changes,
   };
 }
@@ -201,17 +193,6 @@ export function reportsDead(reporter: string, ...dead: string[]): CustomResource
   return resource(reporter, {}, { deadNodes });
 }
 
-export function event(kind: string, name: string, reason: string, message: string): CoreEvent {
-  const namespace = kind === "Service" ? "default" : NAMESPACE;
-  return {
-    metadata: { namespace, name: `${name}.${reason}` },
-    involvedObject: { kind, ...(kind === "Node" ? {} : { namespace }), name },
-    type: "Normal",
-    reason,
-    message,
-    source: { component: "herald" },
-    firstTimestamp: "2026-01-01T11:58:00Z",
-    lastTimestamp: "2026-01-01T11:58:00Z",
-    count: 1,
-  };
+export function speakerStatus(reporter: string, status: SpeakerStatus): CustomResource {
+  return resource(reporter, {}, status);
 }

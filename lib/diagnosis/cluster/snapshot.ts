@@ -1,4 +1,7 @@
-/** The Kubernetes objects that diagnosis reads, and where to find them. */
+/**
+ * The Kubernetes objects that diagnosis reads, and where to find them. Events aren't among them,
+ * because any tenant can write an event about any object.
+ */
 import {
   bfdProfiles,
   bgpAdvertisements,
@@ -6,14 +9,14 @@ import {
   bgpSessionStates,
   communities,
   configurationStates,
-  type CoreEvent,
   type CustomResource,
   type EndpointSlice,
   endpointSlices,
-  events,
   ipAddressPools,
   type KubeObject,
   l2Advertisements,
+  type Namespace,
+  namespaces,
   type Node,
   nodes,
   type Pod,
@@ -44,11 +47,8 @@ export interface SnapshotLists {
   readonly configurationStates: readonly CustomResource[];
   /** Herald's own pods. */
   readonly pods: readonly Pod[];
-  /** About Services. A busy cluster has a hundred thousand events about other things. */
-  readonly events: readonly CoreEvent[];
-  readonly nodeEvents: readonly CoreEvent[];
-  /** About other objects in Herald's namespace, except for pods. */
-  readonly ownEvents: readonly CoreEvent[];
+  /** Only Herald's own. */
+  readonly namespaces: readonly Namespace[];
 }
 
 export interface Snapshot extends SnapshotLists {
@@ -60,12 +60,8 @@ export interface Snapshot extends SnapshotLists {
 
 export interface SnapshotSource {
   readonly type: ResourceType<KubeObject>;
-  /**
-   * `own`: only the objects in Herald's namespace. `default`: only those in the namespace with this
-   * name.
-   */
-  readonly scope: "cluster" | "own" | "default";
-  readonly fieldSelector?: string;
+  /** `own`: only the objects in Herald's namespace. `named`: only the one with that name. */
+  readonly scope: "cluster" | "own" | "named";
   /** Clusters with MetalLB's CRDs don't have this kind. */
   readonly isOptional?: true;
 }
@@ -76,13 +72,11 @@ export interface SnapshotSource {
  * @param own Herald's namespace
  */
 export function selectionOf(
-  { scope, fieldSelector }: SnapshotSource,
+  { scope }: SnapshotSource,
   own: string,
 ): { readonly namespace?: string; readonly fieldSelector?: string } {
-  return {
-    ...(scope === "cluster" ? {} : { namespace: scope === "own" ? own : scope }),
-    ...(fieldSelector === undefined ? {} : { fieldSelector }),
-  };
+  if (scope === "cluster") return {};
+  return scope === "own" ? { namespace: own } : { fieldSelector: `metadata.name=${own}` };
 }
 
 /** What to list for a snapshot. */
@@ -102,12 +96,5 @@ export const SNAPSHOT_SOURCES: Readonly<Record<keyof SnapshotLists, SnapshotSour
   speakerStatuses: { type: speakerStatuses, scope: "own", isOptional: true },
   configurationStates: { type: configurationStates, scope: "own" },
   pods: { type: pods, scope: "own" },
-  events: { type: events, scope: "cluster", fieldSelector: "involvedObject.kind=Service" },
-  // Nodes have no namespace, so their events are in this one.
-  nodeEvents: { type: events, scope: "default", fieldSelector: "involvedObject.kind=Node" },
-  ownEvents: {
-    type: events,
-    scope: "own",
-    fieldSelector: ["Pod", "Service", "Node"].map((kind) => `involvedObject.kind!=${kind}`).join(),
-  },
+  namespaces: { type: namespaces, scope: "named" },
 };

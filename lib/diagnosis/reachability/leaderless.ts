@@ -1,46 +1,32 @@
 /**
  * Why a VIP has no leader although a candidate's speaker is ready. Only the speakers know, and they
- * report it in events.
+ * report it in their SpeakerStatuses.
  */
-import type { CoreEvent } from "../../kube/objects.ts";
-import { ADDRESS_CONFLICT, readConflict } from "../../placement/address-conflict.ts";
 import { advertisementsFor, type ServiceInfo } from "../../placement/eligibility.ts";
-import { isCurrent } from "../checks/network-problems.ts";
+import { describeConflict } from "../../placement/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
-import { splitAdvice } from "../explanation.ts";
+import { reportAbout, type SpeakerReports } from "../cluster/speaker-reports.ts";
 import { listOf } from "../wording.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import { poolOfService } from "./service-state.ts";
 
-/** The reason of the event in which a speaker reports that no node has a usable interface. */
-export const ANNOUNCE_FAILED = "announceFailed";
-
-/**
- * Undefined if the events name no cause.
- *
- * @param events of the Service, the oldest first
- * @param now RFC 3339
- */
+/** Undefined if the speakers report no cause. */
 export function explainLeaderless(
   info: ServiceInfo,
   cluster: ClusterInfo,
-  events: readonly CoreEvent[],
-  now: string,
+  reports: SpeakerReports,
 ): Unreachable | undefined {
   const pool = poolOfService(info, cluster);
   if (pool === undefined) return undefined;
   const { config, namespace } = cluster.parts;
-  const attempt = events.findLast(
-    ({ reason }) => reason === ANNOUNCE_FAILED || reason === "nodeAssigned",
-  );
-  if (attempt?.reason === ANNOUNCE_FAILED) {
+  const node = reportAbout(info.ingress, reports.withoutInterface);
+  if (node !== undefined) {
     const advertisements = advertisementsFor(info, pool, config.l2Advertisements);
-    return explainInterfaces(attempt.source?.host ?? "The leader", advertisements, namespace);
+    return explainInterfaces(node, advertisements, namespace);
   }
-  const conflict = events.findLast(({ reason }) => reason === ADDRESS_CONFLICT);
-  if (conflict?.message === undefined || !isCurrent(conflict, now)) return undefined;
-  if (!info.ingress.includes(readConflict(conflict.message)?.address)) return undefined;
-  const { message, nextStep } = splitAdvice(conflict.message);
+  const conflict = reportAbout(info.ingress, reports.conflicts);
+  if (conflict === undefined) return undefined;
+  const { message, nextStep } = describeConflict(conflict);
   const command = `kubectl edit ipaddresspool ${pool.name} --namespace ${namespace}`;
   return unreachable("AddressConflict", message, nextStep, command);
 }

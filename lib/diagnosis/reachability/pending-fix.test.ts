@@ -68,8 +68,8 @@ it.each<[string, Parameters<typeof service>[2], string]>([
   ).services;
   expect(explained?.problem).toMatchObject({
     reason,
-    message: "It doesn't work.",
-    nextStep: expect.stringMatching(/^Change it\./),
+    message: "It doesn't work. Change it.",
+    nextStep: expect.stringMatching(/^This command /),
     command: `kubectl ${expected}`,
   });
 });

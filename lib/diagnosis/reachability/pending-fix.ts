@@ -23,7 +23,7 @@ const ABOUT_POOL = ["UnknownPool", "PoolNotAllowed", "PoolHasNoSuchFamily"];
 const REMOVES_REQUEST =
   "This command removes the request, so that the Service gets any free address.";
 
-/** `nextStep` explains the command, after the advice in the condition. */
+/** `nextStep` explains the command. The condition's message has the other advice. */
 export function pendingFix(
   reason: string,
   { metadata, spec }: Service,
@@ -56,7 +56,10 @@ export function pendingFix(
   const pools = reason === "NoPools" ? [...config.pools.values()] : [];
   const wrong = pools.find(({ hasError }) => hasError);
   if (wrong !== undefined) {
-    return { nextStep: "", command: `kubectl edit ipaddresspool ${wrong.name} --namespace ${own}` };
+    return {
+      nextStep: `This command opens pool "${wrong.name}" in your editor.`,
+      command: `kubectl edit ipaddresspool ${wrong.name} --namespace ${own}`,
+    };
   }
   const reserved = pools.find(
     ({ autoAssign, serviceAllocation }) => !autoAssign && serviceAllocation === undefined,
@@ -68,7 +71,13 @@ export function pendingFix(
     };
   }
   if (reason === "NoFreeAddress") {
-    return { nextStep: "", command: `kubectl edit ipaddresspools --namespace ${own}` };
+    return {
+      nextStep: "This command opens the pools in your editor.",
+      command: `kubectl edit ipaddresspools --namespace ${own}`,
+    };
   }
-  return { nextStep: "", command: `kubectl describe ${service}` };
+  return {
+    nextStep: "This command shows the Service and its events.",
+    command: `kubectl describe ${service}`,
+  };
 }

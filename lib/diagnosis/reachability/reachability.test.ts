@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import {
   bgpStatus,
   endpoints,
-  event,
+  speakerStatus,
   l2Status,
   node,
   pod,
@@ -206,7 +206,7 @@ describe("a Service that no node announces", () => {
       "its node has none of the interfaces",
       {
         l2Advertisements: [resource("layer2", { interfaces: ["eth9"] })],
-        events: [event("Service", "web", "announceFailed", "cannot announce")],
+        speakerStatuses: [speakerStatus("node1", { addressesWithoutInterface: ["10.0.0.1"] })],
       },
       new RegExp(
         "^NoUsableInterface: .* none of the interfaces in the L2Advertisement: eth9\\. " +

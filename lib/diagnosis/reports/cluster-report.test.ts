@@ -31,7 +31,15 @@ describe("a healthy cluster", () => {
           interfaces: [],
         },
         bgp: [],
-        history: [],
+        history: [
+          {
+            at: "2026-01-01T11:00:00Z",
+            service: "default/web",
+            to: "node1",
+            reason: "FirstInRank",
+            message: "node1 became the leader.",
+          },
+        ],
       },
     ]);
   });

@@ -1,24 +1,19 @@
 /** The state of one Service: its addresses, the nodes that announce it, and its problem. */
 import { IP_ALLOCATED_FROM_POOL } from "../../config/annotations.ts";
-import type { Condition, CoreEvent, Service } from "../../kube/objects.ts";
+import type { Condition, Service } from "../../kube/objects.ts";
 import { describeLeaderReason } from "../../placement/leader-reasons.ts";
 import { unreachableSpeakers } from "../checks/network-problems.ts";
-import {
-  type ClusterView,
-  type ServiceEntry,
-  subjectKey,
-  timeOf,
-} from "../cluster/cluster-view.ts";
+import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
 import { listPods } from "../cluster/speaker-settings.ts";
 import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
-import { splitAdvice, type Explanation } from "../explanation.ts";
+import type { Explanation } from "../explanation.ts";
 import type { Proof } from "../reachability/connection-result.ts";
 import { explainLeaderless } from "../reachability/leaderless.ts";
 import { describeLostPods, type LostPods, lostPodsOf } from "../reachability/lost-pods.ts";
 import { pendingFix } from "../reachability/pending-fix.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
-import { previousLeader } from "./timeline.ts";
+import { entryFor, historyOf, type TimelineEntry } from "./timeline.ts";
 
 export interface ServiceReport {
   /** "namespace/name". */
@@ -44,12 +39,8 @@ export interface ServiceReport {
   readonly layer2?: Layer2Report;
   /** The nodes that announce the Service over BGP, and the BGPPeers that have the route. */
   readonly bgp: readonly { readonly node: string; readonly peers: readonly string[] }[];
-  /** Recent events of the Service, the oldest first. */
-  readonly history: readonly {
-    readonly at: string;
-    readonly reason: string;
-    readonly message: string;
-  }[];
+  /** The changes of its layer 2 leader, the oldest first. */
+  readonly history: readonly TimelineEntry[];
 }
 
 export interface Layer2Report {
@@ -73,18 +64,14 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
   const pool =
     object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
     poolOfService(info, view.cluster)?.name;
-  const events = view.events.get(subjectKey({ ...object.metadata, kind: "Service" })) ?? [];
-  const history = events.map((event) => ({
-    at: timeOf(event),
-    reason: event.reason ?? "",
-    message: event.message ?? "",
-  }));
+  const moves = view.moves.get(info.key) ?? [];
+  const history = historyOf(moves, leader, object.metadata.creationTimestamp);
   const lostPods = lostPodsOf(entry, view.downNodes);
   return {
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
-    ...withLostPods(stateOf(entry, view, events), lostPods),
+    ...withLostPods(stateOf(entry, view), lostPods),
     ...(leader === undefined ? {} : { layer2: layer2Report(leader, history) }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history,
@@ -99,14 +86,14 @@ function withLostPods(before: State, lostPods: LostPods | undefined): State {
   return { state: "announced", proof: "untested", summary: describeLostPods(lostPods), lostPods };
 }
 
-function stateOf(entry: ServiceEntry, view: ClusterView, events: readonly CoreEvent[]): State {
+function stateOf(entry: ServiceEntry, view: ClusterView): State {
   const reachability = reachabilityOf(entry, view.cluster);
   if (reachability !== undefined && reachability.kind !== "unreachable") {
     return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };
   }
   const explanation =
     reachability?.reason === "NotAnnouncedYet"
-      ? (explainLeaderless(entry.info, view.cluster, events, view.snapshot.at) ??
+      ? (explainLeaderless(entry.info, view.cluster, view.reports) ??
         withUnreachableSpeaker(reachability, view))
       : undefined;
   const { reason, message, nextStep, command } =
@@ -138,14 +125,8 @@ function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: Clus
 function explainPending(service: Service, { cluster }: ClusterView): Explanation {
   const condition = assignmentOf(service.status);
   if (condition !== undefined) {
-    const { message, nextStep: advice } = splitAdvice(condition.message);
-    const { nextStep, command } = pendingFix(condition.reason, service, cluster);
-    return {
-      reason: condition.reason,
-      message,
-      nextStep: [advice, nextStep].filter((part) => part !== "").join(" "),
-      command,
-    };
+    const { reason, message } = condition;
+    return { reason, message, ...pendingFix(reason, service, cluster) };
   }
   return {
     reason: "NotAssignedYet",
@@ -160,10 +141,8 @@ export function assignmentOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
 }
 
-function layer2Report(
-  { node, since, reason, mac, interfaces }: LeaderStatus,
-  history: ServiceReport["history"],
-): Layer2Report {
-  const why = describeLeaderReason(reason, previousLeader(history, node));
+function layer2Report(leader: LeaderStatus, history: readonly TimelineEntry[]): Layer2Report {
+  const { node, since, reason, mac, interfaces } = leader;
+  const why = describeLeaderReason(reason, entryFor(leader, history)?.from);
   return { node, since, why, mac, interfaces };
 }

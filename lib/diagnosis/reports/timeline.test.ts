@@ -1,52 +1,52 @@
 import { expect, it } from "vitest";
+import type { ServiceMoves } from "../../placement/speaker-status.ts";
+import { l2Status, service, snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
+import { explainCluster } from "./cluster-report.ts";
 import type { ServiceReport } from "./service-report.ts";
-import { previousLeader, timelineOf } from "./timeline.ts";
+import { timelineOf } from "./timeline.ts";
 
-function service(
-  name: string,
-  events: readonly (readonly [at: string, message: string])[],
-): ServiceReport {
-  return {
-    service: name,
-    addresses: [],
-    state: "reachable",
-    summary: "",
-    bgp: [],
-    history: events.map(([at, message]) => ({ at, reason: "nodeAssigned", message })),
-  };
+/** When node1 became the leader of both Services, by their ServiceL2Statuses. */
+const SINCE = "2026-01-01T11:00:00Z";
+const WEB = ["default/web"];
+
+function servicesWith(byNode: Record<string, ServiceMoves[]>): readonly ServiceReport[] {
+  const snapshot = snapshotWith({
+    services: [service("web", "10.0.0.1"), service("api", "10.0.0.2")],
+    l2Statuses: [l2Status("web", "node1", "LeaderDead"), l2Status("api", "node1")],
+    speakerStatuses: Object.entries(byNode).map(([node, moves]) => speakerStatus(node, { moves })),
+  });
+  return explainCluster(snapshot).services;
 }
 
 it("tells which node took an address from which one, and why, the newest first", () => {
-  const web = service("default/web", [
-    ["2026-01-01T00:00:00Z", 'announcing from node "node1" with protocol "layer2"'],
-    ["2026-01-01T00:00:01Z", 'announcing from node "node3" with protocol "bgp"'],
-    [
-      "2026-01-01T00:00:05Z",
-      'announcing from node "node2" with protocol "layer2". Failed over from another node. ' +
-        "Interruption: at most 1.3 seconds.",
-    ],
-    ["2026-01-01T00:00:09Z", 'announcing from node "node2" with protocol "layer2"'],
+  const failover = { at: SINCE, from: "node2", reason: "LeaderDead", interruptionMs: 1_300 };
+  const services = servicesWith({
+    node1: [{ ...failover, services: WEB }],
+    node2: [{ at: SINCE, from: "node3", reason: "HandedOver", services: WEB }],
+    node3: [{ at: "2026-01-01T10:00:00Z", from: "node1", reason: "FirstInRank", services: WEB }],
+  });
+  const timeline = timelineOf(services);
+  expect(timeline.map((entry) => `${entry.service}: ${entry.message}`)).toEqual([
+    "default/api: node1 became the leader.",
+    "default/web: Failed over from node2 to node1. Interruption: at most 1.3 seconds.",
+    "default/web: Handed over from node3 to node2.",
+    "default/web: Moved from node1 to node3.",
   ]);
-  const api = service("default/api", [
-    ["2026-01-01T00:00:07Z", 'announcing from node "node1" with protocol "layer2"'],
-  ]);
-  expect(timelineOf([web, api]).map(({ service: name, message }) => `${name}: ${message}`)).toEqual(
-    [
-      "default/web: node2 became the leader.",
-      "default/api: node1 became the leader.",
-      "default/web: Failed over from node1 to node2. Interruption: at most 1.3 seconds.",
-      "default/web: node1 became the leader.",
-    ],
-  );
+  expect(timeline[1]).toMatchObject({ ...failover, to: "node1" });
+  expect(services[1]?.layer2?.why).toBe("Failed over from node2.");
 });
 
-it("finds the previous leader in the events, if they still name it", () => {
-  const { history } = service("default/web", [
-    ["2026-01-01T00:00:00Z", 'announcing from node "node1" with protocol "layer2"'],
-    ["2026-01-01T00:00:01Z", 'announcing from node "node3" with protocol "layer2"'],
-    ["2026-01-01T00:00:02Z", 'announcing from node "node4" with protocol "bgp"'],
-    ["2026-01-01T00:00:03Z", 'announcing from node "node2" with protocol "layer2"'],
+it("shows the current leader if no speaker remembers how it took over", () => {
+  const [, web] = servicesWith({});
+  expect(web?.history.map(({ message }) => message)).toEqual([
+    "node1 became the leader. Failed over from another node.",
   ]);
-  expect(previousLeader(history, "node2")).toBe("node3");
-  expect(previousLeader(history.slice(2), "node2")).toBeUndefined();
+  expect(web?.layer2?.why).toBe("Failed over from another node.");
+});
+
+it("leaves out the moves of a former Service with the same name", () => {
+  const [, web] = servicesWith({
+    node2: [{ at: "2025-01-01T00:00:00Z", from: "node3", reason: "HandedOver", services: WEB }],
+  });
+  expect(web?.history.map(({ to }) => to)).toEqual(["node1"]);
 });

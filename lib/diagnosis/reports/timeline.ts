@@ -1,90 +1,81 @@
 /** The failover history: when nodes became the leader of a Service, and why. */
-import { ANOTHER_NODE, describeLeaderReason } from "../../placement/leader-reasons.ts";
+import type { CustomResource } from "../../kube/objects.ts";
+import { describeMove } from "../../placement/leader-reasons.ts";
+import { type LeaderChange, speakerStatusOf } from "../../placement/speaker-status.ts";
+import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 
-export interface TimelineEntry {
-  /** RFC 3339. */
-  readonly at: string;
+export interface TimelineEntry extends LeaderChange {
   /** "namespace/name". */
   readonly service: string;
-  /** The previous leader. Absent if there was none, or if it isn't known. */
-  readonly from?: string;
   /** The new leader. */
   readonly to: string;
-  /** As in a ServiceL2Status, such as "LeaderDead" or "HandedOver". */
-  readonly reason: string;
-  /** After a failover: at most this long, no node answered ARP and NDP for the VIP. */
-  readonly interruptionMs?: number;
   /** What happened, and why. */
   readonly message: string;
 }
 
-/** The events of a Service, the oldest first. */
-type History = readonly { readonly at: string; readonly message: string }[];
-
-interface LeaderChange {
-  readonly at: string;
-  readonly node: string;
-  /** "" if no other node was the leader before. */
-  readonly cause: string;
-}
-
-/** The event of a new leader. The cause follows if another node was the leader before. */
-const ANNOUNCING = /^announcing from node "([^"]*)" with protocol "layer2"(?:\. (.*))?$/s;
-
-/** From the speakers' events, the newest first. Kubernetes deletes events after an hour. */
-export function timelineOf(
-  services: readonly { readonly service: string; readonly history: History }[],
-): TimelineEntry[] {
-  const entries = services.flatMap(({ service, history }) => {
-    const changes = leaderChangesIn(history);
-    return changes.map((change, index) => ({
-      at: change.at,
-      service,
-      ...detailsOf(change, changes[index - 1]?.node),
-      message: describeChange(change, changes[index - 1]?.node),
-    }));
+/** By Service: the moves that the speakers remember. */
+export function movesOf(
+  statuses: readonly CustomResource[],
+): ReadonlyMap<string, readonly TimelineEntry[]> {
+  const entries = statuses.flatMap((object) => {
+    const { moves = [] } = speakerStatusOf(object);
+    return moves.flatMap(({ services, ...change }) =>
+      services.map((service) => entryOf(service, object.metadata.name, change)),
+    );
   });
-  return entries.sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+  return Map.groupBy(entries, ({ service }) => service);
 }
 
 /**
- * The node that announced the Service before `leader`. A ServiceL2Status doesn't name it, so it
- * comes from the events. Undefined if they have expired.
+ * The history of one Service, the oldest entry first.
+ *
+ * @param createdAt RFC 3339. Earlier moves are those of a former Service with the same name.
  */
-export function previousLeader(history: History, leader: string): string | undefined {
-  return leaderChangesIn(history).findLast(({ node }) => node !== leader)?.node;
-}
-
-function leaderChangesIn(history: History): LeaderChange[] {
-  return history.flatMap(({ at, message }) => {
-    const [, node, cause = ""] = ANNOUNCING.exec(message) ?? [];
-    return node === undefined ? [] : [{ at, node, cause }];
-  });
-}
-
-function detailsOf(
-  { node, cause }: LeaderChange,
-  previous: string | undefined,
-): Pick<TimelineEntry, "from" | "to" | "reason" | "interruptionMs"> {
-  const reasons = ["LeaderDead", "HandedOver", "LeaderNotFresh", "GroupMerged"];
-  const reason = reasons.find((each) => cause.startsWith(describeLeaderReason(each)));
-  const [, seconds] = /at most ([\d.]+) seconds/.exec(cause) ?? [];
-  return {
-    ...(previous === undefined || previous === node ? {} : { from: previous }),
-    to: node,
-    reason: reason ?? "FirstInRank",
-    ...(seconds === undefined ? {} : { interruptionMs: Math.round(Number(seconds) * 1000) }),
-  };
-}
-
-function describeChange({ node, cause }: LeaderChange, previous: string | undefined): string {
-  if (previous === undefined || previous === node) {
-    return `${node} became the leader. ${cause}`.trim();
+export function historyOf(
+  moves: readonly TimelineEntry[],
+  leader: LeaderStatus | undefined,
+  createdAt = "",
+): TimelineEntry[] {
+  const history = moves.filter(({ at }) => at >= createdAt);
+  // Speakers remember no initial election, and forget their moves when they restart.
+  if (leader !== undefined && leader.since !== "" && entryFor(leader, history) === undefined) {
+    const { service, node, since, reason } = leader;
+    history.push(entryOf(service, node, { at: since, reason }));
   }
-  // The new leader doesn't know the name of the previous one when it writes the event.
-  const unnamed = `from ${ANOTHER_NODE}`;
-  const named = `from ${previous} to ${node}`;
-  return cause.includes(unnamed)
-    ? cause.replace(unnamed, named)
-    : `Moved ${named}. ${cause}`.trim();
+  return history.sort(compareByTime);
+}
+
+/** The entry in which the current leader took the Service. */
+export function entryFor(
+  { node, since }: LeaderStatus,
+  history: readonly TimelineEntry[],
+): TimelineEntry | undefined {
+  return history.findLast(({ to, at }) => to === node && at === since);
+}
+
+/** The histories of all Services, the newest entry first. */
+export function timelineOf(
+  services: readonly { readonly history: readonly TimelineEntry[] }[],
+): TimelineEntry[] {
+  const entries = services.flatMap(({ history }) => history.toReversed());
+  return entries.sort((a, b) => Date.parse(b.at) - Date.parse(a.at));
+}
+
+/** Times are whole seconds. Within one, a move to a node comes before a move away from it. */
+function compareByTime(a: TimelineEntry, b: TimelineEntry): number {
+  const byNodes = Number(a.from === b.to) - Number(b.from === a.to);
+  return Date.parse(a.at) - Date.parse(b.at) || byNodes;
+}
+
+function entryOf(service: string, to: string, change: LeaderChange): TimelineEntry {
+  return { ...change, service, to, message: describeChange(change, to) };
+}
+
+function describeChange(change: LeaderChange, to: string): string {
+  const { from, reason } = change;
+  if (from === undefined) return `${to} became the leader. ${describeMove(change)}`.trim();
+  const nodes = `${from} to ${to}`;
+  const cause = describeMove(change, nodes);
+  // The other causes name the nodes themselves.
+  return cause === "" || reason === "GroupMerged" ? `Moved from ${nodes}. ${cause}`.trim() : cause;
 }

@@ -39,14 +39,17 @@ export class Announcements {
     return this.interfaces.filter(({ name }) => selected.some((each) => each.name === name));
   }
 
-  /** @param isBlocked no node has an interface for the VIP, and this one reports that */
-  apply(vip: Vip, state: VipState, isBlocked: boolean): void {
+  /**
+   * @param isBlocked no node has an interface for the VIP, and this one reports that
+   * @param previous the other node that led the VIP before this state
+   */
+  apply(vip: Vip, state: VipState, isBlocked: boolean, previous?: string): void {
     const wasLed = [...vip.rows.keys()].some((address) => this.#answered.has(address));
     for (const row of vip.rows.values()) {
       const { address } = row;
       if (state.kind === "leader") {
         const joins = { reason: "GroupMerged", waitsForDataPlane: true } as const;
-        this.#answer(row, wasLed ? joins : state);
+        this.#answer(row, wasLed ? joins : state, previous);
       } else if (state.kind === "releasing") {
         this.#handOver(address, state.successor);
       } else if (isBlocked) {
@@ -75,6 +78,7 @@ export class Announcements {
   #answer(
     row: AddressRow,
     { reason, waitsForDataPlane }: Pick<Leads, "reason" | "waitsForDataPlane">,
+    previous: string | undefined,
   ): void {
     const { address } = row;
     const interfaces = this.interfacesFor(row);
@@ -88,7 +92,7 @@ export class Announcements {
     this.#answered.set(address, { interfaces, isPending, successor: undefined });
     const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
     if (before === undefined) {
-      this.#emit({ ...leads, reason, taken: true });
+      this.#emit({ ...leads, reason, taken: true, previous });
     } else if (!areSame(before.interfaces, interfaces)) {
       this.#emit({ ...leads, reason: "InterfacesChanged", taken: false });
     } else if (before.successor !== undefined) {

@@ -113,11 +113,12 @@ export class VipScheduler {
     const view = new VipView(vip, this.#around, now);
     const { state, action } = transition(before, event, view, now);
     const isLeading = state.kind === "leader" || state.kind === "releasing";
-    vip.lastLeader = isLeading
-      ? this.#around.membership.node
-      : (view.rival?.node ?? vip.lastLeader);
+    const { node } = this.#around.membership;
+    const previous = view.rival?.node ?? vip.lastLeader;
+    vip.lastLeader = isLeading ? node : previous;
     if (event.kind === "evaluate") vip.hasNewScores = false;
-    this.#announcements.apply(vip, state, state.kind === "backup" && view.isBlocked);
+    const isBlocked = state.kind === "backup" && view.isBlocked;
+    this.#announcements.apply(vip, state, isBlocked, previous === node ? undefined : previous);
     if (action !== undefined) this.#perform(vip, state, action);
     if (state.kind === "backup" && view.rival !== undefined) this.#open.delete(vip);
     else this.#open.set(vip, state);

@@ -325,14 +325,14 @@ export class PacketLoop {
   }
 
   #own(output: Extract<ElectionOutput, { kind: "leads" }>): ElectionInput[] {
-    const { address, reason, interfaces, taken, waitsForDataPlane } = output;
+    const { address, reason, interfaces, taken, previous, waitsForDataPlane } = output;
     const { clock, post } = this.#system;
     const earlier = taken ? undefined : this.#sinceUnixMs.get(address);
     const sinceUnixMs = earlier ?? clock.wallMs();
     this.#sinceUnixMs.set(address, sinceUnixMs);
     const indexes = interfaces.map(({ index }) => index);
     const inputs = this.#layer2.own(address, indexes, waitsForDataPlane);
-    post({ kind: "leads", address, sinceUnixMs, reason, interfaces });
+    post({ kind: "leads", address, sinceUnixMs, reason, previous, interfaces });
     return inputs;
   }
 }

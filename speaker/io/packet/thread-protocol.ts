@@ -64,6 +64,8 @@ export type FromPacketThread =
       readonly address: string;
       readonly sinceUnixMs: number;
       readonly reason: LeadReason;
+      /** The node that led it last, if that's known and isn't this one. */
+      readonly previous?: string | undefined;
       readonly interfaces: readonly NetworkInterface[];
     }
   | Extract<ElectionOutput, { kind: ForwardedKind }>

@@ -28,11 +28,11 @@ describe.skipIf(reason !== undefined)(
 
     function fail(cluster: FakeCluster, node: string): void {
       const dead = { node, at: new Date().toISOString() };
-      const { speakerStatuses, l2Statuses, endpointSlices, events } = fakeCluster({
+      const { speakerStatuses, l2Statuses, endpointSlices } = fakeCluster({
         ...cluster,
         dead,
       });
-      fake.put({ speakerStatuses, l2Statuses, endpointSlices, events });
+      fake.put({ speakerStatuses, l2Statuses, endpointSlices });
     }
 
     function soon<T>(read: () => Promise<T>): ReturnType<typeof expect.poll<T>> {

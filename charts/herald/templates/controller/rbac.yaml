@@ -38,10 +38,10 @@ rules:
   # Check the connection to the API server.
   - nonResourceURLs: [/version]
     verbs: [get]
-  # Events are in the namespaces of their Services. Speakers report by event that another machine uses an address.
+  # Events are in the namespaces of their Services.
   - apiGroups: [""]
     resources: [events]
-    verbs: [create, patch, list, watch]
+    verbs: [create, patch]
   {{- if .Values.prometheus.secureMetrics }}
   # Check who can read /metrics.
   - apiGroups: [authentication.k8s.io]
@@ -104,6 +104,10 @@ rules:
   # Explain why a Service isn't reachable.
   - apiGroups: [metallb.io]
     resources: [l2advertisements, bgpadvertisements, servicel2statuses, servicebgpstatuses, bgpsessionstates]
+    verbs: [list, watch]
+  # Learn what the speakers observe, such as another machine that uses an address.
+  - apiGroups: [metallb.io]
+    resources: [speakerstatuses]
     verbs: [list, watch]
   {{- if $webhooks }}
   # Check a changed resource against the others.

@@ -38,7 +38,7 @@ export function ServicePanel(props: PanelProps): JSX.Element {
         <Nodes {...props} />
         <Pods {...props} />
       </ol>
-      {events.length > 0 && <h3>Events</h3>}
+      {events.length > 0 && <h3>Leader changes</h3>}
       <ul class="events">
         {events.map(({ at, reason, message }) => (
           <li key={`${at} ${reason} ${message}`}>

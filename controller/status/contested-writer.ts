@@ -1,0 +1,65 @@
+/** Writes `contestedServices` of the controller's ConfigurationState. */
+import type { KubeClient } from "../../lib/kube/client.ts";
+import { configurationStates } from "../../lib/kube/objects.ts";
+import { WorkQueue } from "../../lib/kube/work-queue.ts";
+import {
+  CONTESTED_MS,
+  type ContestedService,
+  CONTROLLER_STATE,
+  MAX_CONTESTED,
+} from "../../lib/placement/contested-services.ts";
+import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+
+const KEY = "contested";
+/** Reports within this time become one write (milliseconds). */
+const GATHER_MS = 1_000;
+
+export interface ContestedWriterOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** Herald's own namespace. */
+  readonly namespace: string;
+}
+
+export class ContestedWriter {
+  readonly #options: ContestedWriterOptions;
+  readonly #queue: WorkQueue;
+  #contested: readonly ContestedService[] = [];
+
+  constructor(options: ContestedWriterOptions) {
+    this.#options = options;
+    this.#queue = new WorkQueue({ ...options, name: KEY });
+    this.#queue.run(() => this.#write());
+  }
+
+  /** Another program has overwritten the status of this Service ("namespace/name") again. */
+  report(service: string): void {
+    const now = this.#options.clock.wallMs();
+    const others = this.#contested.filter(
+      (each) => each.service !== service && now - Date.parse(each.at) <= CONTESTED_MS,
+    );
+    this.#contested = [...others, { service, at: rfc3339Seconds(now) }].slice(-MAX_CONTESTED);
+    this.#queue.addAfter(KEY, GATHER_MS);
+  }
+
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  /** @throws KubeError */
+  async #write(): Promise<"done"> {
+    const { client, namespace } = this.#options;
+    // A merge patch, because server-side apply fails if MetalLB's CRD lacks the field.
+    await client.patch(
+      configurationStates,
+      { namespace, name: CONTROLLER_STATE },
+      { status: { contestedServices: this.#contested } },
+      { subresource: "status" },
+    );
+    return "done";
+  }
+}

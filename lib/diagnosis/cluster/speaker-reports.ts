@@ -1,0 +1,57 @@
+/** The faults that speakers report in their SpeakerStatuses, indexed. */
+import { compareText } from "../../compare-text.ts";
+import type { CustomResource } from "../../kube/objects.ts";
+import {
+  type AddressConflict,
+  type PoolWarning,
+  speakerStatusOf,
+} from "../../placement/speaker-status.ts";
+import type { ClusterParts } from "./cluster-info.ts";
+
+export interface SpeakerReports {
+  /** By address. */
+  readonly conflicts: ReadonlyMap<string, AddressConflict>;
+  /** By address: the node that would lead it. */
+  readonly withoutInterface: ReadonlyMap<string, string>;
+  /** By node: the nodes whose speakers it can't reach. Never empty. */
+  readonly unreachable: ReadonlyMap<string, readonly string[]>;
+  readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
+}
+
+export function speakerReportsOf(
+  objects: readonly CustomResource[],
+  { speakers, notReady }: Pick<ClusterParts, "speakers" | "notReady">,
+): SpeakerReports {
+  // A node without power can't take its reports back.
+  const isReporting = (node: string): boolean =>
+    speakers.ready.has(node) || (speakers.all.has(node) && !notReady.has(node));
+  const statuses = objects
+    .map((object) => ({ ...speakerStatusOf(object), node: object.metadata.name }))
+    .filter(({ node }) => isReporting(node))
+    .sort((a, b) => compareText(a.node, b.node));
+  const conflicts = statuses.flatMap(({ addressConflicts = [] }) => addressConflicts);
+  return {
+    conflicts: new Map(conflicts.map((conflict) => [conflict.address, conflict])),
+    withoutInterface: new Map(
+      statuses.flatMap(({ node, addressesWithoutInterface = [] }) =>
+        addressesWithoutInterface.map((address) => [address, node]),
+      ),
+    ),
+    unreachable: new Map(
+      statuses.flatMap(({ node, unreachableNodes = [] }) =>
+        unreachableNodes.length === 0 ? [] : [[node, unreachableNodes]],
+      ),
+    ),
+    poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
+      poolWarnings.map((warning) => ({ ...warning, node })),
+    ),
+  };
+}
+
+/** The entry for the first address of a Service that has one. */
+export function reportAbout<T>(
+  ingress: readonly (string | undefined)[],
+  byAddress: ReadonlyMap<string, T>,
+): T | undefined {
+  return ingress.map((address) => byAddress.get(address ?? "")).find((each) => each !== undefined);
+}
