@@ -69,7 +69,7 @@ spec:
                   maxItems: 500
                   items:
                     type: string
-                    maxLength: 253
+                    pattern: ^[a-z0-9.-]{1,253}$
                 addressConflicts:
                   description: The VIPs for which another machine has answered in about the last ten minutes.
                   type: array

@@ -4,15 +4,16 @@ import { expect, it } from "vitest";
 import {
   bgpStatus,
   endpoints,
-  event,
   l2Status,
   node,
+  NOW,
   pod,
   reportsDead,
   resource,
   service,
   session,
   snapshotWith,
+  speakerStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { herald } from "../command-fake.ts";
@@ -91,12 +92,20 @@ const CLUSTER: Snapshot = snapshotWith({
   l2Statuses: [l2Status("web", "node1", "LeaderDead", "OtherHost")],
   bgpStatuses: [bgpStatus("web", "node2", "router")],
   bgpSessions: [session("node1", "Active", "Connection refused.")],
-  speakerStatuses: [reportsDead("node1", "node3"), reportsDead("node2", "node3")],
+  speakerStatuses: [
+    reportsDead("node1", "node3"),
+    speakerStatus("node2", {
+      deadNodes: [{ node: "node3", since: NOW }],
+      unreachableNodes: ["node1"],
+      addressConflicts: [{ address: "10.0.0.1", mac: "02:00:00:00:00:09" }],
+      poolWarnings: [{ pool: "pool", reason: "GatewayInPool", address: "10.0.0.254" }],
+      moves: [{ at: NOW, from: "node3", reason: "LeaderDead", services: ["default/web"] }],
+    }),
+  ],
   pods: [
     pod("controller", "node1"),
     ...["node1", "node2", "node3"].map((name) => pod("speaker", name, ["--failback=sticky"])),
   ],
-  events: [event("Service", "web", "AddressConflict", "Another machine uses 10.0.0.1.")],
 });
 
 /** The API server checks these, and the fake needs them to find the objects. */
