@@ -117,7 +117,7 @@ describe("completion", () => {
     ["status --output j", "json :4"],
     ["status --wat", "--watch :4"],
     ["-n ", "shop metallb-system :4"],
-    ["services --namespace=sh", "shop metallb-system :4"],
+    ["services --namespace=sh", "shop :4"],
     ["services --node node3", "node3 :4"],
     ["services --pool ", "pool :4"],
     ["rebalance --drain node1", "node1 :4"],
