@@ -64,7 +64,7 @@ const STABLE: readonly TestResult[] = ["Connected", "NoRoute", "OtherNetwork"];
 const CONFIRM_MS = 1_000;
 /** Most tests in a row. If no two of them agree, the last one counts. */
 const MAX_ROUNDS = 4;
-/** Connections per test. If one of five pods fails, 99% of the tests notice. */
+/** Connections per test. If one of five pods fails, 97% of the tests notice. */
 const ATTEMPTS = 32;
 /** Packets per test of a next hop, or of a routing loop. One answer is enough. */
 const PROBES = 3;

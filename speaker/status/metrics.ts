@@ -124,7 +124,7 @@ export function registerTestShares(
       name: "herald_connection_test_success_ratio",
       help:
         "Share of the connections that worked when this node tested a Service, from 0 to 1. " +
-        "One lost connection counts as none.",
+        "Up to two lost connections are ignored.",
       labelNames: ["service"],
       registers: [],
       collect() {

@@ -146,9 +146,9 @@ describe.each([
       { result: "Connected", durationMs: 1, connections: { attempts: 32, connected: 32 } },
     ],
     [
-      "the first packet is lost",
-      [{ mac: LEADER, says: SYN_ACK, loses: 1 }],
-      { result: "Connected", durationMs: 1, connections: { connected: 31 } },
+      "the first two packets are lost",
+      [{ mac: LEADER, says: SYN_ACK, loses: 2 }],
+      { result: "Connected", durationMs: 1, connections: { connected: 30 } },
     ],
     [
       "two of three connections get no answer",

@@ -104,8 +104,8 @@ const NO_HOST_AFTER_MS = 1_000;
 const BURST = { size: 4, everyMs: 40 } as const;
 /** How long to wait for the remaining answers. After this time, a client retransmits its SYN. */
 const LOST_AFTER_MS = 1_000;
-/** Every network loses a packet now and then. */
-const TOLERATED_LOSSES = 1;
+/** Every network loses packets. With 1% on each link, about 4% of the connections need a retry. */
+const TOLERATED_LOSSES = 2;
 /**
  * A node without a rule for the Service looks for its address on the network for 3 seconds, and
  * then reports that it's unreachable.
