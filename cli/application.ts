@@ -4,6 +4,7 @@
  */
 import {
   type Application,
+  type ApplicationText,
   buildApplication,
   buildRouteMap,
   proposeCompletions,
@@ -26,7 +27,7 @@ import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { versionCommand } from "./commands/version.ts";
 import { whoHasCommand } from "./commands/who-has.ts";
-import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
+import { type CliContext, CliError, COULD_NOT_FIND_OUT, messageOf } from "./context.ts";
 import { convertCommand } from "./convert/command.ts";
 import { normalize, normalizePartial, valueOf } from "./input/words.ts";
 import { type Block, command, paragraph } from "./output/blocks.ts";
@@ -67,6 +68,17 @@ const routes = buildRouteMap({
   },
 });
 
+const USAGE_ERRORS: Partial<ApplicationText> = {
+  noCommandRegisteredForInput({ input, corrections: [closest] }) {
+    const guess = closest === undefined ? "" : ` Did you mean ${closest.replaceAll("`", '"')}?`;
+    return `There is no command "${input}".${guess} To list commands, run 'kubectl herald help'.`;
+  },
+  exceptionWhileParsingArguments(error) {
+    const message = messageOf(error).replace(/[^.?]$/, "$&.");
+    return `${message} To see the usage, add --help.`;
+  },
+};
+
 function applicationFor(context: CliContext): Application<CliContext> {
   const exceptionWhileRunningCommand = (error: unknown): string =>
     renderFor(context, context.process.stderr, describeFailure(error)).trimEnd();
@@ -79,7 +91,7 @@ function applicationFor(context: CliContext): Application<CliContext> {
       disableAnsiColor: true,
       onlyRequiredInUsageLine: true,
     },
-    localization: { text: { ...text_en, exceptionWhileRunningCommand } },
+    localization: { text: { ...text_en, ...USAGE_ERRORS, exceptionWhileRunningCommand } },
   });
 }
 

@@ -11,7 +11,13 @@ import { readSnapshot } from "./read-snapshot.ts";
 /** Time between two checks for changes (milliseconds). */
 const POLL_MS = 500;
 /** Some findings depend on the time, so a watch also looks again without a change. */
-const REFRESH_MS = 10_000;
+export const REFRESH_MS = 10_000;
+
+const DISCONNECTED = toned(
+  "warning",
+  "The API server doesn't answer, so this output can be stale.",
+);
+const RECONNECTED = "The API server answers again.";
 
 export interface Cluster extends Connection {
   readonly context: CliContext;
@@ -56,15 +62,15 @@ export async function* changesOf({ client, context, view }: Cluster): AsyncGener
   const { clock } = context;
   const live = new LiveSnapshot({ client, clock, namespace: view.snapshot.namespace });
   await live.start();
-  let isConnected = true;
+  // It takes a moment to find out at the start.
+  let isConnected: boolean | undefined;
   try {
     for (;;) {
       const { version } = live;
       const refreshAt = clock.now() + REFRESH_MS;
-      if (live.isConnected !== isConnected) {
-        isConnected = live.isConnected;
-        note(context, paragraph(isConnected ? "The API server answers again." : DISCONNECTED));
-      }
+      if (isConnected === true && !live.isConnected) note(context, paragraph(DISCONNECTED));
+      if (isConnected === false && live.isConnected) note(context, paragraph(RECONNECTED));
+      if (isConnected !== undefined || live.isConnected) isConnected = live.isConnected;
       yield viewOf(live.read());
       do await sleep(clock, POLL_MS);
       while (live.version === version && clock.now() < refreshAt);
@@ -73,8 +79,3 @@ export async function* changesOf({ client, context, view }: Cluster): AsyncGener
     await live.stop();
   }
 }
-
-const DISCONNECTED = toned(
-  "warning",
-  "The API server doesn't answer, so this output can be stale.",
-);

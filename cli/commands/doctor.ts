@@ -17,7 +17,7 @@ import {
   type WatchFlag,
   watchFlag,
 } from "../input/cluster-flags.ts";
-import { openCluster } from "../open-cluster.ts";
+import { openCluster, REFRESH_MS } from "../open-cluster.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
@@ -27,8 +27,14 @@ import { selectedReport, show } from "../show.ts";
 export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
   async func(flags) {
     const cluster = await openCluster(this, flags);
+    let read = await readEnvironment(cluster.client, cluster.view.snapshot);
+    let readAt = this.clock.now();
     await show(cluster, flags, async (view) => {
-      const read = await readEnvironment(cluster.client, view.snapshot);
+      // A busy cluster changes many times per second, and this takes ten requests.
+      if (this.clock.now() >= readAt + REFRESH_MS) {
+        read = await readEnvironment(cluster.client, view.snapshot);
+        readAt = this.clock.now();
+      }
       return diagnose(await selectedReport(cluster, flags, view), read, view);
     });
   },

@@ -77,7 +77,10 @@ export const servicesCommand = buildCommand<ServicesFlags, string[], CliContext>
     aliases: { ...selectorAliases, ...watchAlias },
     positional: { kind: "array", parameter: serviceArgument },
   },
-  docs: { brief: "List the Services, with address, node, and state" },
+  docs: {
+    customUsage: ["[service...]"],
+    brief: "List the Services, with address, node, and state",
+  },
 });
 
 function describeNone({ flags, namespace }: Cluster): string {

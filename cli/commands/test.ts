@@ -58,6 +58,7 @@ export const testCommand = buildCommand<SelectorFlags, string[], CliContext>({
     positional: { kind: "array", parameter: serviceArgument },
   },
   docs: {
+    customUsage: ["[service...]"],
     brief: "Connect to Services as a client would",
     fullDescription:
       "Connects to a Service as a client would, or to all Services. " +

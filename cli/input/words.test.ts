@@ -59,6 +59,7 @@ describe("what users of kubectl type", () => {
   });
 
   it.each([
+    ["stauts", /^There is no command "stauts"\. Did you mean "status"\?/],
     ["explain cart", /other namespaces have this name\. Try -n shop\./],
     ["rebalance -n shop --yes", /^Nothing was changed\. .* leave out -n/],
   ])("%s says what to type instead", async (words, advice) => {

@@ -46,7 +46,7 @@ function describeAffected({ reason: cause, related }: Finding): string[] {
       problems.map(({ subject }) => nameOf(subject)),
       MAX_AFFECTED,
     );
-    return reason === cause ? `Also affects ${names}.` : `Causes ${reason} for ${names}.`;
+    return reason === cause ? `Also affects ${names}.` : `Also explains ${reason} of ${names}.`;
   });
 }
 

@@ -4,7 +4,7 @@ import { type Block, command, paragraph } from "./blocks.ts";
 import { renderFor } from "./print.ts";
 
 /** The name of a command or a flag with the spaces after it, or else the indent. */
-const LABEL = /^( +(?:-\w )?\S+ {2,}| *)(.*)$/;
+const LABEL = /^( +(?:-\w +)?\S+ {2,}| *)(.*)$/;
 
 /** A stream that writes to `stream`, and wraps each line with a hanging indent. */
 export function wrapping(context: CliContext, stream: Stream): Stream {

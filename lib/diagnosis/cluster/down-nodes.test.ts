@@ -44,7 +44,7 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
       speaker: "notReady",
     });
     expect(report.services[0]).toMatchObject({
-      state: "announced",
+      state: "degraded",
       summary: "1 of 2 ready endpoints is on node2, which is down, so some connections fail.",
     });
   });

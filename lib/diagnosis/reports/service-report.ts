@@ -83,7 +83,8 @@ type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lo
 /** A test from before the node's death proves nothing. */
 function withLostPods(before: State, lostPods: LostPods | undefined): State {
   if (lostPods === undefined || before.problem !== undefined) return before;
-  return { state: "announced", proof: "untested", summary: describeLostPods(lostPods), lostPods };
+  const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";
+  return { state, proof: "untested", summary: describeLostPods(lostPods), lostPods };
 }
 
 function stateOf(entry: ServiceEntry, view: ClusterView): State {
