@@ -10,6 +10,9 @@ import {
   startPageServer,
 } from "./page-server.ts";
 
+/** A report also changes with the time, because some states are a problem only if they last. */
+const MAX_AGE_MS = 10_000;
+
 export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOptions, "source"> {
   /** The name of the cluster, for the heading. */
   readonly cluster: string;
@@ -37,17 +40,19 @@ export async function startLivePage(options: LivePageOptions): Promise<PageServe
   }
 }
 
-function sourceOf(live: LiveSnapshot, { cluster, playground }: LivePageOptions): ReportSource {
+function sourceOf(
+  live: LiveSnapshot,
+  { clock, cluster, playground }: LivePageOptions,
+): ReportSource {
   const fixed = { cluster, isPlayground: playground !== undefined };
-  let latest: { readonly version: number; readonly view: ClusterView } | undefined;
+  const version = (): string => `${live.version}.${Math.floor(clock.now() / MAX_AGE_MS)}`;
+  let latest: { readonly version: string; readonly view: ClusterView } | undefined;
   const view = (): ClusterView => {
-    if (latest?.version !== live.version) {
-      latest = { version: live.version, view: viewOf(live.read()) };
-    }
+    if (latest?.version !== version()) latest = { version: version(), view: viewOf(live.read()) };
     return latest.view;
   };
   return {
-    version: () => live.version,
+    version,
     nextChange: (signal) => live.nextChange(signal),
     report: () => JSON.stringify(pageReportOf(view(), { ...fixed, isConnected: live.isConnected })),
     service: (name) => JSON.stringify(serviceDetailsOf(name, view()) ?? null),

@@ -12,7 +12,7 @@ let reports = 0;
 /** Ends the wait of a request for the next change. Undefined while none waits. */
 let wake: (() => void) | undefined;
 const source = {
-  version: () => version,
+  version: () => String(version),
   nextChange: (signal: AbortSignal) =>
     new Promise<void>((resolve) => {
       wake = resolve;

@@ -27,8 +27,8 @@ export interface PageFiles {
 /** The report as the page receives it. */
 export interface ReportSource {
   /** Changes with the report. */
-  readonly version: () => number;
-  /** Resolves when the version changes, or when `signal` is aborted. */
+  readonly version: () => string;
+  /** Resolves when the cluster changes, or when `signal` is aborted. */
   readonly nextChange: (signal: AbortSignal) => Promise<void>;
   /** As JSON. Called only for a new version. */
   readonly report: () => string;

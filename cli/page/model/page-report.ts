@@ -9,6 +9,7 @@ import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 import { timelineOf } from "../../../lib/diagnosis/reports/timeline.ts";
 import { type Incident, incidentsOf } from "./incidents.ts";
+import { nextHopsOf } from "./service-details.ts";
 
 export interface PageReport {
   /** The name of the kubeconfig's context. */
@@ -59,6 +60,8 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
   readonly leader?: string;
   /** The nodes that are up, and have a session with a router that gets the route. */
   readonly bgpNodes: readonly string[];
+  /** The leaders of the next hops through which a router reaches it. */
+  readonly hopNodes: readonly string[];
   /** Of its worst problem. */
   readonly severity?: Problem["severity"];
 }
@@ -77,7 +80,7 @@ export function pageReportOf(
     problems: report.problems,
     routers,
     nodes,
-    services: servicesOf(report, routers),
+    services: servicesOf(report, routers, view),
     pools: report.pools,
     incidents: incidentsOf(timelineOf(report.services)),
   };
@@ -131,6 +134,7 @@ function routersOf({ cluster: { parts } }: ClusterView): Router[] {
 function servicesOf(
   { services, problems }: ClusterReport,
   routers: readonly Router[],
+  view: ClusterView,
 ): MapService[] {
   const severities = new Map(
     problems
@@ -145,6 +149,7 @@ function servicesOf(
       name,
       addresses,
       state,
+      hopNodes: [...new Set(nextHopsOf(name, view).map(({ node }) => node))],
       bgpNodes: bgp.filter(isDelivered).map(({ node }) => node),
       ...(pool === undefined ? {} : { pool }),
       ...(layer2 === undefined ? {} : { leader: layer2.node }),

@@ -1,7 +1,9 @@
 /** Which VIP is drawn in which node, and what a search leaves of the map. */
 import type { MapService, PageReport } from "./page-report.ts";
 
-export type Protocol = "layer2" | "bgp";
+export type Protocol = "layer2" | "bgp" | "next-hop";
+
+export const PROTOCOL_NAMES = { layer2: "Layer 2", bgp: "BGP", "next-hop": "Next hop" } as const;
 
 /** One address of a Service, as one node announces it. */
 export interface Vip {
@@ -10,7 +12,7 @@ export interface Vip {
   readonly protocol: Protocol;
 }
 
-/** By the name of the node, layer 2 first. A leader that also uses BGP has the VIP only once. */
+/** By the name of the node, layer 2 first. A node has each VIP only once. */
 export function vipsByNode(services: readonly MapService[]): ReadonlyMap<string, readonly Vip[]> {
   const byNode = new Map<string, Vip[]>();
   const add = (node: string, service: MapService, protocol: Protocol): void => {
@@ -22,30 +24,41 @@ export function vipsByNode(services: readonly MapService[]): ReadonlyMap<string,
     if (service.leader !== undefined) add(service.leader, service, "layer2");
   }
   for (const service of services) {
-    for (const node of service.bgpNodes) if (node !== service.leader) add(node, service, "bgp");
+    for (const node of nodesOf(service).filter((each) => each !== service.leader)) {
+      add(node, service, service.hopNodes.includes(node) ? "next-hop" : "bgp");
+    }
   }
   return byNode;
 }
 
 /** The leader first. */
-export function nodesOf({ leader, bgpNodes }: MapService): string[] {
-  return [...new Set(leader === undefined ? bgpNodes : [leader, ...bgpNodes])];
+export function nodesOf({ leader, hopNodes, bgpNodes }: MapService): string[] {
+  return [...new Set([leader ?? [], hopNodes, bgpNodes].flat())];
 }
 
 /**
- * Keeps the Services that match every word, and the nodes that announce them. A word matches a
- * name, an address, a pool, a state, or a node. A word that names nodes hides the other nodes.
+ * Keeps the Services that match every word, and the nodes that announce them. A word that matches
+ * no Service's name, address, pool, or state selects nodes by their name instead.
  */
 export function search(report: PageReport, query: string): PageReport {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return report;
-  const services = report.services.filter((service) => {
-    const { name, addresses, pool, state } = service;
-    const text = [name, ...addresses, pool, state, ...nodesOf(service)].join(" ").toLowerCase();
-    return words.every((word) => text.includes(word));
-  });
-  const named = report.nodes.filter(({ name }) => words.some((word) => name.includes(word)));
+  const isAboutServices = (word: string): boolean =>
+    report.services.some((service) => matches(service, word));
+  const serviceWords = words.filter(isAboutServices);
+  const nodeWords = words.filter((word) => !serviceWords.includes(word));
+  const isWantedNode = (name: string): boolean => nodeWords.every((word) => name.includes(word));
+
+  const services = report.services
+    .filter((service) => serviceWords.every((word) => matches(service, word)))
+    .filter((service) => nodeWords.length === 0 || nodesOf(service).some(isWantedNode));
   const announcing = new Set(services.flatMap(nodesOf));
-  const nodes = named.length > 0 ? named : report.nodes.filter(({ name }) => announcing.has(name));
+  const nodes = report.nodes.filter(({ name }) =>
+    nodeWords.length === 0 ? announcing.has(name) : isWantedNode(name),
+  );
   return { ...report, services, nodes };
+}
+
+function matches({ name, addresses, pool = "", state }: MapService, word: string): boolean {
+  return [name, ...addresses, pool, state].some((text) => text.includes(word));
 }

@@ -34,13 +34,20 @@ export function uplinksOf(report: PageReport, path?: ServiceDetails): Wire[] {
   return wires.filter(({ to }) => shown.has(to));
 }
 
+/** The same wires, with the established sessions of one router as the path. */
+export function uplinksThrough(report: PageReport, router: string): Wire[] {
+  const from = anchorOf("router", router);
+  return uplinksOf(report).map((wire) => ({ ...wire, isOnPath: wire.isUp && wire.from === from }));
+}
+
 function layer2Wire({ name, isDown }: MapNode, path?: ServiceDetails): Wire {
+  const leaders = [path?.layer2, ...(path?.nextHops ?? [])];
   return {
     from: NETWORK,
     to: anchorOf("node", name),
     kind: "layer2",
     isUp: !isDown,
-    isOnPath: !isDown && path?.layer2?.node === name,
+    isOnPath: !isDown && leaders.some((leader) => leader?.node === name),
   };
 }
 

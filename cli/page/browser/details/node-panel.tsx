@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import type { SessionStatus } from "../../../../lib/diagnosis/cluster/speaker-statuses.ts";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { MapNode, PageReport, Router } from "../../model/page-report.ts";
-import { vipsByNode } from "../../model/placement.ts";
+import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
 import { nodeStateOf } from "../../model/summary.ts";
 import { Facts, Link, Time, useFirst } from "../layout.tsx";
 import { SessionCount } from "../map/upstreams.tsx";
@@ -56,7 +56,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
           <li key={`${service.name} ${vip}`}>
             <Link kind="Service" name={service.name} />
             <code>{vip}</code>
-            <span class={`tag ${protocol}`}>{protocol === "bgp" ? "BGP" : "L2"}</span>
+            <span class={`tag ${protocol}`}>{PROTOCOL_NAMES[protocol]}</span>
           </li>
         ))}
       </ul>
@@ -112,8 +112,9 @@ function Session({ session, other }: SessionProps): JSX.Element {
       </span>
       {isUp && (
         <p class="muted">
-          Since <Time at={since} />, {countOf(prefixesSent, "route")} sent
-          {bfd !== "N/A" && `, BFD ${bfd}`}
+          {countOf(prefixesSent, "route")} sent{bfd !== "N/A" && `, BFD ${bfd}`}
+          {since !== "" && ", up since "}
+          <Time at={since} />
         </p>
       )}
       {lastError !== "" && <p>{lastError}</p>}

@@ -75,17 +75,26 @@ function Sources({ details, report }: PanelProps): JSX.Element {
   const bySource = Map.groupBy(onPath, ({ from }) => from);
   const routes = report.routers.flatMap((router) => {
     const wires = bySource.get(anchorOf("router", router.name));
-    return wires === undefined ? [] : [{ router, nextHops: wires.length }];
+    return wires === undefined ? [] : [{ router, nodes: wires.length }];
   });
-  const { layer2 } = details;
+  const { layer2, nextHops } = details;
   return (
     <>
       {routes.length > 0 && (
         <Hop icon="router" tone="bgp" title={countOf(routes.length, "router")}>
-          {routes.map(({ router, nextHops }) => (
+          {routes.map(({ router, nodes }) => (
             <p key={router.name}>
-              <Link kind="Router" name={router.name} /> gets the route from{" "}
-              {countOf(nextHops, "node")}.
+              <Link kind="Router" name={router.name} /> gets the route from {countOf(nodes, "node")}
+              .
+            </p>
+          ))}
+        </Hop>
+      )}
+      {nextHops.length > 0 && (
+        <Hop icon="router" tone="next-hop" title="A router's static route">
+          {nextHops.map(({ address, node }) => (
+            <p key={address}>
+              Next hop <code>{address}</code> on {node}
             </p>
           ))}
         </Hop>
@@ -102,17 +111,14 @@ function Sources({ details, report }: PanelProps): JSX.Element {
   );
 }
 
-function Nodes({ service: { bgpNodes }, details: { layer2, backup } }: PanelProps): JSX.Element {
-  const [shown, more] = useFirst(bgpNodes, 6);
-  if (layer2 === undefined && bgpNodes.length === 0) {
+function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Element {
+  const routed = [...new Set([...service.hopNodes, ...service.bgpNodes])];
+  const [shown, more] = useFirst(routed, 6);
+  if (layer2 === undefined && routed.length === 0) {
     return <Hop icon="node" tone="error" title="No node announces it" />;
   }
   const title =
-    layer2 === undefined ? (
-      countOf(bgpNodes.length, "node")
-    ) : (
-      <Link kind="Node" name={layer2.node} />
-    );
+    layer2 === undefined ? countOf(routed.length, "node") : <Link kind="Node" name={layer2.node} />;
   return (
     <Hop icon="node" tone={layer2 === undefined ? "bgp" : "layer2"} title={title}>
       {layer2 !== undefined && (
@@ -124,9 +130,9 @@ function Nodes({ service: { bgpNodes }, details: { layer2, backup } }: PanelProp
             : `If it fails, ${backup} takes over.`}
         </p>
       )}
-      {bgpNodes.length > 0 && (
+      {routed.length > 0 && (
         <p class="names">
-          BGP from
+          Routed to
           {shown.map((node) => (
             <Link key={node} kind="Node" name={node} />
           ))}

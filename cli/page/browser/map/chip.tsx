@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
 import { shortName } from "../../model/incidents.ts";
-import type { Vip } from "../../model/placement.ts";
+import { PROTOCOL_NAMES, type Vip } from "../../model/placement.ts";
 import { Icon } from "../icons.tsx";
 import { Select } from "../selection.ts";
 
@@ -12,8 +12,6 @@ interface ChipProps {
   /** Only a dot. The keyboard reaches its Service through the details of the node. */
   readonly isDot?: boolean;
 }
-
-const PROTOCOLS = { layer2: "layer 2", bgp: "BGP" } as const;
 
 export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
   const select = useContext(Select);
@@ -26,7 +24,7 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
       data-vip={address}
       data-service={name}
       data-protocol={protocol}
-      title={address === "" ? name : `${name}, ${address}, ${PROTOCOLS[protocol]}`}
+      title={address === "" ? name : `${name}, ${address}, ${PROTOCOL_NAMES[protocol]}`}
       aria-pressed={isSelected}
       tabIndex={isDot ? -1 : 0}
       onClick={() => select({ kind: "Service", name })}
@@ -37,7 +35,9 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
             {severity !== undefined && <Icon name={severity} />}
             {shortName(name)}
           </b>
-          <code>{address === "" ? "no IP" : address}</code>
+          <code>
+            <bdi>{address === "" ? "no IP" : address}</bdi>
+          </code>
         </>
       )}
     </button>

@@ -4,7 +4,14 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { MapService, PageReport } from "../../model/page-report.ts";
 import { nodesOf, vipsByNode } from "../../model/placement.ts";
 import type { ServiceDetails } from "../../model/service-details.ts";
-import { ALL_NODES, bundled, podWiresOf, uplinksOf } from "../../model/wiring.ts";
+import {
+  ALL_NODES,
+  anchorOf,
+  bundled,
+  podWiresOf,
+  uplinksOf,
+  uplinksThrough,
+} from "../../model/wiring.ts";
 import { Card, useFirst } from "../layout.tsx";
 import type { Selection } from "../selection.ts";
 import { Chip } from "./chip.tsx";
@@ -38,12 +45,15 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
   const isOneRow = !isDense && nodes.length <= Math.max(MIN_ROW, width / MIN_NODE_WIDTH);
   const selected = services.find(({ name }) => name === path?.service);
   const entries = selected === undefined ? [] : nodesOf(selected);
-  const uplinks = uplinksOf(report, path);
+  const uplinks =
+    selection?.kind === "Router" ? uplinksThrough(report, selection.name) : uplinksOf(report, path);
+  const lit = new Set(uplinks.filter(({ isOnPath }) => isOnPath).map(({ to }) => to));
+  const emphasis = `${path === undefined ? "" : "has-path"} ${lit.size > 0 ? "is-faded" : ""}`;
   const podWires = path === undefined || !isOneRow ? [] : podWiresOf(path, entries);
   const layout = `${isOneRow ? "row" : "grid"} ${isDense ? "dense" : ""}`;
   return (
     <Card title="Map" note={<Legend />} class="map-card">
-      <div ref={map} class={`map ${path === undefined ? "" : "has-path"}`}>
+      <div ref={map} class={`map ${emphasis}`}>
         <Wires wires={isOneRow ? [...uplinks, ...podWires] : bundled(uplinks)} />
         <Upstreams report={report} uplinks={uplinks} selection={selection} />
         {nodes.length === 0 && <p class="empty">No node matches.</p>}
@@ -61,6 +71,7 @@ export function ClusterMap({ report, selection, path }: MapProps): JSX.Element {
               isDense={isDense}
               isTabStop={!isDense || index === 0}
               isSelected={selection?.kind === "Node" && selection.name === node.name}
+              isOnPath={lit.has(anchorOf("node", node.name))}
               hasPlug={report.isPlayground}
               path={path}
             />

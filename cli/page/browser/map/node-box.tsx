@@ -14,7 +14,7 @@ import { Select } from "../selection.ts";
 import { Chip } from "./chip.tsx";
 
 /** Most VIPs that a node shows as chips, and as dots. */
-const MAX_CHIPS = 8;
+const MAX_CHIPS = 6;
 const MAX_DOTS = 21;
 
 interface NodeBoxProps {
@@ -23,18 +23,19 @@ interface NodeBoxProps {
   readonly isDense: boolean;
   readonly isTabStop: boolean;
   readonly isSelected: boolean;
+  readonly isOnPath: boolean;
   readonly hasPlug: boolean;
   /** Of the selected Service. */
   readonly path: ServiceDetails | undefined;
 }
 
 export function NodeBox(props: NodeBoxProps): JSX.Element {
-  const { node, vips, isDense, isTabStop, isSelected, hasPlug, path } = props;
+  const { node, vips, isDense, isTabStop, isSelected, isOnPath, hasPlug, path } = props;
   const { name, address, isDown } = node;
   const select = useContext(Select);
   const { tone, label } = nodeStateOf(node);
   const pods = path?.pods.filter((pod) => pod.node === name) ?? [];
-  const isOnPath = vips.some(({ service }) => service.name === path?.service);
+
   return (
     <li class={isOnPath ? "on-path" : ""}>
       <div
@@ -52,7 +53,9 @@ export function NodeBox(props: NodeBoxProps): JSX.Element {
           onClick={() => select({ kind: "Node", name })}
         >
           <Icon name="node" />
-          <strong>{name}</strong>
+          <strong>
+            <bdi>{hostName(name)}</bdi>
+          </strong>
           <code>{address}</code>
           <span class="state">
             <span>{label}</span>
@@ -64,6 +67,11 @@ export function NodeBox(props: NodeBoxProps): JSX.Element {
       <div class="pod-slot">{pods.length > 0 && <Pods node={name} pods={pods} />}</div>
     </li>
   );
+}
+
+/** Without the domain. A node can also be named after its IP address. */
+function hostName(name: string): string {
+  return name.replace(/\.[a-z].*/, "");
 }
 
 function Chips({ node, vips, path }: NodeBoxProps): JSX.Element {
@@ -81,7 +89,9 @@ function Chips({ node, vips, path }: NodeBoxProps): JSX.Element {
       {node.nextHops.map((address) => (
         <span key={address} class="chip layer2" data-vip={address} data-protocol="layer2">
           <b>Next hop</b>
-          <code>{address}</code>
+          <code>
+            <bdi>{address}</bdi>
+          </code>
         </span>
       ))}
       {vips.length + node.nextHops.length === 0 && <Vacancy node={node} />}
@@ -103,7 +113,7 @@ function Vacancy({ node: { downSince } }: { readonly node: MapNode }): JSX.Eleme
   );
 }
 
-/** BGP VIPs are the same on most nodes, so they get a number instead of dots. */
+/** Routed VIPs are the same on most nodes, so they get a number instead of dots. */
 function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
   const { tone, label } = nodeStateOf(node);
   const led = vips.filter(({ protocol }) => protocol === "layer2");
@@ -115,7 +125,9 @@ function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
         <Chip key={keyOf(vip)} vip={vip} isSelected={vip.service.name === path?.service} isDot />
       ))}
       {led.length > shown.length && <small>+{led.length - shown.length}</small>}
-      {vips.length > led.length && <small class="routes">{vips.length - led.length} BGP</small>}
+      {tone === "good" && vips.length > led.length && (
+        <small class="routes">{vips.length - led.length} routed</small>
+      )}
     </div>
   );
 }

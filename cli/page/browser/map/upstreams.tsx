@@ -1,12 +1,14 @@
 /** The top row of the map: where traffic comes from. */
 import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
-import { countOf, listOf } from "../../../../lib/diagnosis/wording.ts";
+import { countOf } from "../../../../lib/diagnosis/wording.ts";
 import type { PageReport, Router } from "../../model/page-report.ts";
 import type { Tone } from "../../model/summary.ts";
 import { anchorOf, NETWORK, usesLayer2, type Wire } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
 import { Select, type Selection } from "../selection.ts";
+
+const MAX_LARGE_ROUTERS = 3;
 
 interface UpstreamsProps {
   readonly report: PageReport;
@@ -19,7 +21,7 @@ export function Upstreams({ report, uplinks, selection }: UpstreamsProps): JSX.E
   const led = report.services.filter(({ leader }) => leader !== undefined);
   const vips = new Set(led.flatMap(({ addresses }) => addresses));
   return (
-    <div class="upstreams">
+    <div class={`upstreams ${report.routers.length > MAX_LARGE_ROUTERS ? "many" : ""}`}>
       {usesLayer2(report) && (
         <div
           class={`upstream layer2 ${onPath.has(NETWORK) ? "on-path" : ""}`}
@@ -62,8 +64,8 @@ function RouterBox({ router, isOnPath, isSelected }: RouterBoxProps): JSX.Elemen
       onClick={() => select({ kind: "Router", name })}
     >
       <Icon name="router" />
-      <strong>{peers.length === 0 ? "Router" : listOf(peers, 1)}</strong>
-      <code class="muted">{name}</code>
+      <strong>{peers.length === 1 ? peers[0] : name}</strong>
+      <code class="muted">{peers.length === 1 ? name : countOf(peers.length, "BGPPeer")}</code>
       <SessionCount router={router} />
     </button>
   );
