@@ -141,7 +141,7 @@ describe.skipIf(reason !== undefined)(
 async function takePicture(page: LivePage): Promise<void> {
   const directory = process.env["HERALD_PICTURES"];
   if (directory === undefined) return;
-  await page.resize(1280, 700, 1.5);
+  await page.resize(1280, 686, 1.5);
   await page.evaluate("document.getAnimations().forEach((animation) => animation.finish())");
   await page.takePicture(join(directory, "live-page-light.png"));
 }
