@@ -35,13 +35,13 @@ export async function runInLab({ name, host, program, manifests }: InLabOptions)
   const lab = await Lab.up({ name, nodes: 3 });
   try {
     await lab.kubectl(["create", "namespace", "metallb-system"]);
-    await lab.kubectl(["apply", "--server-side", "-f", join(root, "crds")]);
+    await lab.kubectl(["apply", "--server-side", "-f", join(root, "crds/")]);
     await lab.kubectl([
       "wait",
       "--for=condition=Established",
       "--timeout=30s",
       "-f",
-      join(root, "crds"),
+      join(root, "crds/"),
     ]);
     if (manifests !== undefined) await lab.apply(manifests);
     const child = spawn(

@@ -39,7 +39,7 @@ describe.skipIf(missing !== undefined)(
       server = await startApiServer();
       for (const args of [
         ["create", "namespace", "metallb-system"],
-        ["create", "-f", join(CHECKOUT, "crds")],
+        ["create", "-f", join(CHECKOUT, "crds/")],
         ["wait", "--for=condition=Established", "--timeout=30s", "crd", "--all"],
       ]) {
         const { code, stderr } = await server.kubectl(args);

@@ -16,7 +16,7 @@ import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "./api-server.ts";
 import { findApiServerBinaries } from "./binaries.ts";
 
-const CRDS = join(import.meta.dirname, "../../crds");
+const CRDS = join(import.meta.dirname, "../../crds/");
 const found = findApiServerBinaries();
 const namespace = "metallb-system";
 const HOST = "127.0.0.1";

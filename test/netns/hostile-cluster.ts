@@ -84,7 +84,7 @@ try {
   process.env["KUBECONFIG"] = server.kubeconfig;
   process.env["METALLB_NAMESPACE"] = NAMESPACE;
   await create(MANIFEST);
-  await kubectl(["apply", "-f", resolve(import.meta.dirname, "../../crds")]);
+  await kubectl(["apply", "-f", join(import.meta.dirname, "../../crds/")]);
   await kubectl(["wait", "--for=condition=Established", "--timeout=60s", "crd", "--all"]);
   await create(POOLS);
   process.stdout.write(`${JSON.stringify(await attack(server))}\n`);
