@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import type { RefusalReason } from "../../controller/allocator/allocation.ts";
 import { ANNOTATIONS_READ } from "../../lib/config/annotations.ts";
 import { referencePages, upToDate } from "./main.ts";
-import { valueRows, VALUES_FILE } from "./values.ts";
+import { VALUE_NAMES_FILE, valueNames, valueRows, VALUES_FILE } from "./values.ts";
 
 const pages = referencePages();
 
@@ -163,6 +163,11 @@ describe("the Helm values", () => {
     const rows = valueRows(yaml);
     expect(rows.map(({ path }) => path)).toEqual(leaves(load(yaml)));
     expect(rows.filter(({ text }) => text === "")).toEqual([]);
+  });
+
+  it("are known to the chart's warnings", () => {
+    const names = readFileSync(VALUE_NAMES_FILE, "utf8");
+    expect(names, "run 'node scripts/reference/main.ts'").toBe(valueNames());
   });
 
   it("have the comment above them as their description", () => {

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import {
   isMap,
   isNode,
@@ -88,4 +88,30 @@ export function valueTables(): string {
       ].join("\n"),
     )
     .join("\n\n");
+}
+
+export const VALUE_NAMES_FILE = join(CHART, "value-names.json");
+
+interface Schema {
+  readonly $ref?: string;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly definitions?: Readonly<Record<string, Schema>>;
+}
+
+/**
+ * The text of VALUE_NAMES_FILE: the names in each section of the schema, by the section's path with
+ * a final dot. The chart warns about other names, but a template can't read the schema itself.
+ */
+export function valueNames(): string {
+  const root = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8")) as Schema;
+  const linesOf = (schema: Schema, path: string): string[] => {
+    const definition = root.definitions?.[basename(schema.$ref ?? "")];
+    const { properties } = definition ?? schema;
+    if (properties === undefined) return [];
+    return [
+      `  ${JSON.stringify(path)}: ${JSON.stringify(Object.keys(properties))}`,
+      ...Object.entries(properties).flatMap(([name, inner]) => linesOf(inner, `${path}${name}.`)),
+    ];
+  };
+  return `{\n${linesOf(root, "").join(",\n")}\n}\n`;
 }

@@ -29,7 +29,7 @@ function snapshotOf(text: string): string {
     .join("---\n")
     .replaceAll(
       new RegExp(
-        `(helm.sh/chart: herald-|app.kubernetes.io/version: "|image: "herald:)${version}`,
+        `(helm.sh/chart: herald-|app.kubernetes.io/version: "?|image: "herald:)${version}`,
         "g",
       ),
       "$1VERSION",
@@ -185,6 +185,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     };
     expect(containerOf(find(objects, "DaemonSet", "herald-speaker")).securityContext).toEqual({
       ...common,
+      runAsNonRoot: false,
       runAsUser: 0,
       runAsGroup: 0,
       capabilities: { drop: ["ALL"], add: ["NET_RAW"] },

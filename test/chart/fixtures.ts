@@ -34,7 +34,8 @@ export function monitoringDefinition(kind: string, plural: string): unknown {
 /** One of MetalLB's workloads, with what the chart looks at. */
 export function metalLb(kind: "Deployment" | "DaemonSet", spec: object, image: string): unknown {
   const labels = { x: "y" };
-  const container = { name: "lb", image, ports: [{ containerPort: 7946 }] };
+  const livenessProbe = { httpGet: { port: 17472 } };
+  const container = { name: "lb", image, ports: [{ containerPort: 7946 }], livenessProbe };
   return {
     apiVersion: "apps/v1",
     kind,

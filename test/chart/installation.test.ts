@@ -50,7 +50,7 @@ describe.skipIf(missing !== undefined)(
         ]) {
           helmHere("uninstall", name, "-n", namespace, "--ignore-not-found");
         }
-        await server.kubectl(["delete", "--ignore-not-found", "-f", join(CHART, "../../crds")]);
+        await server.kubectl(["delete", "--ignore-not-found", "-f", join(CHART, "../../crds/")]);
       });
     });
 
@@ -90,6 +90,7 @@ describe.skipIf(missing !== undefined)(
       const where = ["-n", NAMESPACE];
       const installed = mustHelm("install", "herald", CHART, ...where).stdout;
       expect(installed).toContain("Create an address pool");
+      expect(installed).not.toContain("Warning");
       expect(installed).toContain(`load the image herald:${packageVersion()} onto every node`);
       expect(
         (
@@ -139,20 +140,6 @@ describe.skipIf(missing !== undefined)(
         ).stdout,
       ).not.toMatch(/load the image|daemonset\/herald-speaker/);
       expect(
-        mustHelm(
-          "upgrade",
-          "herald",
-          CHART,
-          ...where,
-          "--set",
-          "prometheus.rbacProxy.tag=v1,controller.tlsMinVersion=VersionTLS12",
-          "--dry-run=client",
-        ).stdout,
-      ).toContain(
-        "These values have no effect in Herald:\n" +
-          "  controller.tlsMinVersion (use tls.minVersion)\n  prometheus.rbacProxy\n",
-      );
-      expect(
         (
           await run([
             "get",
@@ -191,6 +178,37 @@ describe.skipIf(missing !== undefined)(
       mustHelm("uninstall", "other", "-n", "network");
     });
 
+    it("installs with unusual values for MetalLB, and warns about those without effect", () => {
+      const values = ["--values", join(import.meta.dirname, "unusual-values.yaml")];
+      const { stdout } = mustHelm("install", "herald", CHART, "-n", NAMESPACE, ...values);
+      mustHelm("uninstall", "herald", "-n", NAMESPACE);
+      const withoutEffect = /have no effect in Herald:\n(.*?)\n\n/s.exec(stdout)?.[1] ?? "";
+      expect(withoutEffect.split("\n").map((line) => line.trim())).toEqual([
+        "addresses",
+        "commonLabels",
+        "controller.command",
+        "controller.image (use image)",
+        "controller.replicaCount (use controller.replicas)",
+        "controller.service",
+        "existingConfigMap",
+        "frrk8s",
+        "speaker.frr",
+        "speaker.livenessProbe.httpGet",
+      ]);
+      for (const warning of [
+        "speaker.memberlist.enabled=false has no effect",
+        "Herald doesn't use your external frr-k8s",
+        "Herald doesn't read the ConfigMap config",
+        "image.repository and image.tag have no effect",
+        "tls.cipherSuites has no effect",
+        "Prometheus scrapes every metric twice",
+        "controller.resources.limits.memory is 100Mi",
+        "speaker.resources.limits.cpu is 20m",
+      ]) {
+        expect(stdout).toContain(`Warning: ${warning}`);
+      }
+    });
+
     describe("what a controller would make otherwise", () => {
       const where = ["-n", NAMESPACE];
       const secret = async (): Promise<string> =>
@@ -207,28 +225,17 @@ describe.skipIf(missing !== undefined)(
         ).stdout;
       const decoded = (text: string): string => Buffer.from(text, "base64").toString();
 
-      it("the membership key survives an upgrade, but not a reinstall", async () => {
+      it("the membership key is created once, and survives a reinstall", async () => {
+        await run(["delete", "secret", "herald-memberlist", ...where, "--ignore-not-found"]);
         mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
         const first = await secret();
         // In MetalLB's format: sixteen bytes in base64 without padding.
         expect(decoded(first)).toMatch(/^[A-Za-z0-9+/]{22}$/);
-        mustHelm(
-          "upgrade",
-          "herald",
-          CHART,
-          ...where,
-          "--set",
-          "crds.enabled=false",
-          "--set",
-          "speaker.logLevel=debug",
-        );
+        mustHelm("uninstall", "herald", ...where);
+        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
         expect(await secret()).toBe(first);
         mustHelm("uninstall", "herald", ...where);
-        expect(await secret()).toBe("");
-        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        expect(await secret()).toMatch(/./);
-        expect(await secret()).not.toBe(first);
-        mustHelm("uninstall", "herald", ...where);
+        await run(["delete", "secret", "herald-memberlist", ...where]);
       });
 
       it("an existing key isn't changed", async () => {
@@ -359,8 +366,8 @@ describe.skipIf(missing !== undefined)(
       [
         "MetalLB's speakers use its ports",
         metalLb("DaemonSet", {}, "example.com/mirrored-metallb-speaker:v0.15"),
-        "Herald's speakers would use the same name or host port as MetalLB's speakers (lb, " +
-          "port 7946). Nothing was changed.",
+        "Nothing was changed. Run this command again with: " +
+          "--set speaker.livenessProbe.port=17473,speaker.memberlist.mlBindPort=7947",
       ],
     ])("isn't installed while %s", async (_why, workload, message) => {
       await apply(workload);
@@ -387,22 +394,17 @@ describe.skipIf(missing !== undefined)(
       ]) {
         await apply(workload);
       }
-      mustHelm("install", "herald", CHART, "-n", NAMESPACE, "--set", "crds.enabled=false");
+      const values = "crds.enabled=false,speaker.livenessProbe.port=17473";
+      mustHelm("install", "herald", CHART, "-n", NAMESPACE, "--set", values);
       mustHelm("uninstall", "herald", "-n", NAMESPACE);
       await run(["delete", "deployments,daemonsets", "lb", "-n", NAMESPACE]);
     });
 
     describe("what MetalLB leaves when only its workloads are deleted is taken over", () => {
-      const where = ["-n", NAMESPACE];
       const service = { name: "metallb-webhook-service", namespace: NAMESPACE };
       const crd = "crd/bgppeers.metallb.io";
       const conversion = async (): Promise<unknown> =>
         JSON.parse((await run(["get", crd, "-o", "jsonpath={.spec.conversion}"])).stdout);
-      const selector = async (): Promise<unknown> =>
-        JSON.parse(
-          (await run(["get", "service", service.name, ...where, "-o", "jsonpath={.spec.selector}"]))
-            .stdout,
-        );
 
       /** A CRD with MetalLB's conversion webhook, as in its chart and manifests. */
       async function leaveDefinition(): Promise<void> {
@@ -428,27 +430,6 @@ describe.skipIf(missing !== undefined)(
         ]);
         expect(await conversion()).toMatchObject({ strategy: "Webhook" });
       }
-
-      it("by helm: the CRD with a conversion webhook, and the webhooks' Service", async () => {
-        await leaveDefinition();
-        await apply({
-          apiVersion: "v1",
-          kind: "Service",
-          metadata: service,
-          spec: { selector: { component: "controller" }, ports: [{ port: 443, targetPort: 9443 }] },
-        });
-        mustHelm("install", "herald", CHART, ...where, "--take-ownership");
-        expect(await conversion()).toEqual({ strategy: "None" });
-        const ours = {
-          "app.kubernetes.io/name": "herald",
-          "app.kubernetes.io/instance": "herald",
-          "app.kubernetes.io/component": "controller",
-        };
-        expect(await selector()).toEqual(ours);
-        mustHelm("upgrade", "herald", CHART, ...where);
-        expect([await conversion(), await selector()]).toEqual([{ strategy: "None" }, ours]);
-        mustHelm("uninstall", "herald", ...where);
-      });
 
       it("by plain manifests, after the conversion webhook is removed", async () => {
         await leaveDefinition();

@@ -1,4 +1,4 @@
-{{- if .Values.networkpolicies.enabled }}
+{{- if (.Values.networkpolicies).enabled }}
 {{- if .Values.controller.enabled }}
 # There is no policy for speakers, because policies don't apply to the host's network.
 apiVersion: networking.k8s.io/v1
@@ -26,7 +26,7 @@ spec:
         {{- end }}
   egress:
     - ports:
-        - port: {{ .Values.networkpolicies.apiPort }}
+        - port: {{ .Values.networkpolicies.apiPort | default 6443 }}
           protocol: TCP
         {{- if ne (include "herald.markDeadNodePods" .) "false" }}
         # The controller probes the kubelet's port of a node that the speakers report dead.

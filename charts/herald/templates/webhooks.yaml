@@ -1,8 +1,6 @@
 {{- if include "herald.webhooks" . }}
-{{- $policy := .Values.crds.validationFailurePolicy }}
+{{- $policy := .Values.crds.validationFailurePolicy | default "Ignore" }}
 {{- $namespace := .Release.Namespace }}
-{{- $ours := fromYaml (include "herald.controller.selectorLabels" .) }}
-{{- $present := dig "spec" "selector" dict (lookup "v1" "Service" $namespace "metallb-webhook-service") }}
 # These names are those of MetalLB. They are fixed, because a cluster has only one set of webhooks.
 apiVersion: v1
 kind: Service
@@ -14,12 +12,6 @@ metadata:
 spec:
   selector:
     {{- include "herald.controller.selectorLabels" . | nindent 4 }}
-    {{- /* With a label that MetalLB's manifests have left (--take-ownership) the Service would lead nowhere. */}}
-    {{- range $label := keys $present | sortAlpha }}
-    {{- if not (hasKey $ours $label) }}
-    {{ $label }}: null
-    {{- end }}
-    {{- end }}
   ports:
     - name: webhook-server
       port: 443

@@ -60,12 +60,12 @@ metadata:
   name: herald-controller
   namespace: metallb-system
   labels:
-    helm.sh/chart: herald-VERSION
-    app.kubernetes.io/name: herald
-    app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "VERSION"
-    app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: controller
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: herald-VERSION
 spec:
   replicas: 1
   strategy:
@@ -78,9 +78,10 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: herald
-        app.kubernetes.io/instance: herald
         app.kubernetes.io/component: controller
+        app.kubernetes.io/instance: herald
+        app.kubernetes.io/name: herald
+        component: controller
     spec:
       serviceAccountName: herald-controller
       nodeSelector:
@@ -113,6 +114,7 @@ spec:
             - --port=9120
             - --log-level=info
             - --webhook-mode=enabled
+            - --mark-dead-node-pods=false
           env:
             - name: METALLB_NAMESPACE
               valueFrom:

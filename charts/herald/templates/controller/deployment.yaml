@@ -1,18 +1,15 @@
 {{- if .Values.controller.enabled }}
 {{- $webhooks := include "herald.webhooks" . }}
-{{- $certificate := .Values.tls.controllerMetricsTLSSecret }}
+{{- $certificate := (.Values.tls).controllerMetricsTLSSecret }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "herald.controller.name" . }}
   namespace: {{ .Release.Namespace }}
   labels:
-    {{- include "herald.controller.labels" . | nindent 4 }}
-    {{- with .Values.controller.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "herald.workloadLabels" (dict "root" . "component" "controller") | nindent 4 }}
 spec:
-  replicas: {{ .Values.controller.replicas }}
+  replicas: {{ .Values.controller.replicas | default 1 }}
   {{- if not (kindIs "invalid" .Values.controller.revisionHistoryLimit) }}
   revisionHistoryLimit: {{ .Values.controller.revisionHistoryLimit }}
   {{- end }}
@@ -26,10 +23,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "herald.controller.selectorLabels" . | nindent 8 }}
-        {{- with .Values.controller.labels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "herald.podLabels" (dict "root" . "component" "controller") | nindent 8 }}
       {{- with include "herald.podAnnotations" (dict "root" . "values" .Values.controller "more" dict) }}
       annotations:
         {{- . | nindent 8 }}
@@ -44,9 +38,9 @@ spec:
       # On a clean stop, the controller finishes its requests and releases the Lease. This takes two seconds at most.
       terminationGracePeriodSeconds: 10
       enableServiceLinks: false
-      {{- with .Values.controller.securityContext }}
+      {{- with include "herald.podSecurityContext" .Values.controller }}
       securityContext:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       affinity:
         {{- if .Values.controller.affinity }}
@@ -68,13 +62,13 @@ spec:
       containers:
         - name: controller
           image: {{ include "herald.image" . | quote }}
-          {{- with .Values.image.pullPolicy }}
+          {{- with (.Values.image).pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
           args:
             - /opt/herald/controller.mjs
             {{- include "herald.flags" (dict "root" . "values" .Values.controller "certificate" $certificate) | nindent 12 }}
-            - --webhook-mode={{ .Values.controller.webhookMode }}
+            - --webhook-mode={{ .Values.controller.webhookMode | default "enabled" }}
             - --mark-dead-node-pods={{ include "herald.markDeadNodePods" . }}
           env:
             - name: METALLB_NAMESPACE
@@ -112,10 +106,8 @@ spec:
               port: {{ .Values.controller.livenessProbe.port | default 17472 }}
             {{- include "herald.probe" .Values.controller.readinessProbe | trim | nindent 12 }}
           {{- end }}
-          {{- with .Values.controller.resources }}
           resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
+            {{- include "herald.resources" (dict "values" .Values.controller "requests" (dict "cpu" "25m" "memory" "128Mi")) | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -7,7 +7,7 @@ port: metricshttps
 path: /metrics
 honorLabels: true
 {{- with .values.interval }}
-interval: {{ . }}
+interval: {{ . }}{{ if not (kindIs "string" .) }}s{{ end }}
 {{- end }}
 {{- if .root.Values.prometheus.secureMetrics }}
 scheme: https

@@ -8,7 +8,7 @@
 
 {{- /* The standby controller loads no configuration, which is fine while another replica is active. */}}
 {{- $notLoaded := printf "metallb_k8s_client_config_loaded_bool{%s,container!=\"controller\"} == 0 or max by (namespace, container) (metallb_k8s_client_config_loaded_bool{%s,container=\"controller\"}) == 0" $job $job }}
-{{- $exhausted := ternary (printf "%s,pool!~%q" $job .addressPoolExhausted.excludePools) $job (ne .addressPoolExhausted.excludePools "") }}
+{{- $exhausted := ternary (printf "%s,pool!~%q" $job .addressPoolExhausted.excludePools) $job (not (empty .addressPoolExhausted.excludePools)) }}
 {{- $expected := printf "max by (namespace) (herald_layer2_addresses{%s} unless herald_api_fresh{%s} == 0)" $job $job }}
 {{- $announced := printf "count by (namespace) (count by (namespace, ip) (metallb_speaker_announced{%s,protocol=\"layer2\"}))" $job }}
 
@@ -49,7 +49,7 @@
     "message" (printf "%s has been unable to reach the API server for more than 5 minutes. Existing VIPs keep working, but changes don't take effect" $where))
 }}
 {{- $usage := .addressPoolUsage }}
-{{- $pools := ternary (printf "%s,pool!~%q" $job $usage.excludePools) $job (ne $usage.excludePools "") }}
+{{- $pools := ternary (printf "%s,pool!~%q" $job $usage.excludePools) $job (not (empty $usage.excludePools)) }}
 {{- range $usage.thresholds }}
 {{- $percent := int .percent }}
 {{- $alerts = append $alerts (dict "alert" (printf "MetalLBAddressPoolUsage%dPercent" $percent) "summary" "An address pool is filling up" "values" (dict "enabled" $usage.enabled "labels" .labels) "see" "the-external-ip-is-pending"
@@ -62,7 +62,7 @@
 {{- if .values.enabled }}
 {{- /* The templates of Alertmanager, Slack, and PagerDuty use the first three. MetalLB's alerts have a message. */}}
 {{- $annotations := dict "summary" .summary "description" .message "runbook_url" (printf "%stroubleshooting.md#%s" (include "herald.pages" $) .see) "message" .message }}
-{{- $rule := dict "alert" .alert "expr" .expr "labels" .values.labels "annotations" $annotations }}
+{{- $rule := dict "alert" .alert "expr" .expr "labels" (.values.labels | default dict) "annotations" $annotations }}
 {{- with .for }}{{ $_ := set $rule "for" . }}{{ end }}
 {{- $rules = append $rules $rule }}
 {{- end }}

@@ -1,13 +1,11 @@
 {{- /*
-The membership protocol's key, so that speakers start at once. Where no cluster can be asked (helm template, and those who build
-on it) it is left out, lest each rendering made another one: the controller makes it, as it does when it is missing for any
-other reason. One that is there stays as it is, and is left out too when another than this release has made it.
+The key for traffic between speakers, so that they start at once. It's a hook and not a part of the release, because a rollback
+would otherwise undo a key rotation. Without a cluster to query, as in "helm template", each rendering would have another key.
+The controller then creates the Secret.
 */}}
-{{- if and .Values.controller.enabled .Values.speaker.enabled (lookup "v1" "Namespace" "" "kube-system") }}
 {{- $name := include "herald.secretName" . }}
-{{- $present := lookup "v1" "Secret" .Release.Namespace $name }}
-{{- if or (not $present) (include "herald.isOwn" (dict "root" . "object" $present)) }}
-{{- $new := randBytes 16 | trimSuffix "==" | b64enc }}
+{{- $hasCluster := lookup "v1" "Namespace" "" "kube-system" }}
+{{- if and .Values.speaker.enabled $hasCluster (not (lookup "v1" "Secret" .Release.Namespace $name)) }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -15,8 +13,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "herald.speaker.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
 type: Opaque
 data:
-  secretkey: {{ dig "data" "secretkey" $new $present }}
-{{- end }}
+  secretkey: {{ randBytes 16 | trimSuffix "==" | b64enc }}
 {{- end }}

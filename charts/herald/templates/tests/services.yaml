@@ -22,7 +22,7 @@ spec:
   containers:
     - name: test
       image: {{ include "herald.image" . }}
-      {{- with .Values.image.pullPolicy }}
+      {{- with (.Values.image).pullPolicy }}
       imagePullPolicy: {{ . }}
       {{- end }}
       args: [/opt/herald/helm-test.mjs]

@@ -1,0 +1,69 @@
+{{/* Warnings about values, for NOTES.txt. Each one is a paragraph that starts with an empty line. */}}
+{{- define "herald.warnings" -}}
+{{- $known := .Files.Get "value-names.json" | fromJson -}}
+{{- with include "herald.unknownValues" (dict "known" $known "path" "" "values" .Values) }}
+
+Warning: These values have no effect in Herald:{{ . }}
+{{- end }}
+{{- if not .Values.speaker.memberlist.enabled }}
+
+Warning: speaker.memberlist.enabled=false has no effect, because Herald's speakers always run the leader election. Open TCP and UDP port {{ .Values.speaker.memberlist.mlBindPort }} between all nodes.
+{{- end }}
+{{- if (.Values.frrk8s).external }}
+
+Warning: Herald doesn't use your external frr-k8s, and opens its own BGP sessions. Most routers accept only one session per node, so delete the FRRConfiguration resources that MetalLB created.
+{{- end }}
+{{- if .Values.existingConfigMap }}
+
+Warning: Herald doesn't read the ConfigMap {{ .Values.existingConfigMap }}. If it still holds your address pools, convert it as described in docs/guides/migrate-from-metallb.md.
+{{- end }}
+{{- if include "herald.isMetalLbImage" . }}
+
+Warning: image.repository and image.tag have no effect, because they refer to a MetalLB image. Remove them, or set them to the Herald image.
+{{- end }}
+{{- if and (.Values.tls).cipherSuites (ne ((.Values.tls).minVersion | default "") "VersionTLS12") }}
+
+Warning: tls.cipherSuites has no effect, because it applies only to TLS 1.2. Set tls.minVersion to VersionTLS12 as well, or remove it.
+{{- end }}
+{{- if and .Values.prometheus.podMonitor.enabled .Values.prometheus.serviceMonitor.enabled }}
+
+Warning: Prometheus scrapes every metric twice. Set prometheus.podMonitor.enabled or prometheus.serviceMonitor.enabled to false.
+{{- end }}
+{{- range $component := list "controller" "speaker" }}
+{{- $values := index $.Values $component }}
+{{- with include "herald.limitBelow" (list $values "memory" "128Mi") }}
+
+Warning: {{ $component }}.resources.limits.memory is {{ . }}. Herald needs more memory than MetalLB, so the {{ $component }} can be OOM-killed as your cluster grows. Raise the limit to 200Mi.
+{{- end }}
+{{- with include "herald.limitBelow" (list $values "cpu" "100m") }}
+
+Warning: {{ $component }}.resources.limits.cpu is {{ . }}, so the {{ $component }} starts slowly and can fail its probes. Remove the limit, or raise it to at least 100m.
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/*
+The values in a section that the chart doesn't read and that aren't empty, one per line. Takes a dict with known (value-names.json),
+path (the section's, with a final dot), and values (the section).
+*/}}
+{{- define "herald.unknownValues" -}}
+{{- $replacements := dict
+  "controller.image" "image"
+  "controller.replicaCount" "controller.replicas"
+  "controller.tlsCipherSuites" "tls.cipherSuites"
+  "controller.tlsMinVersion" "tls.minVersion"
+  "prometheus.controllerMetricsTLSSecret" "tls.controllerMetricsTLSSecret"
+  "prometheus.secureMetricsPort" "prometheus.metricsPort"
+  "prometheus.speakerMetricsTLSSecret" "tls.speakerMetricsTLSSecret"
+  "speaker.image" "image"
+-}}
+{{- range $name, $value := .values -}}
+{{- $path := print $.path $name -}}
+{{- $section := print $path "." -}}
+{{- if and (hasKey $.known $section) (kindIs "map" $value) -}}
+{{- include "herald.unknownValues" (dict "known" $.known "path" $section "values" $value) -}}
+{{- else if and (not (has $name (get $.known $.path))) (or $value (kindIs "bool" $value)) }}
+  {{ $path }}{{ with get $replacements $path }} (use {{ . }}){{ end }}
+{{- end -}}
+{{- end -}}
+{{- end -}}

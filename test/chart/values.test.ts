@@ -1,0 +1,135 @@
+/** Which values the chart rejects, and what it makes of values files for MetalLB. */
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { CHART, helm, packageVersion, renderChart } from "../../scripts/chart-render.ts";
+import { findProgram, kubernetesVersion } from "../lab/programs.ts";
+import { containerOf, find, renderedObjects } from "./objects.ts";
+
+const hasHelm = findProgram("helm") !== undefined;
+
+/** Values, and a part of the message. */
+const REFUSED: readonly (readonly [values: string, answer: string])[] = [
+  [
+    "configInline: {address-pools: []}",
+    "configInline is no longer supported. " +
+      "Convert it to custom resources: kubectl herald convert --source VALUES-FILE",
+  ],
+  [
+    "prometheus: {podMonitor: {enabled: true}}",
+    "prometheus.serviceAccount and prometheus.namespace are required",
+  ],
+  [
+    "speaker: {resources: {limits: {memory: 50Mi}}}",
+    "speaker.resources.limits.memory is 50Mi, but Herald's speaker needs at least 64Mi",
+  ],
+  ["controller: {resources: {limits: {memory: 0.06G}}}", "controller needs at least 64Mi"],
+  ["controller: {resources: {limits: {memory: 60000000}}}", "controller needs at least 64Mi"],
+  [
+    "speaker: {layer2: {profile: slow}}",
+    "at '/speaker/layer2/profile': value must be one of 'fast', 'default', 'calm'",
+  ],
+  // Helm turns --set 'speaker.excludeInterfaces.interfaces={}' into this, which matches every
+  // interface.
+  [
+    "speaker: {excludeInterfaces: {interfaces: ['']}}",
+    "at '/speaker/excludeInterfaces/interfaces/0'",
+  ],
+  ["controller: {replicas: 0}", "at '/controller/replicas'"],
+  ["controller: {webhookMode: on}", "at '/controller/webhookMode'"],
+  ["crds: {validationFailurePolicy: Warn}", "at '/crds/validationFailurePolicy'"],
+  ["prometheus: {metricsPort: 70000}", "at '/prometheus/metricsPort'"],
+];
+
+/** Values that MetalLB's chart accepts. unusual-values.yaml has more. */
+const TAKEN: readonly string[] = [
+  "frrk8s: {enabled: true, external: false, namespace: ''}\nfrr-k8s: {prometheus: {}}",
+  "speaker: {frr: {enabled: true, image: {repository: quay.io/frrouting/frr, tag: '10'}, " +
+    "metricsPort: 9121, resources: {}}, " +
+    "reloader: {resources: {}}, frrMetrics: {resources: {}}, " +
+    "initContainers: {cpFrrFiles: {resources: {}}}}",
+  "speaker: {bgpDebounceTimeout: null, runtimeClassName: '', securityContext: {}}",
+  "controller: {image: null, affinity: null, strategy: null, " +
+    "podAnnotations: null, resources: null}",
+  "controller: {image: {repository: quay.io/metallb/controller}}\n" +
+    "speaker: {image: {repository: example.com/mirrored-metallb-speaker, tag: v0.16}}",
+  "global: {imageRegistry: example.org}",
+  "frr-k8s: null\nfrrk8s: null\ncontroller: {tlsMinVersion: null, tlsCipherSuites: ''}",
+  "prometheus: {prometheusRule: {enabled: true, extraAlerts: null}}",
+  "psp: {create: true}",
+  "prometheus: {rbacProxy: {tag: v1}, secureMetricsPort: 9120, speakerMetricsTLSSecret: s}",
+  "controller: {tlsMinVersion: VersionTLS12, tlsCipherSuites: TLS_AES_128_GCM_SHA256}",
+  "configInline: {}\nprometheus: {speakerMetricsTLSSecret: ''}",
+  "image: null\ntls: null\nnetworkpolicies: null",
+  "speaker: {resources: {limits: {memory: 1Gi}}}\ncontroller: {resources: {limits: {memory: 1e9}}}",
+];
+
+describe.skipIf(!hasHelm)(
+  `the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup test')"}`,
+  () => {
+    it.each(REFUSED)("refuse %s", (values, answer) => {
+      const rendering = renderChart({ values });
+      expect(rendering).toMatchObject({ kind: "refused" });
+      if (rendering.kind === "refused") {
+        expect(rendering.message.replaceAll(/\s+/g, " ")).toContain(answer);
+      }
+    });
+
+    it.each(TAKEN)("take %s", (values) => {
+      expect(renderChart({ values })).toMatchObject({ kind: "rendered" });
+    });
+
+    it.each([
+      ["{}", { requests: { cpu: "25m", memory: "128Mi" } }],
+      ["{limits: {cpu: 100m, memory: 100Mi}}", { limits: { cpu: "100m", memory: "100Mi" } }],
+      ["{limits: {cpu: 10m}}", { limits: { cpu: "10m" }, requests: { memory: "128Mi" } }],
+      ["{requests: {memory: 20Mi}}", { requests: { cpu: "25m", memory: "20Mi" } }],
+    ])("get a default request only for what %s leaves open", (resources, expected) => {
+      const objects = renderedObjects({ values: `controller: {resources: ${resources}}` });
+      const controller = containerOf(find(objects, "Deployment", "herald-controller"));
+      expect(controller).toHaveProperty("resources", expected);
+    });
+
+    it("never select an image of MetalLB", () => {
+      const values = "image: {repository: quay.io/metallb/speaker, tag: v0.15.2}";
+      const speaker = containerOf(find(renderedObjects({ values }), "DaemonSet", "herald-speaker"));
+      expect(speaker).toHaveProperty("image", `herald:${packageVersion()}`);
+    });
+
+    it("add labels to the pods, but can't change those of the selector", () => {
+      const values = "speaker: {labels: {app.kubernetes.io/name: metallb, edge: true}}";
+      const { spec } = find(renderedObjects({ values }), "DaemonSet", "herald-speaker");
+      expect(spec?.template).toMatchObject({
+        metadata: {
+          labels: { "app.kubernetes.io/name": "herald", component: "speaker", edge: "true" },
+        },
+      });
+    });
+
+    it("can come from a parent chart that has a copy of the chart, and a condition", () => {
+      const parent = mkdtempSync(join(tmpdir(), "herald-parent-"));
+      onTestFinished(() => rmSync(parent, { recursive: true }));
+      cpSync(CHART, join(parent, "charts/herald"), { recursive: true, verbatimSymlinks: true });
+      const version = packageVersion();
+      const dependency = {
+        name: "herald",
+        version,
+        alias: "metallb",
+        condition: "metallb.enabled",
+      };
+      const chart = { apiVersion: "v2", name: "platform", version, dependencies: [dependency] };
+      writeFileSync(join(parent, "Chart.yaml"), JSON.stringify(chart));
+      const render = (values: string): unknown =>
+        helm(["template", parent, "--kube-version", kubernetesVersion(), "--set", values]);
+      expect(render("metallb.enabled=true,global.team=network")).toMatchObject({
+        stderr: "",
+        stdout: expect.stringContaining("kind: DaemonSet"),
+      });
+      expect(render("metallb.enabled=false")).toMatchObject({
+        code: 0,
+        stdout: expect.not.stringContaining("kind:"),
+      });
+    });
+  },
+);
