@@ -25,6 +25,7 @@ const FILES = {
     "test/apiserver/dead-node.test.ts",
     "test/apiserver/hostile.test.ts",
     "test/apiserver/node-token.test.ts",
+    "test/chart/guides.test.ts",
     "test/chart/installation.test.ts",
     "test/crds/crds.test.ts",
     "test/image/image.test.ts",

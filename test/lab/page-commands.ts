@@ -1,5 +1,5 @@
 /**
- * Runs the commands of a documentation page on the kind cluster, exactly as the page prints them:
+ * Runs the commands of a documentation page on a cluster, exactly as the page prints them:
  *
  *     const page = new PageCommands(lab, "docs/guides/upgrade.md", {
  *       "192.168.1.240": "172.20.255.200",
@@ -82,9 +82,15 @@ export function pageBlocks(markdown: string): PageBlock[] {
   return blocks;
 }
 
+/** Where commands run, such as the client of the kind cluster. */
+export interface Terminal extends Pick<KindLab, "kubeconfig" | "exec"> {
+  /** Path of Helm. The default is Helm 3. */
+  readonly helmPath?: string;
+}
+
 /** Runs the examples of one page. Its files and commands share a directory. */
 export class PageCommands {
-  readonly #lab: KindLab;
+  readonly #lab: Terminal;
   readonly #page: string;
   readonly #blocks: readonly PageBlock[];
   readonly #folder = mkdtempSync(join(tmpdir(), "herald-page-"));
@@ -94,7 +100,7 @@ export class PageCommands {
    * @param replacements words of the page that are different in the lab
    * @throws Error when the page doesn't contain one of these words
    */
-  constructor(lab: KindLab, page: string, replacements: Readonly<Record<string, string>> = {}) {
+  constructor(lab: Terminal, page: string, replacements: Readonly<Record<string, string>> = {}) {
     this.#lab = lab;
     this.#page = page;
     const blocks = pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")).filter(
@@ -123,10 +129,11 @@ export class PageCommands {
   /**
    * Saves the files below a heading, then runs the commands in one shell.
    *
+   * @param toScript returns the script that runs one block of commands
    * @returns what they printed
    * @throws Error with the output when one fails
    */
-  async run(heading: string): Promise<string> {
+  async run(heading: string, toScript = (block: string): string => block): Promise<string> {
     const blocks = this.#blocks.filter(({ headings }) => headings.includes(heading));
     if (blocks.length === 0) {
       throw new Error(
@@ -138,7 +145,7 @@ export class PageCommands {
     }
     const commands = blocks
       .filter(({ language }) => language === "sh")
-      .map(({ text }) => text)
+      .map(({ text }) => toScript(text))
       .join("");
     const { code, stdout, stderr } = await this.#lab.exec("client", [
       "bash",
@@ -160,7 +167,8 @@ export class PageCommands {
 
   /** The user's environment: the programs, access to the cluster, and to its nodes by ssh. */
   #preparation(): string {
-    const path = `${dirname(programPath("kubectl"))}:${dirname(programPath("helm"))}`;
+    const { helmPath = programPath("helm") } = this.#lab;
+    const path = `${dirname(helmPath)}:${dirname(programPath("kubectl"))}`;
     return `set -e -o pipefail
 cd ${this.#folder}
 export KUBECONFIG=${this.#lab.kubeconfig} PATH=${path}:$PATH

@@ -18,7 +18,7 @@ export function kubernetesVersion(): string {
 }
 
 /** scripts/setup installs these versions. */
-function versionOf(program: "kubernetes" | "helm"): string {
+function versionOf(program: "kubernetes" | "helm" | "helm4"): string {
   const versions = readFileSync(join(CHECKOUT, "scripts/setup.d/lab.sh"), "utf8");
   const version = new RegExp(`^${program}_version=(v.*)$`, "m").exec(versions)?.[1];
   if (version === undefined) {
@@ -76,6 +76,17 @@ export function findProgram(name: ProgramName): string | undefined {
   return searchedFolders(name)
     .map((folder) => join(folder, name))
     .find(isExecutable);
+}
+
+/**
+ * Path of Helm 4. The program "helm" is Helm 3.
+ *
+ * @throws LabUnavailable when it's missing.
+ */
+export function helm4Path(): string {
+  const path = join(cacheFolder(), "bin", `helm-${versionOf("helm4")}`, "helm");
+  if (isExecutable(path)) return path;
+  throw new LabUnavailable("Helm 4 isn't installed. Run 'scripts/setup helm4'.");
 }
 
 /** Where `findProgram` looks, first one first. */

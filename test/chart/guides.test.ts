@@ -1,0 +1,210 @@
+/** Runs the commands that the guides and the chart print, with Helm 3 and Helm 4. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { CHART } from "../../scripts/chart-render.ts";
+import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
+import { PageCommands } from "../lab/page-commands.ts";
+import { helm4Path, programPath } from "../lab/programs.ts";
+import { metalLbChart, metalLbManifests } from "../peers/metallb/installation.ts";
+import { NAMESPACE } from "./fixtures.ts";
+import { LocalTerminal, twice, withFailures, WITHOUT_PODS } from "./terminal.ts";
+
+const HERE = `--namespace ${NAMESPACE}`;
+const NAMESPACED = "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
+const GLOBAL = "clusterroles,clusterrolebindings,validatingwebhookconfigurations";
+
+/** Names and a port that Herald can't share with MetalLB, and settings that it must keep. */
+const METALLB_VALUES = {
+  fullnameOverride: "lb",
+  loadBalancerClass: "example.org/lb",
+  crds: { validationFailurePolicy: "Ignore" },
+  prometheus: { metricsPort: 7472 },
+  speaker: { frr: { enabled: false }, memberlist: { mlBindPort: 7946 } },
+};
+
+const ADVERTISEMENT = JSON.stringify({
+  apiVersion: "metallb.io/v1beta1",
+  kind: "L2Advertisement",
+  metadata: { name: "lan", namespace: NAMESPACE },
+  spec: { ipAddressPools: ["lan"], interfaces: ["eth1"] },
+});
+
+let server: ApiServer;
+
+beforeAll(async () => {
+  // A webhook without endpoints then fails at once, and no packet goes to its cluster IP.
+  server = await startApiServer({ serverArgs: ["--enable-aggregator-routing"] });
+  await server.kubectl(["create", "namespace", NAMESPACE]);
+});
+afterAll(() => server?.stop());
+
+// A namespace can't be deleted without the controller manager.
+beforeEach(() =>
+  new LocalTerminal(server, programPath("helm")).run(`
+    kubectl get ${GLOBAL},validatingadmissionpolicies,validatingadmissionpolicybindings -o name |
+      { grep -E 'metallb|herald|/lb' || true; } | xargs -r kubectl delete
+    kubectl delete ${NAMESPACED},secrets,leases,poddisruptionbudgets ${HERE} --all --wait=false
+    kubectl delete crds --all`),
+);
+
+describe.each([
+  // Failing each command takes long, so only one version does it.
+  { name: "Helm 3", helmPath: () => programPath("helm"), attempts: twice },
+  { name: "Helm 4", helmPath: helm4Path, attempts: withFailures },
+])("$name", ({ helmPath, attempts }) => {
+  let shell: LocalTerminal;
+
+  beforeAll(() => {
+    shell = new LocalTerminal(server, helmPath());
+  });
+
+  function open(page: string, replacements: Readonly<Record<string, string>>): PageCommands {
+    const commands = new PageCommands(shell, `docs/guides/${page}.md`, replacements);
+    onTestFinished(() => commands.close());
+    return commands;
+  }
+
+  function read(object: string, path: string): Promise<string> {
+    return shell.run(`kubectl get ${object} ${HERE} --output 'jsonpath={${path}}'`);
+  }
+
+  it("installs, upgrades, rotates the key, rolls back, and uninstalls", async () => {
+    const installation = open("install", { " --wait": "" });
+    const guide = open("upgrade-and-uninstall", {
+      // kubectl refuses two restarts within a second.
+      "rollout status daemonset/herald-speaker": "get daemonset/herald-speaker && sleep 1",
+    });
+    const key = (): Promise<string> => read("secret/herald-memberlist", ".data");
+
+    const notes = await installation.run("Install with Helm");
+    await shell.run("kubectl wait --for=condition=Established --timeout=60s crds --all");
+    await shell.run(commandsOf(notes).replace("rollout status", "get"));
+    expect(await read("ipaddresspools,l2advertisements", ".items[*].metadata.name")).toBe(
+      "first-pool first-pool",
+    );
+    expect(await read(`namespace/${NAMESPACE}`, ".metadata.labels")).toContain("privileged");
+    const firstKey = await key();
+
+    await actAsController("herald");
+    await guide.run("Upgrade");
+    expect(await key()).toBe(firstKey);
+    await guide.run("Rotate the speakers' encryption key");
+    const rotatedKey = await key();
+    expect(rotatedKey).not.toBe(firstKey);
+
+    await shell.run(`helm upgrade herald charts/herald ${HERE} --set controller.replicas=3`);
+    await guide.run("Roll back");
+    expect(await read("deployment/herald-controller", ".spec.replicas")).toBe("2");
+    expect(await key()).toBe(rotatedKey);
+    expect(await read("validatingwebhookconfigurations", "..caBundle")).not.toBe("");
+
+    await open("back-up-and-restore", {}).run("Back up and restore");
+
+    await shell.run(`helm uninstall herald ${HERE}`);
+    expect(await objectsWith("app.kubernetes.io/instance=herald")).toEqual([]);
+    expect(await read("ipaddresspools", ".items[*].metadata.name")).toBe("first-pool");
+  });
+
+  it("replaces MetalLB's release and returns to it, with every step repeated", async () => {
+    const guide = open("migrate-from-metallb", { ...WITHOUT_PODS, " --wait": "" });
+    await installMetalLbChart();
+    const before = await objectsWith("app.kubernetes.io/instance=metallb");
+
+    await guide.run("Switch to Herald", attempts);
+    await expectOnlyHerald("app.kubernetes.io/instance=metallb");
+    expect(await read("daemonset/herald-speaker", "..args")).toContain("--lb-class=example.org/lb");
+
+    await guide.run("Return to MetalLB", twice);
+    expect(await objectsWith("app.kubernetes.io/instance=metallb")).toEqual(before);
+    expect(await read("deployment/lb-controller", ".spec.replicas")).toBe("1");
+    expect(await read("l2advertisements", ".items[*].metadata.name")).toBe("lan");
+  });
+
+  it("replaces MetalLB's manifests after an attempt that was killed", async () => {
+    const guide = open("migrate-from-metallb", {
+      ...WITHOUT_PODS,
+      " --wait": "",
+      "metallb=app.kubernetes.io/instance=metallb":
+        "metallb=app=metallb; touch metallb-values.yaml",
+    });
+    const input = metalLbManifests().replaceAll("failurePolicy: Fail", "failurePolicy: Ignore");
+    expect(await server.kubectl(["apply", "-f", "-"], { input })).toMatchObject({ code: 0 });
+    await configureMetalLb();
+    await shell.run(`kubectl scale deployment/controller --replicas=0 ${HERE}`);
+    await killWhileInstalling();
+
+    await guide.run("Switch to Herald");
+    await expectOnlyHerald("app=metallb");
+  });
+
+  async function installMetalLbChart(): Promise<void> {
+    const values = join(dirname(server.kubeconfig), "values.json");
+    writeFileSync(values, JSON.stringify(METALLB_VALUES));
+    await shell.run(`helm install metallb ${metalLbChart()} ${HERE} --values ${values}`);
+    await configureMetalLb();
+  }
+
+  async function configureMetalLb(): Promise<void> {
+    await shell.run(`
+      kubectl wait --for=condition=Established --timeout=60s crds --all
+      kubectl apply --filename - <<<'${ADVERTISEMENT}'`);
+    await actAsController("metallb");
+  }
+
+  /** Writes what a running controller writes. Server-side apply doesn't remove such fields. */
+  async function actAsController(of: "herald" | "metallb"): Promise<void> {
+    const value = Buffer.from(server.certificateAuthority).toString("base64");
+    const add = (object: string, path: string): Promise<string> => {
+      const patch = JSON.stringify([{ op: "add", path, value }]);
+      return shell.run(`kubectl patch ${object} ${HERE} --type=json --patch '${patch}'`);
+    };
+    await add(
+      "validatingwebhookconfiguration/metallb-webhook-configuration",
+      "/webhooks/0/clientConfig/caBundle",
+    );
+    if (of === "herald") await add("lease/herald-controller", "/spec/holderIdentity");
+    else await add("crd/bgppeers.metallb.io", "/spec/conversion/webhook/clientConfig/caBundle");
+  }
+
+  /** Leaves a release that Helm considers to be in progress. */
+  async function killWhileInstalling(): Promise<void> {
+    const flags = ["--namespace", NAMESPACE, "--kubeconfig", server.kubeconfig];
+    const args = ["install", "herald", CHART, "--take-ownership", "--wait", ...flags];
+    const helm = spawn(shell.helmPath, args, { stdio: "ignore" });
+    const exited = once(helm, "exit");
+    onTestFinished(() => void helm.kill("SIGKILL"));
+    const status = (): Promise<string> => read("secrets", ".items[*].metadata.labels.status");
+    await expect.poll(status, { timeout: 120_000 }).not.toBe("");
+    helm.kill("SIGKILL");
+    await exited;
+  }
+
+  /** Herald is complete and upgradable, MetalLB is gone, and the advertisement is as before. */
+  async function expectOnlyHerald(metalLbSelector: string): Promise<void> {
+    expect(await objectsWith(metalLbSelector)).toEqual([]);
+    expect(await shell.run(`helm list --short ${HERE}`)).toBe("herald\n");
+    await shell.run(`helm get manifest herald ${HERE} | kubectl get --filename -`);
+    await shell.run(`helm upgrade herald charts/herald ${HERE}`);
+    expect(await read("crd/bgppeers.metallb.io", ".spec.conversion")).toBe('{"strategy":"None"}');
+    expect(JSON.parse(await read("l2advertisements", ".items"))).toMatchObject([
+      JSON.parse(ADVERTISEMENT),
+    ]);
+    const selector = await read("service/metallb-webhook-service", ".spec.selector");
+    const labels = await read("deployment/herald-controller", ".spec.template.metadata.labels");
+    expect(JSON.parse(labels)).toMatchObject(JSON.parse(selector) as object);
+  }
+
+  async function objectsWith(selector: string): Promise<string[]> {
+    const command = `kubectl get ${NAMESPACED},${GLOBAL} ${HERE} --selector ${selector} -o name`;
+    return (await shell.run(command)).split("\n").filter((line) => line !== "");
+  }
+});
+
+/** The paragraphs of the chart's notes that are commands, as a user would paste them. */
+function commandsOf(notes: string): string {
+  const paragraphs = notes.split("\n\n");
+  return paragraphs.filter((paragraph) => /^ *kubectl /.test(paragraph)).join("\n");
+}

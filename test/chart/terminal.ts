@@ -1,0 +1,83 @@
+/** A user's shell with kubectl and Helm, for an API server on which no pod runs. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { dirname } from "node:path";
+import type { ApiServer, KubectlResult } from "../apiserver/api-server.ts";
+import type { Terminal } from "../lab/page-commands.ts";
+import { CHECKOUT, programPath } from "../lab/programs.ts";
+
+const TIMEOUT_MS = 280_000;
+
+/** Replacements for the commands that would wait for pods. */
+export const WITHOUT_PODS = { "rollout status": "get" } as const;
+
+export class LocalTerminal implements Terminal {
+  readonly kubeconfig: string;
+  readonly helmPath: string;
+
+  constructor(server: ApiServer, helmPath: string) {
+    this.kubeconfig = server.kubeconfig;
+    this.helmPath = helmPath;
+  }
+
+  /** Runs a program in the checkout. A failed command doesn't reject. */
+  exec(_host: string, [program = "", ...args]: readonly string[]): Promise<KubectlResult> {
+    const path = [dirname(this.helmPath), dirname(programPath("kubectl")), process.env["PATH"]];
+    const env = {
+      KUBECONFIG: this.kubeconfig,
+      PATH: path.join(":"),
+      // The caches of kubectl and Helm are deleted with the API server.
+      HOME: dirname(this.kubeconfig),
+    };
+    return new Promise((resolve) => {
+      execFile(
+        program,
+        args,
+        { cwd: CHECKOUT, env, timeout: TIMEOUT_MS },
+        (error, stdout, stderr) => resolve({ code: error === null ? 0 : 1, stdout, stderr }),
+      );
+    });
+  }
+
+  /** Runs a script, and returns its output. An error fails the test. */
+  async run(script: string): Promise<string> {
+    const argv = ["bash", "-e", "-o", "pipefail", "-c", script];
+    const { code, stdout, stderr } = await this.exec("client", argv);
+    assert.equal(code, 0, `${script}\n${stdout}\n${stderr}`);
+    return stdout;
+  }
+}
+
+/**
+ * A script that runs a step as a user with an unreliable connection would. In the first attempt,
+ * the first call of kubectl or Helm fails, in the second attempt the second call, and so on. An
+ * interactive shell continues after an error. At the end, the completed step is repeated.
+ */
+export function withFailures(step: string): string {
+  return `
+step() {
+${step}
+}
+unreliable() {
+  echo >>calls
+  if (($(wc -l <calls) == failing)); then return 1; fi
+  command "$@"
+}
+kubectl() { unreliable kubectl "$@"; }
+helm() { unreliable helm "$@"; }
+set +e
+for failing in {1..10}; do
+  : >calls
+  step
+  if (($(wc -l <calls) < failing)); then break; fi
+done
+set -e
+failing=0
+step
+`;
+}
+
+/** A script that runs a step, and repeats it. */
+export function twice(step: string): string {
+  return step + step;
+}
