@@ -87,9 +87,7 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
   return (
     <>
       <Time at={at} /> {message}{" "}
-      {interruptionMs !== undefined && (
-        <b>Interruption: at most {formatDuration(interruptionMs)}.</b>
-      )}
+      {interruptionMs !== undefined && <b>It took at most {formatDuration(interruptionMs)}.</b>}
     </>
   );
 }

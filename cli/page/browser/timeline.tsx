@@ -55,7 +55,7 @@ function Entry({ incident }: { readonly incident: Incident }): JSX.Element {
         <summary>
           <strong class="state">{isFailover ? "Failover" : "Handover"}</strong>
           {interruptionMs !== undefined && (
-            <span class="tag" title="Longest interruption">
+            <span class="tag" title="Longest time in which no node answered ARP or NDP">
               {formatDuration(interruptionMs)}
             </span>
           )}

@@ -42,9 +42,18 @@ describe("the summary", () => {
   });
 });
 
-it("takes the BGP routes off a dead node, although their statuses remain", () => {
-  const ingress = reportOf(failed).services.find(({ name }) => name === "default/ingress");
+it.each([
+  ["remain", failed.bgpSessions],
+  ["are deleted", failed.bgpSessions.filter(({ metadata }) => !metadata.name.startsWith("node1"))],
+])("takes the BGP routes off a dead node whose session states %s", (_, bgpSessions) => {
+  const { services, routers } = reportOf({ ...failed, bgpSessions });
+  const ingress = services.find(({ name }) => name === "default/ingress");
   expect(ingress?.bgpNodes).toEqual(["node2", "node3"]);
+  expect(routers[0]?.sessions.map(({ state }) => state)).toEqual([
+    "Unknown",
+    "Established",
+    "Established",
+  ]);
 });
 
 it("shows a node as down if only Kubernetes knows it", () => {

@@ -1,7 +1,5 @@
 /** What the server sends to the page: the report of `lib/diagnosis/`, arranged for a map. */
-import { describePeer } from "../../../lib/config/bgp-peer.ts";
 import type { ClusterView } from "../../../lib/diagnosis/cluster/cluster-view.ts";
-import type { SessionStatus } from "../../../lib/diagnosis/cluster/speaker-statuses.ts";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { type ClusterReport, reportOf } from "../../../lib/diagnosis/reports/cluster-report.ts";
 import type { NodeReport } from "../../../lib/diagnosis/reports/node-report.ts";
@@ -9,6 +7,7 @@ import type { PoolReport } from "../../../lib/diagnosis/reports/pool-report.ts";
 import type { ServiceReport } from "../../../lib/diagnosis/reports/service-report.ts";
 import { timelineOf } from "../../../lib/diagnosis/reports/timeline.ts";
 import { type Incident, incidentsOf } from "./incidents.ts";
+import { naturally, type Router, routersOf } from "./routers.ts";
 import { nextHopsOf } from "./service-details.ts";
 
 export interface PageReport {
@@ -27,18 +26,6 @@ export interface PageReport {
   readonly pools: readonly PoolReport[];
   /** The newest first. */
   readonly incidents: readonly Incident[];
-}
-
-/** The other end of BGP sessions. */
-export interface Router {
-  /** Its address or interface, and the VRF if there is one. Unique. */
-  readonly name: string;
-  /** Names of the BGPPeers that point to it. */
-  readonly peers: readonly string[];
-  /** A number, "internal", or "external". "" if no BGPPeer is left. */
-  readonly asn: string;
-  /** In the order of the nodes. */
-  readonly sessions: readonly SessionStatus[];
 }
 
 export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" | "obstacle"> {
@@ -66,15 +53,14 @@ export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "
   readonly severity?: Problem["severity"];
 }
 
-const naturally = new Intl.Collator("en", { numeric: true }).compare;
-
 export function pageReportOf(
   view: ClusterView,
   connection: Pick<PageReport, "cluster" | "isConnected" | "isPlayground">,
 ): PageReport {
   const report = reportOf(view);
   const nodes = nodesOf(report, view);
-  const routers = routersOf(view);
+  const down = new Set(nodes.filter(({ isDown }) => isDown).map(({ name }) => name));
+  const routers = routersOf(view.cluster.parts, down);
   return {
     ...connection,
     problems: report.problems,
@@ -113,22 +99,6 @@ function nodesOf(
       ...(down === undefined ? {} : { downSince: down.since }),
       ...(obstacle === undefined ? {} : { obstacle }),
     }));
-}
-
-function routersOf({ cluster: { parts } }: ClusterView): Router[] {
-  const nameOf = (address: string, vrf = ""): string =>
-    vrf === "" ? address : `${address} in ${vrf}`;
-  const peers = Map.groupBy(parts.bgp.peers.values(), (peer) =>
-    nameOf(describePeer(peer), peer.vrf),
-  );
-  const sessions = Map.groupBy(parts.sessions, ({ peer, vrf }) => nameOf(peer, vrf));
-  const names = new Set([...peers.keys(), ...sessions.keys()]);
-  return [...names].sort(naturally).map((name) => ({
-    name,
-    peers: (peers.get(name) ?? []).map((peer) => peer.name),
-    asn: String(peers.get(name)?.[0]?.peerAsn ?? ""),
-    sessions: (sessions.get(name) ?? []).toSorted((a, b) => naturally(a.node, b.node)),
-  }));
 }
 
 function servicesOf(

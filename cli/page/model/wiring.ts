@@ -1,5 +1,6 @@
 /** The lines of the map: from routers and the local network to nodes, and from nodes to pods. */
-import type { MapNode, PageReport, Router } from "./page-report.ts";
+import type { MapNode, PageReport } from "./page-report.ts";
+import type { Router } from "./routers.ts";
 import type { ServiceDetails } from "./service-details.ts";
 
 /** A line between two parts of the map, which are named as `anchorOf` does. */

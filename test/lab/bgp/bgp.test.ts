@@ -443,11 +443,12 @@ describe.skipIf(reason !== undefined)(
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
           await expectText(
-            new RegExp(`web failed over from ${leader} to node\\d\\. Interruption: at most \\d`),
+            new RegExp(`web failed over from ${leader} to node\\d\\. It took at most \\d`),
             "the move on the page",
           );
           await page.waitFor(`[data-node=${leader}][data-state=down]`);
           await page.waitFor("[data-state=up] [data-protocol=layer2]");
+          assert.equal(await page.count("[data-state=down] [data-vip]"), 0, "VIPs on a dead node");
           assert.equal(await page.evaluate("window.isFirst"), true, "the page wasn't loaded again");
           assert.ok(
             Number(

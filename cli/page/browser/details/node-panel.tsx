@@ -2,8 +2,9 @@
 import type { JSX } from "preact";
 import type { SessionStatus } from "../../../../lib/diagnosis/cluster/speaker-statuses.ts";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
-import type { MapNode, PageReport, Router } from "../../model/page-report.ts";
+import type { MapNode, PageReport } from "../../model/page-report.ts";
 import { PROTOCOL_NAMES, vipsByNode } from "../../model/placement.ts";
+import type { Router } from "../../model/routers.ts";
 import { nodeStateOf } from "../../model/summary.ts";
 import { Facts, Link, Time, useFirst } from "../layout.tsx";
 import { SessionCount } from "../map/upstreams.tsx";

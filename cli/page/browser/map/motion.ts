@@ -5,9 +5,9 @@ const FLIGHT_MS = 700;
 /** How long a VIP stays marked after it has moved (milliseconds). */
 const GLOW_MS = 4_000;
 
-/** Where a VIP is, relative to the map. `node` is undefined while no node announces it. */
+/** Where a VIP was last seen in a node, relative to the map. */
 interface Place {
-  readonly node: string | undefined;
+  readonly node: string;
   readonly x: number;
   readonly y: number;
 }
@@ -22,10 +22,15 @@ export function useChipMotion(map: { readonly current: HTMLElement | null }): vo
     const moves: [HTMLElement, Place, Place][] = [];
     for (const chip of map.current.querySelectorAll<HTMLElement>("[data-protocol=layer2]")) {
       const key = `${chip.dataset["service"]} ${chip.dataset["vip"]}`;
-      const { left, top } = chip.getBoundingClientRect();
-      const node = chip.closest<HTMLElement>("[data-node]")?.dataset["node"];
-      const place = { node, x: left - origin.left, y: top - origin.top };
       const previous = before.get(key);
+      const node = chip.closest<HTMLElement>("[data-node]")?.dataset["node"];
+      // Between two leaders, a VIP is in no node for a moment.
+      if (node === undefined) {
+        if (previous !== undefined) places.current.set(key, previous);
+        continue;
+      }
+      const { left, top } = chip.getBoundingClientRect();
+      const place = { node, x: left - origin.left, y: top - origin.top };
       if (previous !== undefined && previous.node !== node) moves.push([chip, previous, place]);
       places.current.set(key, place);
     }

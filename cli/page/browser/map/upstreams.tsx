@@ -2,7 +2,8 @@
 import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
 import { countOf } from "../../../../lib/diagnosis/wording.ts";
-import type { PageReport, Router } from "../../model/page-report.ts";
+import type { PageReport } from "../../model/page-report.ts";
+import type { Router } from "../../model/routers.ts";
 import type { Tone } from "../../model/summary.ts";
 import { anchorOf, NETWORK, usesLayer2, type Wire } from "../../model/wiring.ts";
 import { Icon } from "../icons.tsx";
