@@ -1,6 +1,6 @@
 /**
  * Connections over healthy nodes that break when another node loses power and returns: with
- * next hops, and with BGP to FRR.
+ * next hops, and with BGP to FRR. Then the outage of an ordinary Service, with pods on the nodes.
  */
 import assert from "node:assert/strict";
 import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
@@ -15,26 +15,32 @@ import {
   brokenOf,
   connectFromOutside,
   HASH_POLICY,
+  outsideOf,
   restoreNode,
   sumOf,
 } from "../../test/lab/leadership/outside.ts";
 import { expectMembers } from "../../test/lab/leadership/scene.ts";
 import { advertisement, pool } from "../../test/lab/resources.ts";
 import { deployment, service } from "../../test/lab/walkthrough/manifests.ts";
+import { cutPower, printOutages, valuesOf } from "../failover/outage.ts";
+import { untilReady } from "../failover/scene.ts";
 import { printFigure } from "../figure.ts";
+import { Samples, wantedRuns } from "../samples.ts";
 
 const CONNECTIONS = 1000;
 const VICTIM = "node2";
 const WITHIN = { timeoutMs: 120_000 };
 const OVER_HOPS = "10.97.99.1";
 const OVER_BGP = "192.168.10.1";
+/** The Services with a pod on each node. */
+const ORDINARY = { "next hops": "10.97.99.2", "BGP with BFD": "192.168.10.2" };
 
 checkHeraldBuilt();
-const lab = await Lab.up({ name: "bench-hops", nodes: 4 });
+const lab = await Lab.up({ name: "bench-hops", nodes: 4, nodeGraceSeconds: 50 });
 const router = new Frr(lab, CLIENT);
 let failed = true;
 try {
-  await lab.startHerald({ controllers: 1 });
+  await lab.startHerald();
   await lab.apply(deployment({ name: "web", nodeName: BACKEND_HOST }));
   await lab.waitForNode(BACKEND_HOST, "True");
   await expectMembers(lab);
@@ -83,6 +89,8 @@ try {
   ] as const) {
     await measure(name, address);
   }
+  await lab.apply(deployment({ name: "spread", replicas: lab.nodes.length, udp: true }));
+  for (const [name, address] of Object.entries(ORDINARY)) await measureOutage(name, address);
   failed = false;
 } finally {
   await router.stop();
@@ -111,4 +119,24 @@ async function measure(name: string, address: string): Promise<void> {
   const meanwhile = await connectFromOutside(lab, address, CONNECTIONS);
   await restoreNode(lab, VICTIM);
   print("the node returns", await broken(meanwhile));
+}
+
+async function measureOutage(name: string, address: string): Promise<void> {
+  const annotations = { "metallb.io/loadBalancerIPs": address };
+  const serviceName = `spread-${address.replaceAll(".", "-")}`;
+  await lab.apply(service({ name: serviceName, backend: "spread", udp: true, annotations }));
+  const client = { lab, address, tcpPort: 80, udpPort: 81, namespace: outsideOf(lab) };
+  const samples = new Samples("next-hops", `${name}, with a pod on each node`);
+  while (samples.count < wantedRuns(5)) {
+    await untilReady(lab);
+    // A node that returns takes no next hop back by itself.
+    await lab.herald(["rebalance", "--yes"]);
+    await eventually(
+      async () => assert.equal((await nextHops(lab, CLIENT, OVER_BGP)).length, lab.nodes.length),
+      { ...WITHIN, what: "FRR's route over all nodes" },
+    );
+    samples.add(valuesOf(await cutPower(client, VICTIM)));
+    await restoreNode(lab, VICTIM);
+  }
+  printOutages(samples, "< 3000 ms");
 }

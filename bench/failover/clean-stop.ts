@@ -15,7 +15,7 @@ const AFTER_MS = 3000;
 const runs = wantedRuns(RUNS);
 const samples = new Samples("clean-stop", "SIGTERM");
 if (samples.count < runs) {
-  await onScene({ name: "bench-stop", replicas: 1 }, async (scene) => {
+  await onScene({ name: "bench-stop" }, async (scene) => {
     while (samples.count < runs) samples.add(await stop(scene));
   });
 }

@@ -1,9 +1,7 @@
-import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../test/lab/eventually.ts";
 import { PROGRAM_ANNOTATION } from "../../test/lab/kubelet/pods.ts";
-import type { Scene } from "./scene.ts";
+import { type Scene, untilReady } from "./scene.ts";
 
 const NAMESPACE = "metallb-system";
 const LABELS = { app: "metallb", component: "speaker" } as const;
@@ -31,18 +29,7 @@ export async function switchToMetalLb(scene: Scene): Promise<Scene> {
   ]);
   await lab.apply(JSON.stringify(daemonSet()));
   const whole = async (): Promise<void> => {
-    await eventually(
-      async () => {
-        const ready = await lab.kubectl([
-          "get",
-          "nodes",
-          "-o",
-          `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
-        ]);
-        assert.doesNotMatch(ready, /False|Unknown/);
-      },
-      { timeoutMs: 90_000, what: "all nodes to be Ready" },
-    );
+    await untilReady(lab);
     await sleep(SETTLE_MS);
     await scene.leader();
   };

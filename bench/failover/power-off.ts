@@ -1,71 +1,49 @@
 /**
- * The leader's node loses power repeatedly: what is the longest gap for a client? Uses the default
+ * A node loses power repeatedly: when does the last connection of a client fail? Uses the default
  * profile, and fewer runs with the fast one and with MetalLB.
  */
-import { setTimeout as sleep } from "node:timers/promises";
-import { Prober } from "../../test/lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { switchToMetalLb } from "./metallb.ts";
+import { cutPower, printOutages, valuesOf } from "./outage.ts";
 import { type Scene, onScene } from "./scene.ts";
 
-const RUNS = 100;
-const RUNS_FAST = 20;
-const RUNS_METALLB = 25;
-/** A random delay, so that the power failures don't follow the rhythm of the probes. */
-const PHASE_MS = 400;
-const GOALS = {
-  default: { p50: "< 1400 ms", p95: "< 1700 ms", max: "< 2000 ms" },
-  fast: { p50: "< 350 ms", p95: "< 500 ms", max: "< 1000 ms" },
-};
+const runs = wantedRuns(30);
+const fewerRuns = Math.ceil(runs / 5);
+const bench = "failover-power-off";
+const leader = new Samples(bench, "The leader's node");
+const other = new Samples(bench, "Another node");
+const fast = new Samples(bench, "The leader's node, profile fast");
+const metallb = new Samples(bench, "The leader's node, MetalLB");
 
-for (const [profile, runs] of [
-  ["default", wantedRuns(RUNS)],
-  ["fast", Math.ceil(wantedRuns(RUNS) * (RUNS_FAST / RUNS))],
+await onScene({ name: "bench-power" }, async (scene) => {
+  while (leader.count < runs) leader.add(await measure(scene, "leader"));
+  while (other.count < fewerRuns) other.add(await measure(scene, "other"));
+  const withMetalLb = await switchToMetalLb(scene);
+  while (metallb.count < fewerRuns) metallb.add(await measure(withMetalLb, "leader"));
+});
+await onScene(
+  { name: "bench-power", herald: { speakerArgs: ["--profile=fast"] } },
+  async (scene) => {
+    while (fast.count < fewerRuns) fast.add(await measure(scene, "leader"));
+  },
+);
+
+for (const samples of [leader, other, fast]) printOutages(samples, "< 3000 ms");
+printOutages(metallb, "to compare");
+for (const [samples, p50] of [
+  [leader, "< 1400 ms"],
+  [fast, "< 350 ms"],
+  [metallb, "to compare"],
 ] as const) {
-  const samples = new Samples("failover-power-off", `profile ${profile}`);
-  if (samples.count < runs) {
-    await onScene(
-      { name: "bench-power", herald: { speakerArgs: [`--profile=${profile}`] } },
-      async (scene) => {
-        while (samples.count < runs) samples.add(await cut(scene));
-      },
-    );
-  }
-  for (const protocol of ["udp", "tcp"] as const) {
-    samples.printQuantiles(protocol, {
-      what: `longest gap, ${protocol.toUpperCase()}`,
-      unit: "ms",
-      goals: GOALS[profile],
-    });
-  }
+  samples.printQuantiles("gap", { what: "no connection works for", unit: "ms", goals: { p50 } });
 }
 
-const metallb = new Samples("failover-power-off", "MetalLB");
-const metallbRuns = Math.ceil(wantedRuns(RUNS) * (RUNS_METALLB / RUNS));
-if (metallb.count < metallbRuns) {
-  await onScene({ name: "bench-power" }, async (scene) => {
-    const other = await switchToMetalLb(scene);
-    while (metallb.count < metallbRuns) metallb.add(await cut(other));
-  });
-}
-for (const protocol of ["udp", "tcp"] as const) {
-  metallb.printQuantiles(protocol, {
-    what: `longest gap, ${protocol.toUpperCase()}`,
-    unit: "ms",
-    goals: { p50: "to compare", max: "to compare" },
-  });
-}
-
-async function cut(scene: Scene): Promise<{ udp: number; tcp: number }> {
+async function measure(scene: Scene, victim: "leader" | "other"): Promise<Record<string, number>> {
   const { lab } = scene;
-  const leader = await scene.leader();
-  const prober = await Prober.start(scene);
-  await sleep(Math.random() * PHASE_MS);
-  const off = Date.now();
-  await lab.powerOff(leader);
-  await prober.untilSteady(off);
-  const attempts = await prober.stop();
-  await lab.restore(leader);
+  const leading = await scene.leader();
+  const node = victim === "leader" ? leading : (lab.nodes.find((each) => each !== leading) ?? "");
+  const outage = await cutPower(scene, node);
+  await lab.restore(node);
   await scene.whole();
-  return { udp: attempts.longestGapMs("udp", off), tcp: attempts.longestGapMs("tcp", off) };
+  return valuesOf(outage);
 }

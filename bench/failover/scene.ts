@@ -1,14 +1,10 @@
 import assert from "node:assert/strict";
 import { type HeraldOptions, checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { BACKEND_HOST } from "../../test/lab/cluster/hosts.ts";
 import { eventually } from "../../test/lab/eventually.ts";
 import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
 import { metricOf } from "../../test/lab/observers/metrics.ts";
 
-/**
- * The fixture of the failover benchmarks: three nodes, and a Service. Its pods run on a separate
- * host, so that they survive the failure of a node.
- */
+/** Fixture of the failover benchmarks: an ordinary Service with a pod on each of four nodes. */
 export interface Scene {
   readonly lab: Lab;
   /** The Service's address, and the ports of the pods. */
@@ -26,8 +22,6 @@ export interface SceneOptions {
   readonly name: string;
   /** Changes to Herald's installation. */
   readonly herald?: HeraldOptions;
-  /** Number of pods of the Service. The default is 2. */
-  readonly replicas?: number;
 }
 
 const ADDRESS = "172.20.255.200";
@@ -35,7 +29,9 @@ const TCP_PORT = 80;
 const UDP_PORT = 81;
 /** After a failure, a node and its programs need some time to return. */
 const WHOLE = { timeoutMs: 90_000, intervalMs: 300 } as const;
-const NODES = 3;
+const NODES = 4;
+/** Kubernetes' default. */
+const NODE_GRACE_SECONDS = 50;
 
 const POOL = `apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
@@ -53,17 +49,17 @@ spec: {}
  * and becomes the exit code.
  */
 export async function onScene(
-  { name, herald = {}, replicas = 2 }: SceneOptions,
+  { name, herald = {} }: SceneOptions,
   play: (scene: Scene) => Promise<void>,
 ): Promise<void> {
   const reason = whyNoLab();
   if (reason !== undefined) throw new Error(reason);
   checkHeraldBuilt();
-  const lab = await Lab.up({ name, nodes: NODES });
+  const lab = await Lab.up({ name, nodes: NODES, nodeGraceSeconds: NODE_GRACE_SECONDS });
   let failed = true;
   try {
     await lab.startHerald(herald);
-    await lab.apply(`${POOL}---\n${pods(replicas)}---\n${SERVICE}`);
+    await lab.apply(`${POOL}---\n${PODS}---\n${SERVICE}`);
     await lab.kubectl(["rollout", "status", "deployment/bench", "--timeout=60s"]);
     const scene = sceneOf(lab);
     await scene.whole();
@@ -92,42 +88,13 @@ function sceneOf(lab: Lab): Scene {
     async whole() {
       await eventually(
         async () => {
-          // The host of the pods is also a Node. It's excluded from load balancers, so its speaker
-          // never leads.
-          const speakers = (
-            await lab.kubectl([
-              "get",
-              "pods",
-              "-n",
-              "metallb-system",
-              "-l",
-              "app.kubernetes.io/component=speaker",
-              "-o",
-              `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
-            ])
-          )
-            .trim()
-            .split(" ");
-          assert.deepEqual(
-            speakers,
-            [...lab.nodes, BACKEND_HOST].map(() => "True"),
-            "speakers' readiness",
-          );
-          const nodes = await lab.kubectl([
-            "get",
-            "nodes",
-            "-l",
-            "!node.kubernetes.io/exclude-from-external-load-balancers",
-            "-o",
-            `jsonpath={range .items[*]}{.status.conditions[?(@.type=="Ready")].status} {end}`,
-          ]);
-          assert.equal(nodes.trim(), lab.nodes.map(() => "True").join(" "), "nodes' readiness");
+          await untilReady(lab);
           for (const node of lab.nodes) {
             assert.equal(
               await metricOf(lab, { node, program: "speaker" }, "herald_members", {
                 state: "alive",
               }),
-              lab.nodes.length,
+              lab.nodes.length - 1,
               `members that ${node} knows`,
             );
           }
@@ -139,23 +106,26 @@ function sceneOf(lab: Lab): Scene {
   };
 }
 
-function pods(replicas: number): string {
-  return `apiVersion: apps/v1
+/** Waits until all Nodes and pods are Ready. */
+export async function untilReady(lab: Lab): Promise<void> {
+  const wait = ["wait", "--for=condition=Ready", "--timeout=90s", "--all"];
+  await lab.kubectl([...wait, "nodes,pods", "--all-namespaces"]);
+}
+
+const PODS = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: bench, namespace: default}
 spec:
-  replicas: ${replicas}
+  replicas: ${NODES}
   selector: {matchLabels: {app: bench}}
   template:
     metadata: {labels: {app: bench}}
     spec:
-      nodeSelector: {kubernetes.io/hostname: ${BACKEND_HOST}}
       containers:
       - name: web
         image: "web"
         ports: [{containerPort: 8080}, {containerPort: 8081, protocol: UDP}]
 `;
-}
 
 const SERVICE = `apiVersion: v1
 kind: Service

@@ -8,8 +8,7 @@ import { Connections } from "../lab/observers/connections.ts";
 import { answererOtherThan, expectAnswersMatchStatus } from "../lab/observers/leaders.ts";
 import { expectLeader } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
-import { metalLbImages } from "../peers/metallb/images.ts";
-import { METALLB_NAMESPACE, metalLbChart, metalLbValues } from "../peers/metallb/installation.ts";
+import { installMetalLb, METALLB_NAMESPACE } from "../peers/metallb/installation.ts";
 import {
   BUDGET,
   Clients,
@@ -150,25 +149,6 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     assert.deepEqual(history?.moves(), []);
   }
 });
-
-async function installMetalLb(lab: KindLab): Promise<void> {
-  const { controller, speaker } = metalLbImages();
-  for (const { reference, file } of [controller, speaker]) await lab.importProgram(reference, file);
-  await lab.helm(
-    [
-      "install",
-      "metallb",
-      metalLbChart(),
-      "--namespace",
-      METALLB_NAMESPACE,
-      "--create-namespace",
-      "--wait",
-      "--values",
-      "-",
-    ],
-    { input: JSON.stringify(metalLbValues()) },
-  );
-}
 
 /** Gives the current image another tag on every node. */
 async function tagImage(lab: KindLab, tag: string): Promise<void> {

@@ -34,6 +34,8 @@ export interface ProberOptions {
   readonly udpSockets?: number;
   /** Hundreds of UDP requests per second. The default is 1. */
   readonly udpHundreds?: number;
+  /** The network namespace of the client. The default is that of the lab's client. */
+  readonly namespace?: string;
 }
 
 /** A client that uses the Service all the time. */
@@ -52,12 +54,15 @@ export class Prober {
     udpPort,
     udpSockets = 1,
     udpHundreds = 1,
+    namespace,
   }: ProberOptions): Promise<Prober> {
     const prober = new Prober(
-      await ClientProgram.start(lab, join(import.meta.dirname, "prober-program.ts"), [
-        address,
-        ...[tcpPort, udpPort, udpSockets, udpHundreds].map(String),
-      ]),
+      await ClientProgram.start(
+        lab,
+        join(import.meta.dirname, "prober-program.ts"),
+        [address, ...[tcpPort, udpPort, udpSockets, udpHundreds].map(String)],
+        namespace,
+      ),
     );
     await prober.untilSteady(Date.now());
     return prober;

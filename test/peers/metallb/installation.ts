@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { KindLab } from "../../kind/kind-lab.ts";
 import { cacheFolder, LabUnavailable } from "../../lab/programs.ts";
 import { metalLbImages, metalLbVersion } from "./images.ts";
 
@@ -64,4 +65,24 @@ function installFile(name: string): string {
     );
   }
   return path;
+}
+
+/** Installs MetalLB's chart on kind, and waits until it's ready. */
+export async function installMetalLb(lab: KindLab): Promise<void> {
+  const { controller, speaker } = metalLbImages();
+  for (const { reference, file } of [controller, speaker]) await lab.importProgram(reference, file);
+  await lab.helm(
+    [
+      "install",
+      "metallb",
+      metalLbChart(),
+      "--namespace",
+      METALLB_NAMESPACE,
+      "--create-namespace",
+      "--wait",
+      "--values",
+      "-",
+    ],
+    { input: JSON.stringify(metalLbValues()) },
+  );
 }
