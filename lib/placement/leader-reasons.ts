@@ -14,7 +14,8 @@ export function describeMove({ reason, interruptionMs }: LeaderChange, previous?
   if (!isMove(reason)) return "";
   const cause = describeLeaderReason(reason, previous);
   if (interruptionMs === undefined) return cause;
-  return `${cause} Interruption: at most ${(interruptionMs / 1000).toFixed(1)} seconds.`;
+  const seconds = (interruptionMs / 1000).toFixed(1);
+  return `${cause} The VIP had no leader for up to ${seconds} seconds.`;
 }
 
 /**

@@ -87,7 +87,9 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
   return (
     <>
       <Time at={at} /> {message}{" "}
-      {interruptionMs !== undefined && <b>It took at most {formatDuration(interruptionMs)}.</b>}
+      {interruptionMs !== undefined && (
+        <b>The VIPs moved within {formatDuration(interruptionMs)}.</b>
+      )}
     </>
   );
 }

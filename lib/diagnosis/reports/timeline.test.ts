@@ -28,7 +28,8 @@ it("tells which node took an address from which one, and why, the newest first",
   const timeline = timelineOf(services);
   expect(timeline.map((entry) => `${entry.service}: ${entry.message}`)).toEqual([
     "default/api: node1 became the leader.",
-    "default/web: Failed over from node2 to node1. Interruption: at most 1.3 seconds.",
+    "default/web: Failed over from node2 to node1. " +
+      "The VIP had no leader for up to 1.3 seconds.",
     "default/web: Handed over from node3 to node2.",
     "default/web: Moved from node1 to node3.",
   ]);

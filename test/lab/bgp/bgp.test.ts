@@ -443,7 +443,7 @@ describe.skipIf(reason !== undefined)(
           await lab().powerOff(leader);
           onTestFailed(() => lab().restore(leader));
           await expectText(
-            new RegExp(`web failed over from ${leader} to node\\d\\. It took at most \\d`),
+            new RegExp(`web failed over from ${leader} to node\\d\\. The VIPs moved within \\d`),
             "the move on the page",
           );
           await page.waitFor(`[data-node=${leader}][data-state=down]`);
