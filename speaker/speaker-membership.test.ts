@@ -222,7 +222,7 @@ describe("Speaker with membership", () => {
     });
     expect(writes() - before).toBe(2);
     expect(api.peekAll(events).map(({ message }) => message)).toContainEqual(
-      expect.stringMatching(/Failed over from another node\. .* at most 1\.3 seconds/),
+      expect.stringMatching(/Failed over from another node\. .* up to 1\.3 seconds/),
     );
   });
 
