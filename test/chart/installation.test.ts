@@ -179,7 +179,8 @@ describe.skipIf(missing !== undefined)(
     });
 
     it("installs with unusual values for MetalLB, and warns about those without effect", () => {
-      const values = ["--values", join(import.meta.dirname, "unusual-values.yaml")];
+      const file = join(import.meta.dirname, "unusual-values.yaml");
+      const values = ["--values", file, "--set", "crds.enabled=false"];
       const { stdout } = mustHelm("install", "herald", CHART, "-n", NAMESPACE, ...values);
       mustHelm("uninstall", "herald", "-n", NAMESPACE);
       const withoutEffect = /have no effect in Herald:\n(.*?)\n\n/s.exec(stdout)?.[1] ?? "";
