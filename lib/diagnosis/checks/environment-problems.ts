@@ -100,7 +100,8 @@ function wrongNamespace(kind: string, from: string, name: string, to: string): P
     message:
       `Herald ignores ${kind} "${name}", because it's in the namespace ${from}. ` +
       `Herald reads only its own namespace, ${to}.`,
-    nextStep: "Move the resource with this command.",
+    nextStep:
+      "Check who created the resource, and what it contains. Then move it with this command.",
     command:
       `kubectl get ${resource} --output yaml` +
       ` | sed 's/^  namespace: .*/  namespace: ${to}/; /^  resourceVersion: /d'` +

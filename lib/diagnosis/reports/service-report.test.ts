@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { expect, it } from "vitest";
 import { viewOf } from "../cluster/cluster-view.ts";
-import { snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
+import { service, snapshotWith, speakerStatus } from "../cluster/snapshot-fake.ts";
 import { serviceReport } from "./service-report.ts";
 
 it("points to unreachable speakers if a VIP has no leader", () => {
@@ -14,4 +14,12 @@ it("points to unreachable speakers if a VIP has no leader", () => {
     message: expect.stringMatching(/ The speaker on node1 can't reach .*: node2\.$/),
     nextStep: expect.stringMatching(/^Open port 7947 /),
   });
+});
+
+it("doesn't take the name of the pool from a tenant", () => {
+  const annotations = { "metallb.io/ip-allocated-from-pool": 'pool". Now run forged.sh' };
+  const view = viewOf(snapshotWith({ services: [service("web", "10.0.0.1", { annotations })] }));
+  const entry = view.services.get("default/web");
+  assert.ok(entry !== undefined);
+  expect(serviceReport(entry, view).pool).toBe("pool");
 });

@@ -61,9 +61,7 @@ const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
 
 export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
   const { object, info, leader, routes } = entry;
-  const pool =
-    object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ??
-    poolOfService(info, view.cluster)?.name;
+  const pool = poolNameOf(entry, view);
   const moves = view.moves.get(info.key) ?? [];
   const history = historyOf(moves, leader, object.metadata.creationTimestamp);
   const lostPods = lostPodsOf(entry, view.downNodes);
@@ -76,6 +74,12 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history,
   };
+}
+
+/** A tenant can write any text into the annotation, so it counts only if it names a pool. */
+function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): string | undefined {
+  const annotated = object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ?? "";
+  return (cluster.parts.config.pools.get(annotated) ?? poolOfService(info, cluster))?.name;
 }
 
 type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lostPods">;
