@@ -107,6 +107,20 @@ test("a list shrinks its pages when one is too long, and then grows them again",
   expect(limits).toEqual([500, 1, 1, 1, 1, 1, 2, 4, 8, 16, 32, 64, 128]);
 });
 
+test("a response without an end is given up, so that it can't exhaust the memory", async () => {
+  const megabyte = "x".repeat(2 ** 20);
+  let sent = 0;
+  const client = await connect((_query, response) => {
+    const send = (): void => {
+      sent += 1;
+      if (sent < 1_000 && !response.destroyed) response.write(megabyte, send);
+    };
+    send();
+  });
+  await expect(client.get(services, { namespace: "evil", name: "s" })).rejects.toThrow();
+  expect(sent).toBeLessThan(200);
+});
+
 test("an unreadable watch event causes an error that makes an informer relist", async () => {
   const client = await connect((_query, response) => response.write("{\n"));
   const events = client

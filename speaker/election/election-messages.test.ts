@@ -57,6 +57,19 @@ function sentIn(cluster: FakeCluster): (Message & { to: string })[] {
   });
 }
 
+test("a datagram with a forged source address is answered at the sender's listed address", () => {
+  const speaker = new Speaker();
+  speaker.cluster.forgetOutputs();
+  for (const bytes of envelopes.pack({
+    sender: "b",
+    records: [],
+    body: { kind: "ping", sequence: 1 },
+  })) {
+    speaker.cluster.tell("a", { kind: "datagram", from: "192.0.2.66", bytes });
+  }
+  expect(speaker.sent().map(({ to }) => to)).toEqual([addressOf("b")]);
+});
+
 describe("a relay", () => {
   test("probes the target, and passes on what it's accused of", () => {
     const accusation = record("c", { state: "suspect" });

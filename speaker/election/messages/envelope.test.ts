@@ -42,6 +42,13 @@ describe("a key", () => {
     expect(envelopes(OLD).open("", envelopes().pack(ping)[0] ?? OLD)).toBe("notEncrypted");
   });
 
+  test("hides the content", () => {
+    const textOf = (sender: Envelopes): string =>
+      Buffer.concat(sender.pack(ping)).toString("latin1");
+    expect(textOf(envelopes())).toContain("ping");
+    expect(textOf(envelopes(OLD))).not.toContain("ping");
+  });
+
   test("protects each byte", () => {
     const [datagram = OLD] = envelopes(OLD).pack(ping);
     for (let at = 2; at < datagram.length; at++) {
