@@ -225,17 +225,13 @@ rules:
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]
     verbs: [patch]
-  # Learn which nodes are dead.
+  # Learn which nodes are dead, and which addresses another machine uses.
   - apiGroups: [metallb.io]
     resources: [speakerstatuses]
     verbs: [list, watch]
   # Explain why a Service isn't reachable.
   - apiGroups: [metallb.io]
     resources: [l2advertisements, bgpadvertisements, servicel2statuses, servicebgpstatuses, bgpsessionstates]
-    verbs: [list, watch]
-  # Learn what the speakers observe, such as another machine that uses an address.
-  - apiGroups: [metallb.io]
-    resources: [speakerstatuses]
     verbs: [list, watch]
   # Check a changed resource against the others.
   - apiGroups: [metallb.io]
@@ -680,6 +676,79 @@ spec:
       message: Herald's controller can change the condition Ready only from True to False.
       reason: Invalid
 ---
+# Source: herald/templates/speaker/admission-policy.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: metallb-system-herald-speaker-own-node
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      # Without DELETE, because speakers delete the reports of dead nodes.
+      - apiGroups: [metallb.io]
+        apiVersions: ["*"]
+        operations: [CREATE, UPDATE]
+        resources:
+          - speakerstatuses
+          - configurationstates
+          - configurationstates/status
+          - servicel2statuses
+          - servicel2statuses/status
+          - servicebgpstatuses
+          - servicebgpstatuses/status
+          - bgpsessionstates
+          - bgpsessionstates/status
+  matchConditions:
+    - name: is-speaker
+      expression: request.userInfo.username == "system:serviceaccount:metallb-system:herald-speaker"
+    - name: token-names-node
+      expression: has(request.userInfo.extra) && "authentication.kubernetes.io/node-name" in request.userInfo.extra
+  variables:
+    - name: node
+      expression: request.userInfo.extra["authentication.kubernetes.io/node-name"][0]
+    - name: resource
+      expression: request.resource.resource
+    # The object after the request, and before it.
+    - name: versions
+      expression: 'oldObject == null ? [dyn(object)] : [dyn(object), dyn(oldObject)]'
+    - name: status
+      expression: variables.versions[0].?status.orValue({})
+    - name: oldStatus
+      expression: 'oldObject == null ? {} : variables.versions[1].?status.orValue({})'
+    # A label has at most 63 characters, so it contains only the start of a longer name.
+    - name: hasOwnLabel
+      expression: >-
+        variables.versions.map(each, each.metadata.?labels["metallb.io/node"].orValue("")).all(label,
+          size(variables.node) <= 63 ? label == variables.node : label.startsWith(variables.node.substring(0, 54)))
+    - name: isOwn
+      expression: >-
+        variables.resource == "speakerstatuses" ? object.metadata.name == variables.node :
+        variables.resource == "configurationstates" ? object.metadata.name == "speaker-" + variables.node :
+        variables.hasOwnLabel && variables.status.?node.orValue(variables.node) == variables.node
+    # The speaker that tests a Service writes the result into the leader's ServiceL2Status.
+    - name: changesOnlyTest
+      expression: >-
+        variables.resource == "servicel2statuses" && request.?subResource.orValue("") == "status" &&
+        [variables.status, variables.oldStatus].all(each, each.all(field,
+          field == "test" || variables.status[?field] == variables.oldStatus[?field]))
+  validations:
+    - expression: variables.isOwn || variables.changesOnlyTest
+      reason: Forbidden
+      messageExpression: '"The speaker on node " + variables.node + " can write only the reports of that node."'
+    - expression: >-
+        !has(variables.status.test) || variables.status.?test == variables.oldStatus.?test ||
+        variables.status.test.?from.orValue("") == variables.node
+      reason: Forbidden
+      messageExpression: '"The speaker on node " + variables.node + " can report only its own connection tests."'
+---
 # Source: herald/templates/controller/pod-policy.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -694,6 +763,22 @@ metadata:
     app.kubernetes.io/component: controller
 spec:
   policyName: metallb-system-herald-controller-pod-status
+  validationActions: [Deny]
+---
+# Source: herald/templates/speaker/admission-policy.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: metallb-system-herald-speaker-own-node
+  labels:
+    helm.sh/chart: herald-VERSION
+    app.kubernetes.io/name: herald
+    app.kubernetes.io/instance: herald
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/component: speaker
+spec:
+  policyName: metallb-system-herald-speaker-own-node
   validationActions: [Deny]
 ---
 # Source: herald/templates/webhooks.yaml

@@ -97,17 +97,13 @@ rules:
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]
     verbs: [patch]
-  # Learn which nodes are dead.
+  # Learn which nodes are dead, and which addresses another machine uses.
   - apiGroups: [metallb.io]
     resources: [speakerstatuses]
     verbs: [list, watch]
   # Explain why a Service isn't reachable.
   - apiGroups: [metallb.io]
     resources: [l2advertisements, bgpadvertisements, servicel2statuses, servicebgpstatuses, bgpsessionstates]
-    verbs: [list, watch]
-  # Learn what the speakers observe, such as another machine that uses an address.
-  - apiGroups: [metallb.io]
-    resources: [speakerstatuses]
     verbs: [list, watch]
   {{- if $webhooks }}
   # Check a changed resource against the others.

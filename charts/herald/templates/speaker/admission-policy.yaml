@@ -4,9 +4,8 @@ If the controller has the same ServiceAccount, the policy would reject its Confi
 */}}
 {{- $account := include "herald.speaker.serviceAccountName" . }}
 {{- $isShared := and .Values.controller.enabled (eq $account (include "herald.controller.serviceAccountName" .)) }}
-{{- $isSupported := .Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy" }}
-{{- if and .Values.rbac.create .Values.speaker.enabled $isSupported (not $isShared) }}
-{{- $name := printf "%s.%s" (include "herald.speaker.name" .) .Release.Namespace }}
+{{- if and .Values.rbac.create .Values.speaker.enabled (include "herald.hasAdmissionPolicies" .) (not $isShared) }}
+{{- $name := printf "%s-%s-own-node" .Release.Namespace (include "herald.speaker.name" .) }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
