@@ -3,6 +3,7 @@
 import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
 import { eventBurst, eventRefillMs } from "../../lib/kube/event-recorder.ts";
+import { MAX_REPORTS } from "../../lib/placement/speaker-status.ts";
 import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_EXCLUDE_ENTRIES } from "../../speaker/exclude-interfaces.ts";
 import { MAX_MEMBERSHIPS } from "../../speaker/io/packet/solicited-groups.ts";
@@ -44,6 +45,11 @@ const LIMITS: readonly {
     limit: MAX_CONDITION_MESSAGE,
     unit: "characters",
     effect: "The rest is cut off",
+  },
+  {
+    what: "Moves in the failover history of one speaker, and faults of one kind that it reports",
+    limit: MAX_REPORTS,
+    effect: "The plugin doesn't show the others",
   },
   {
     what: "Events with the same reason that one pod of Herald records about one object",
