@@ -29,18 +29,6 @@ kind: BGPPeer
 metadata: { name: router, namespace: metallb-system }
 spec: { myASN: 64512, peerASN: 64513, peerAddress: 172.20.0.100, bfdProfile: default }
 ---
-# The lab simulates its pods: each one answers HTTP with its name.
-apiVersion: apps/v1
-kind: Deployment
-metadata: { name: web }
-spec:
-  replicas: 3
-  selector: { matchLabels: { app: web } }
-  template:
-    metadata: { labels: { app: web } }
-    spec:
-      containers: [{ name: web, image: web, ports: [{ containerPort: 80 }] }]
----
 apiVersion: v1
 kind: Service
 metadata:

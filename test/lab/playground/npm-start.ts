@@ -1,6 +1,7 @@
 /** Runs `npm start` as a user does. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { promisify } from "node:util";
 import { poll } from "../poll.ts";
 import { CHECKOUT } from "../programs.ts";
 
@@ -39,6 +40,22 @@ export class NpmStart {
       throw new Error(`npm start ended without ${pattern}:\n${this.output}`);
     };
     return poll(match, { timeoutMs: 600_000, what: `npm start to print ${pattern}` });
+  }
+
+  /** The script that selects the playground's `kubectl`. */
+  environmentScript(): Promise<string> {
+    return this.waitFor(/(?<=^ {2}\. ).*env$/m);
+  }
+
+  /**
+   * Runs a shell command with the playground's `kubectl`, and returns its output.
+   *
+   * @throws Error if it fails.
+   */
+  async inOtherTerminal(command: string): Promise<string> {
+    const script = await this.environmentScript();
+    const { stdout } = await promisify(execFile)("sh", ["-c", `. ${script} && ${command}`]);
+    return stdout;
   }
 
   /** Presses Ctrl+C, and waits for the end. */

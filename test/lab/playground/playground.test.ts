@@ -1,10 +1,8 @@
 /** `npm start`, from the command to the failover, the live map, and the end. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../eventually.ts";
 import { whyNoLab } from "../lab.ts";
@@ -40,10 +38,10 @@ describe.skipIf(reason !== undefined)(`npm start${reason ? ` (${reason})` : ""}`
   test("with --keep, you can use kubectl, and pull a plug on the map", async () => {
     const { start, processes } = run(["npm", "start", "--", "--keep"]);
     await start.waitFor(/Press Ctrl\+C/);
-    const script = await start.waitFor(/(?<=^ {2}\. ).*env$/m);
-    expect(await shell(`. ${script} && kubectl get services`)).toMatch(/^web .* 172.20.255.200 /m);
+    const script = await start.environmentScript();
+    expect(await start.inOtherTerminal("kubectl get services")).toMatch(/^web .* 172.20.255.200 /m);
     await eventually(
-      async () => assert.match(await shell(`. ${script} && kubectl herald services`), /\bweb\b/),
+      async () => assert.match(await start.inOtherTerminal("kubectl herald services"), /\bweb\b/),
       { ...WITHIN, what: "the plugin to list the Services" },
     );
 
@@ -102,8 +100,4 @@ function readIfThere(path: string): string {
 
 function directories(): Set<string> {
   return new Set(globSync("playground-*", { cwd: cacheFolder() }));
-}
-
-async function shell(command: string): Promise<string> {
-  return (await promisify(execFile)("sh", ["-c", command])).stdout;
 }

@@ -12,7 +12,7 @@ import { pause } from "../poll.ts";
 import { MapPage } from "./map-page.ts";
 import { NpmStart } from "./npm-start.ts";
 
-const VIEWPORT = { width: 1100, height: 760, deviceScaleFactor: 1, mobile: false };
+const VIEWPORT = { width: 1100, height: 900, deviceScaleFactor: 1, mobile: false };
 /** After this time, the failover that `npm start` shows has left the page's chart. */
 const SETTLE_MS = 62_000;
 const BEFORE_MS = 2000;
@@ -30,6 +30,11 @@ const start = new NpmStart(["npm", "start", "--", "--keep"]);
 process.once("SIGINT", () => void start.interrupt().then(() => process.exit(1)));
 try {
   console.log("recording: starting the playground, and waiting a minute until it's calm");
+  await start.waitFor(/Press Ctrl\+C/);
+  // The node that was unplugged first has no VIPs yet.
+  await pause(SETTLE_MS / 2);
+  await start.inOtherTerminal("kubectl herald rebalance --yes");
+  await pause(SETTLE_MS / 2);
   const browser = await Browser.open(undefined, await start.waitFor(/http:\S+/));
   try {
     encode(await recordFailover(browser));
@@ -44,8 +49,9 @@ try {
 async function recordFailover(browser: Browser): Promise<Frame[]> {
   const map = new MapPage(browser);
   await browser.send("Emulation.setDeviceMetricsOverride", VIEWPORT);
-  await pause(SETTLE_MS);
   const { name } = await map.waitForLeader();
+  // The first picture takes longest.
+  await film(browser, BEFORE_MS);
   const before = await film(browser, BEFORE_MS);
   await map.press(name, "Pull the plug");
   return [...before, ...(await film(browser, AFTER_MS))];
