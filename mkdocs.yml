@@ -4,6 +4,8 @@ repo_url: !ENV [REPOSITORY_URL, null]
 strict: true
 theme:
   name: material
+  # The default fonts come from another host.
+  font: false
   logo: images/icon.svg
   favicon: images/icon.svg
   features: [navigation.sections, navigation.indexes, content.code.copy, search.highlight]
@@ -23,8 +25,5 @@ validation:
 markdown_extensions:
   # GitHub and our pages indent what belongs to a numbered step by three spaces.
   - mdx_truly_sane_lists: {nested_indent: 3}
-  - pymdownx.superfences:
-      custom_fences:
-        - name: mermaid
-          class: mermaid
-          format: !!python/name:pymdownx.superfences.fence_code_format
+  # Without Mermaid, whose script would come from another host.
+  - pymdownx.superfences
