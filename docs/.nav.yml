@@ -3,6 +3,7 @@ nav:
   - README.md
   - get-started.md
   - Guides:
+      - guides/try-the-playground.md
       - guides/install.md
       - guides/migrate-from-metallb.md
       - guides/*

@@ -4,7 +4,7 @@ import { eventually } from "../lab/eventually.ts";
 import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { CLIENT } from "../lab/lab.ts";
 import { AddressHistory } from "../lab/observers/address-history.ts";
-import { Connections } from "../lab/observers/connections.ts";
+import { CONNECTIONS, Connections } from "../lab/observers/connections.ts";
 import { answererOtherThan, expectAnswersMatchStatus } from "../lab/observers/leaders.ts";
 import { expectLeader } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
@@ -58,6 +58,8 @@ describeOnKind("clients that use Services", { name: "interruptions", herald: fal
     await expectMembers(lab);
     const after = await expectAnswersMatchStatus(lab, NAMES);
     const closed = await Promise.all(connections.map((each) => each.stop()));
+    const opened = connections.length * CONNECTIONS;
+    console.log(`the migration from MetalLB: ${closed.flat().length} of ${opened} dropped`);
     expectUndisturbed(await clients.stop("the migration from MetalLB"));
     assert.deepEqual(closed.flat(), [], "closed connections");
     assert.deepEqual(nodesOf(after), nodesOf(before));
