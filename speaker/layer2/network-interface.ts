@@ -1,7 +1,5 @@
 /** Decides which interfaces can announce an address. */
 
-import { parseIpAddress } from "../../lib/net/ip-address.ts";
-import { isLinkLocal } from "../wire/ipv6-multicast.ts";
 import { type MacAddress, ZERO_MAC } from "../wire/mac-address.ts";
 
 /** An address of this node, as canonical text. */
@@ -17,10 +15,10 @@ export interface NetworkInterface {
   /** Lower case with colons. */
   readonly mac: string;
   /**
-   * Its IPv6 link-local address as canonical text. Without one, the interface can't announce IPv6
-   * addresses.
+   * It has an IPv6 address of any scope, which shows that IPv6 is enabled. Advertisements come from
+   * the VIP itself, so they need no link-local address.
    */
-  readonly linkLocal?: string;
+  readonly hasIpv6?: true;
   readonly addresses?: readonly OwnAddress[];
   /**
    * Up, with carrier, supports broadcast and ARP, isn't part of a bond or bridge, and isn't
@@ -86,15 +84,13 @@ export function networkInterfaces(
       (usable >= MAX_ANNOUNCING_INTERFACES ? "tooMany" : undefined);
     if (reason === undefined) usable += 1;
     const { name, index, mac = ZERO_MAC, addresses } = link;
-    const linkLocal = addresses?.find(({ address }) =>
-      isLinkLocal(parseIpAddress(address)),
-    )?.address;
+    const hasIpv6 = addresses?.some(({ address }) => address.includes(":")) === true;
     const known = {
       name,
       index,
       mac,
       ...(addresses === undefined ? {} : { addresses }),
-      ...(linkLocal === undefined ? {} : { linkLocal }),
+      ...(hasIpv6 ? { hasIpv6 } : {}),
     };
     return reason === undefined ? { ...known, usable: true } : { ...known, usable: false, reason };
   });

@@ -59,8 +59,8 @@ export class Interfaces {
     const host = this.#node + 1;
     const usable = this.hasCarrier(index);
     const state = usable ? { usable } : { usable, reason: "noCarrier" as const };
-    const linkLocal = this.carriesIpv6 ? { linkLocal: `fe80::${host.toString(16)}` } : {};
-    const common = { name: `eth${index}`, index, mac: macOf(this.#node), ...linkLocal, ...state };
+    const ipv6 = this.carriesIpv6 ? ({ hasIpv6: true } as const) : {};
+    const common = { name: `eth${index}`, index, mac: macOf(this.#node), ...ipv6, ...state };
     if (index !== FIRST_INTERFACE) {
       return { ...common, addresses: [{ address: `${SECOND.prefix}${host}`, prefixLength: 24 }] };
     }

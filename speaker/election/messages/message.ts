@@ -61,7 +61,7 @@ export interface PeerInterface {
   readonly mac: string;
   /** With prefix length, such as "192.0.2.1/24". Without link-local addresses. */
   readonly addresses: readonly string[];
-  /** It has the link-local address that NDP needs. */
+  /** It has an IPv6 address, which can be a link-local one. */
   readonly hasIpv6: boolean;
   /** Another interface is in the same network. This one answers only if the user names it. */
   readonly isSecondary: boolean;

@@ -82,7 +82,7 @@ describe("what a node publishes", () => {
 
   test("has the usable interfaces, and also the MAC addresses of a bond's ports", () => {
     const info = received([
-      { ...link(1, ["fe80::1/64", "10.0.0.5/24"]), linkLocal: "fe80::1" },
+      { ...link(1, ["fe80::1/64", "10.0.0.5/24"]), hasIpv6: true },
       { ...link(2), isSecondary: true },
       { ...link(3), usable: false, reason: "enslaved" },
       { ...link(4), usable: false, reason: "down" },

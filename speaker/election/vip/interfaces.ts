@@ -55,7 +55,7 @@ function describeInterface(own: NetworkInterface): PeerInterface {
     name: own.name,
     mac: own.mac,
     addresses: [...ordered].slice(0, MAX_SUBNETS),
-    hasIpv6: own.linkLocal !== undefined,
+    hasIpv6: own.hasIpv6 === true,
     isSecondary: own.isSecondary === true,
   };
 }

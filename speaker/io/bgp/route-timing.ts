@@ -106,7 +106,8 @@ export class RouteTiming {
         log.warn("notForwarded", {
           msg:
             `This node doesn't forward the traffic to ${address} yet, ` +
-            "and announces it anyway. Check kube-proxy on this node",
+            "and announces it anyway. " +
+            "Check kube-proxy, or the CNI plugin that replaces it, on this node",
           address,
         });
       }

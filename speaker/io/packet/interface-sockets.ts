@@ -1,6 +1,6 @@
 /**
  * The interfaces of this node that can announce, each with an ARP socket. An interface with an IPv6
- * link-local address also has a socket for NDP. Sockets are opened when an interface becomes usable
+ * address also has a socket for NDP. Sockets are opened when an interface becomes usable
  * and closed when it no longer is. The frames go to `Layer2Driver`, which answers requests, and to
  * `NetworkWatch`. Failures of the network are counted and never thrown.
  */
@@ -179,7 +179,7 @@ export class InterfaceSockets implements LoopPart {
     );
     const current = nodeAddress === undefined ? opened : withInterfaceRoles(opened, nodeAddress);
     const usable = current.filter((link) => link.usable);
-    const withIpv6 = usable.filter((link) => link.linkLocal !== undefined);
+    const withIpv6 = usable.filter((link) => link.hasIpv6 === true);
     this.#closeAllBut("IPv4", new Set(usable.map(({ index }) => index)));
     this.#closeAllBut("IPv6", new Set(withIpv6.map(({ index }) => index)));
     if (kind === "interfaces" && sameNetworkInterfaces(this.#interfaces, current)) return [];
@@ -243,11 +243,11 @@ export class InterfaceSockets implements LoopPart {
       // The interface was removed after the kernel reported it. The event for that is on its way.
       return { ...link, usable: false, reason: "down" };
     }
-    if (link.linkLocal === undefined) return link;
+    if (link.hasIpv6 !== true) return link;
     if (this.#openFamily({ family: "IPv6", interfaceIndex: link.index }, link.mac, isSameMac)) {
       return link;
     }
-    const { linkLocal: _, ...withoutIpv6 } = link;
+    const { hasIpv6: _, ...withoutIpv6 } = link;
     return withoutIpv6;
   }
 

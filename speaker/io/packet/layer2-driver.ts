@@ -258,7 +258,7 @@ export class Layer2Driver {
         this.#system.warn("notForwarded", {
           msg:
             `This node doesn't forward the traffic to ${address} yet, and announces it anyway. ` +
-            "Check kube-proxy on this node",
+            "Check kube-proxy, or the CNI plugin that replaces it, on this node",
           address,
         });
       }
@@ -276,13 +276,13 @@ export class Layer2Driver {
     return all.length === 0 ? undefined : Math.min(...all);
   }
 
-  /** Nothing can be sent for the address until one of the interfaces has a link-local address. */
+  /** Nothing can be sent for the address until one of the interfaces has an IPv6 address. */
   #warnNoIpv6(address: string): void {
     this.#system.counters.dropped("ipv6NotAnnounced");
     if (this.#warnedOfNoIpv6) return;
     this.#warnedOfNoIpv6 = true;
     this.#system.warn("ipv6NotAnnounced", {
-      msg: `${address} isn't reachable, because no interface has an IPv6 link-local address`,
+      msg: `${address} isn't reachable, because no interface has an IPv6 address`,
       address,
     });
   }

@@ -170,7 +170,7 @@ test("sends unsolicited advertisements on schedule, answers, and counts both", (
   });
 });
 
-test("an interface starts NDP and announces only when it gets a link-local address", () => {
+test("an interface starts NDP and announces only when it gets an IPv6 address", () => {
   const loop = start(withoutIpv6);
   turns(loop, 5);
   expect(posted.filter(({ kind }) => kind === "warning")).toMatchObject([
@@ -202,7 +202,7 @@ test("an interface that loses IPv6 while its socket opens counts as IPv4 only", 
     kind: "started",
     interfaces: [{ name: "eth0", usable: true }],
   });
-  expect(posted[0]?.kind === "started" && posted[0].interfaces[0]?.linkLocal).toBeUndefined();
+  expect(posted[0]?.kind === "started" && posted[0].interfaces[0]?.hasIpv6).toBeUndefined();
   expect(advertisements()).toEqual([]);
 });
 

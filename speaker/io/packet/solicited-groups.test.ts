@@ -17,14 +17,14 @@ const eth0: NetworkInterface = {
   name: "eth0",
   mac: "02:00:00:00:00:0a",
   usable: true,
-  linkLocal: "fe80::a",
+  hasIpv6: true,
 };
 const eth1: NetworkInterface = {
   index: 3,
   name: "eth1",
   mac: "02:00:00:00:00:0b",
   usable: true,
-  linkLocal: "fe80::b",
+  hasIpv6: true,
 };
 
 let clock: FakeClock;

@@ -77,7 +77,7 @@ export class SolicitedGroups {
       if (rows.length + removed.length === 0) return;
     } else if (message.kind === "started" || message.kind === "interfaces") {
       this.#carrying = message.interfaces.filter(
-        ({ usable, linkLocal }) => usable && linkLocal !== undefined,
+        ({ usable, hasIpv6 }) => usable && hasIpv6 === true,
       );
       // Even if the interface is back before the next batch, it may be another one with the same
       // index.

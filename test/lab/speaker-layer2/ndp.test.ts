@@ -90,6 +90,26 @@ describeOnLab(
       );
     });
 
+    test("an interface without a link-local address answers", async () => {
+      const onNodes = async (command: string): Promise<void> => {
+        for (const node of NODES) {
+          const { code, stderr } = await lab().exec(node, ["sh", "-c", command]);
+          assert.equal(code, 0, stderr);
+        }
+      };
+      await onNodes("ip -6 address flush dev eth0 scope link");
+      try {
+        await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
+        const [ipv4 = "", ipv6 = ""] = await expectAddresses(lab(), "web", 2);
+        await expectNeighbor(lab(), ipv6, await answeringLeader(lab(), "web", ipv4));
+      } finally {
+        // Each change of the mode makes the kernel generate the address again.
+        await onNodes(
+          "for mode in 1 0; do sysctl -qw net.ipv6.conf.eth0.addr_gen_mode=$mode; done",
+        );
+      }
+    });
+
     test("all nodes join the solicited-node group, so one covers a hung leader", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: IPV6_ONLY }));
       const [address = ""] = await expectAddresses(lab(), "web", 1);
