@@ -145,7 +145,7 @@ describe("kubectl herald doctor", () => {
       out:
         "No problems found. Checked 1 Service, 1 pool, 3 nodes, 0 BGP sessions, " +
         "Herald's configuration and pods, MetalLB's controller, resources in other namespaces, " +
-        "the configuration of kube-proxy, and the networks of pods and cluster IPs.\n",
+        "and the networks of pods and cluster IPs.\n",
     });
   });
 
@@ -187,6 +187,7 @@ describe("kubectl herald doctor", () => {
     });
     const { code, out } = await herald("doctor -o json", UNREADY, { client });
     expect(code).toBe(1);
+    expect(out).toContain("the configuration of kube-proxy");
     expect(
       (JSON.parse(out) as { findings: { reason: string }[] }).findings.map(({ reason }) => reason),
     ).toEqual(["KubeProxyWithoutStrictArp", "WrongNamespace", "NoReadyEndpoint"]);

@@ -18,6 +18,8 @@ import {
   serviceCidrs,
 } from "../lib/kube/objects.ts";
 
+const KUBE_PROXY = "the configuration of kube-proxy";
+
 const CONFIGURATION = [
   ipAddressPools,
   l2Advertisements,
@@ -61,22 +63,21 @@ export async function readEnvironment(
   });
   const [misplaced = [], proxy, metalLb, cidrs] = await Promise.all([
     allowed("resources in other namespaces", Promise.all(elsewhere)),
-    allowed(
-      "the configuration of kube-proxy",
-      client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" }),
-    ),
+    allowed(KUBE_PROXY, client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
     allowed("MetalLB's controller", findMetalLb(client, options.namespace)),
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
   ]);
+  const kubeProxy = proxy?.data?.["config.conf"];
   return {
     environment: {
       misplaced: misplaced.flat(),
-      kubeProxy: proxy?.data?.["config.conf"],
+      kubeProxy,
       metalLb: metalLb?.metadata,
       pools: options.pools,
       networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] },
     },
-    checked: checked.sort(),
+    // k3s has kube-proxy built in, and some CNI plugins replace it.
+    checked: checked.filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined).sort(),
     forbidden: forbidden.sort(),
   };
 }

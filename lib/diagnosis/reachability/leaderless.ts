@@ -22,7 +22,7 @@ export function explainLeaderless(
   const node = reportAbout(info.ingress, reports.withoutInterface);
   if (node !== undefined) {
     const advertisements = advertisementsFor(info, pool, config.l2Advertisements);
-    return explainInterfaces(node, advertisements, namespace);
+    return explainInterfaces(node, advertisements, namespace, info);
   }
   const conflict = reportAbout(info.ingress, reports.conflicts);
   if (conflict === undefined) return undefined;
@@ -35,14 +35,17 @@ function explainInterfaces(
   node: string,
   advertisements: readonly { readonly name: string; readonly interfaces: readonly string[] }[],
   namespace: string,
+  { ingress }: ServiceInfo,
 ): Unreachable {
+  const needsIpv6 = ingress.some((address) => address?.includes(":") === true);
+  const ipv6 = needsIpv6 ? " To announce an IPv6 address, an interface needs one of its own." : "";
   const limited = advertisements.filter(({ interfaces }) => interfaces.length > 0);
   const [first] = limited;
   if (first === undefined) {
     return unreachable(
       "NoUsableInterface",
       `${node} has no interface that can announce the address.`,
-      "Check that its network interface is up, and that the speakers don't exclude it.",
+      `Check that its network interface is up, and that the speakers don't exclude it.${ipv6}`,
     );
   }
   const names = listOf(limited.flatMap(({ interfaces }) => interfaces));
@@ -50,7 +53,7 @@ function explainInterfaces(
     "NoUsableInterface",
     `${node} should announce the address, but it has none of the interfaces in the ` +
       `L2Advertisement: ${names}.`,
-    "Correct the interfaces, or remove the field to use all of them.",
+    `Correct the interfaces, or remove the field to use all of them.${ipv6}`,
     `kubectl edit l2advertisement ${first.name} --namespace ${namespace}`,
   );
 }

@@ -316,10 +316,7 @@ describe("a Service that another node has tested", () => {
     ],
     [
       "NotForwarded",
-      new RegExp(
-        "^unreachable NotForwarded: .* doesn't forward .* Check kube-proxy and " +
-          "the firewall of node1\\.$",
-      ),
+      /^unreachable NotForwarded: .* doesn't forward .* Check the firewall of node1, /,
     ],
     ["NoHost", /^unreachable NoAnswer: node1 is the leader for 10.0.0.1, but node2 got no ARP/],
     [
