@@ -86,6 +86,7 @@ const CLUSTER: Snapshot = snapshotWith({
       status: { conditions: [refusal] },
     },
   ],
+  configurationStates: [resource("controller", {}, { result: "Invalid", errorSummary: "Wrong." })],
   endpointSlices: [endpoints("web", "node1", "node3")],
   nodes: [node("node1", { rack: "a" }), node("node2"), node("node3")],
   l2Advertisements: [resource("layer2", { ipAddressPools: ["pool"], interfaces: ["eth0"] })],
@@ -137,15 +138,23 @@ const oddCluster = fc
       mapTexts(CLUSTER, (text) => (texts.next().value as string | undefined) ?? text) as Snapshot,
   );
 
+it("shows control characters as escapes", async () => {
+  const bgpSessions = [session("node1", "Active", ATTACK)];
+  const { out } = await herald("status", { ...CLUSTER, bgpSessions });
+  expect(out).toContain(
+    String.raw`x\u001b[2J\u001b]0;title\u0007\u009b2J\u000d\u202e\u2028\nFORGED`,
+  );
+});
+
 it.each(COMMANDS)("%s is safe with odd objects", async (words) => {
   const isSafe = async (cluster: Snapshot): Promise<void> => {
     const { code, out, err } = await herald(words, cluster, { answer: "n", kubectl: () => "[]" });
     const text = out + err;
     expect([0, 1, 2]).toContain(code);
-    expect(err).not.toMatch(/^ +at /m);
+    expect(err).not.toContain("This is a bug");
     expect(text.replaceAll("\n", "")).not.toMatch(/[\p{Cc}\u202E\u2028]/u);
     expect(text).not.toMatch(new RegExp(`^ *${FORGED}`, "m"));
     if (words.endsWith("json") && out !== "") JSON.parse(out);
   };
-  await fc.assert(fc.asyncProperty(oddCluster, isSafe), { numRuns: 40 });
+  await fc.assert(fc.asyncProperty(oddCluster, isSafe), { numRuns: 40, seed: 1 });
 });

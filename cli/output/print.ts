@@ -59,9 +59,11 @@ export function screenOf({ process: { env } }: CliContext, stream: Stream): Scre
   };
 }
 
-/** JSON allows some unprintable characters in strings. Their escapes mean the same. */
+/** Both formats allow some unprintable characters in strings, so those are escaped here. */
 function serialize(format: "json" | "yaml", data: object): string {
-  if (format === "yaml") return dump(data, { lineWidth: -1, noRefs: true });
-  const lines = JSON.stringify(data, undefined, 2).split("\n");
-  return `${lines.map(escapeUnprintable).join("\n")}\n`;
+  const text =
+    format === "json"
+      ? `${JSON.stringify(data, undefined, 2)}\n`
+      : dump(data, { lineWidth: -1, noRefs: true });
+  return text.split("\n").map(escapeUnprintable).join("\n");
 }
