@@ -353,7 +353,7 @@ describe("Informer", () => {
     await clock.advance(60_000);
     expect(reported).toEqual(["added a"]);
     expect(informer.isFollowing).toBe(true);
-    informer.reconnect();
+    informer.reconnect("relist");
     expect(informer.isFollowing).toBe(false);
     await clock.advance(0);
     expect(reported).toEqual(["added a", "added b", "added c"]);
@@ -363,7 +363,7 @@ describe("Informer", () => {
     client.outage(true);
     await clock.advance(60_000);
     client.outage(false);
-    informer.reconnect();
+    informer.reconnect("relist");
     await clock.advance(0);
     expect(informer.isFollowing).toBe(true);
     await informer.stop();
@@ -384,7 +384,7 @@ describe("Informer", () => {
     await clock.advance(0);
     client.remove(services, { namespace: "default", name: "old" });
     client.put(services, service("new"));
-    informer.reconnect();
+    informer.reconnect("relist");
     await clock.advance(0);
     expect(reported).toEqual(["added new"]);
     late.resolve();

@@ -106,9 +106,9 @@ export class Informer<T extends KubeObject> {
     await this.#running;
   }
 
-  /** Ends the current list, watch or wait, and lists again. Call it after an outage. */
-  reconnect(): void {
-    this.#version = undefined;
+  /** Ends the current list, watch or wait, and resumes or lists again. Call it after an outage. */
+  reconnect(how: "resume" | "relist"): void {
+    if (how === "relist") this.#version = undefined;
     this.#setFollowing(false);
     this.#attempt.abort();
   }
