@@ -68,11 +68,11 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     nodes.map(({ labels }) => labels),
   );
   const leaders = leaderStatusesOf(snapshot, { speakers, notReady });
-  // A node without power can't report that its sessions have ended.
-  const isDown = (node: string): boolean => notReady.has(node) && !speakers.ready.has(node);
   const sessions = snapshot.bgpSessions
     .map(sessionStatus)
-    .map((session) => (isDown(session.node) ? { ...session, ...UNKNOWN_SESSION } : session));
+    .map((session) =>
+      isDown(session.node, { speakers, notReady }) ? { ...session, ...UNKNOWN_SESSION } : session,
+    );
   const cluster = new ClusterInfo({
     namespace: snapshot.namespace,
     nodes,
@@ -96,6 +96,14 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     reports: speakerReportsOf(snapshot.speakerStatuses, cluster.parts),
     moves: movesOf(snapshot.speakerStatuses),
   };
+}
+
+/** A node without power can't report that its sessions have ended, and its routes with them. */
+function isDown(
+  node: string,
+  { speakers, notReady }: Pick<ClusterParts, "speakers" | "notReady">,
+): boolean {
+  return notReady.has(node) && !speakers.ready.has(node);
 }
 
 /** Which nodes and speakers work, by what Kubernetes and the speakers know together. */
@@ -142,7 +150,9 @@ function entriesOf(
 ): ReadonlyMap<string, ServiceEntry> {
   const slices = Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice);
   const routes = Map.groupBy(
-    snapshot.bgpStatuses.map(routeStatus).filter(({ peers }) => peers.length > 0),
+    snapshot.bgpStatuses
+      .map(routeStatus)
+      .filter(({ node, peers }) => peers.length > 0 && !isDown(node, cluster.parts)),
     ({ service }) => service,
   );
   const { loadBalancerClass } = cluster.parts.speakers.settings;

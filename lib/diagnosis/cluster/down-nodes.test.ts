@@ -2,7 +2,14 @@ import { describe, expect, it } from "vitest";
 import { explainCluster } from "../reports/cluster-report.ts";
 import { problemsOf } from "../reports/report-fake.ts";
 import { downNodesOf } from "./down-nodes.ts";
-import { endpoints, l2Status, reportsDead, service, snapshotWith } from "./snapshot-fake.ts";
+import {
+  bgpStatus,
+  endpoints,
+  l2Status,
+  reportsDead,
+  service,
+  snapshotWith,
+} from "./snapshot-fake.ts";
 
 /** Nodes are letters. "a:bc" means that a reports b and c dead. */
 function down(ready: string, ...reports: string[]): string {
@@ -61,9 +68,11 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
     expect(problemsOf({ speakerStatuses, services })).toEqual(["warning NodeDown Node/node2"]);
   });
 
-  it("leads no Service", () => {
+  it("announces no Service", () => {
+    const bgpStatuses = [bgpStatus("web", "node2", "router")];
     const l2Statuses = [l2Status("web", "node2")];
-    const report = explainCluster(snapshotWith({ speakerStatuses, l2Statuses }));
+    const report = explainCluster(snapshotWith({ speakerStatuses, l2Statuses, bgpStatuses }));
     expect(report.services[0]?.layer2).toBeUndefined();
+    expect(report.services[0]?.bgp).toEqual([]);
   });
 });
