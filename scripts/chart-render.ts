@@ -16,6 +16,8 @@ export interface RenderOptions {
   readonly values?: string;
   readonly release?: string;
   readonly namespace?: string;
+  /** The default is the version of the tests' clusters. */
+  readonly kubeVersion?: string;
 }
 
 export type Rendering =
@@ -60,6 +62,7 @@ export function renderChart({
   values = "",
   release = "herald",
   namespace = "metallb-system",
+  kubeVersion = kubernetesVersion(),
 }: RenderOptions = {}): Rendering {
   // Our own build of helm doesn't know the version of Kubernetes.
   const { code, stdout, stderr } = helm(
@@ -71,7 +74,7 @@ export function renderChart({
       "--namespace",
       namespace,
       "--kube-version",
-      kubernetesVersion(),
+      kubeVersion,
       "--values",
       "-",
     ],

@@ -85,6 +85,24 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     }
   });
 
+  it.each([
+    { value: "auto", kubeVersion: "1.30.0", flag: "auto", hasRight: true, hasPolicy: true },
+    { value: "null", kubeVersion: "1.30.0", flag: "auto", hasRight: true, hasPolicy: true },
+    { value: "auto", kubeVersion: "1.29.0", flag: "false", hasRight: false, hasPolicy: false },
+    { value: "true", kubeVersion: "1.29.0", flag: "true", hasRight: true, hasPolicy: false },
+    { value: "false", kubeVersion: "1.30.0", flag: "false", hasRight: false, hasPolicy: false },
+  ])("handles markDeadNodePods: $value on $kubeVersion", ({ value, kubeVersion, ...expected }) => {
+    const values = `controller: {markDeadNodePods: ${value}}`;
+    const objects = renderedObjects({ values, kubeVersion });
+    const { args } = containerOf(find(objects, "Deployment", "herald-controller"));
+    const resources = objects.flatMap(({ rules = [] }) => rules.flatMap((rule) => rule.resources));
+    expect({
+      flag: args.find((each) => each.startsWith("--mark-dead-node-pods="))?.split("=")[1],
+      hasRight: resources.includes("pods/status"),
+      hasPolicy: objects.some(({ metadata }) => metadata.name.endsWith("-pod-status")),
+    }).toEqual(expected);
+  });
+
   it("takes a values file of MetalLB's to mean the same", () => {
     const { values = "", release } = MATRIX.find(({ name }) => name === "from-metallb") ?? {};
     const objects = renderedObjects({ values, ...(release === undefined ? {} : { release }) });
