@@ -57,6 +57,19 @@ function answer(
 const node = { metadata: { name: "n" } };
 
 describe("HTTP client", () => {
+  test("connects again after closeIdleConnections", async () => {
+    const ports: (number | undefined)[] = [];
+    const client = await connect((request, response) => {
+      ports.push(request.socket.remotePort);
+      answer(response, 200, node);
+    });
+    await client.get(nodes, { name: "n" });
+    await client.get(nodes, { name: "n" });
+    client.closeIdleConnections();
+    await client.get(nodes, { name: "n" });
+    expect(new Set(ports).size).toBe(2);
+  });
+
   test("sends its user agent, under the server's base path", async () => {
     const seen: unknown[] = [];
     const client = await connect((request, response) => {
