@@ -1,7 +1,7 @@
 /** An attacker has the token of the speaker pod on one node. The chart is on a real API server. */
 import assert from "node:assert/strict";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { ConfigurationStateWriter } from "../../lib/kube/configuration-state.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
@@ -22,6 +22,7 @@ import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 import { CHART, helm } from "../../scripts/chart-render.ts";
 import { nodeLabelValue } from "../../speaker/status/node-label.ts";
+import { SpeakerStatusWriter } from "../../speaker/status/speaker-status-writer.ts";
 import { objectName, StatusObjects } from "../../speaker/status/status-objects.ts";
 import { eventually } from "../lab/eventually.ts";
 import { withSkipReason } from "../skip-reason.ts";
@@ -135,6 +136,25 @@ describe.skipIf(missing !== undefined)(withSkipReason("one node's token", missin
     expect(await reportDead(attacker, "evil")).toBe("allowed");
     const name = { namespace, name: VICTIM };
     expect(await outcome(attacker.delete(speakerStatuses, name))).toContain("forbidden");
+  });
+
+  it("doesn't keep a speaker's two writers from sharing its SpeakerStatus", async () => {
+    const common = { client: victim, clock, random, log, namespace, node: VICTIM };
+    const options = { ...common, owner: () => undefined, onResult() {} };
+    const deaths = new SpeakerStatusWriter("deadNodes", options);
+    const reports = new SpeakerStatusWriter("reports", options);
+    onTestFinished(async () => void (await Promise.all([deaths.stop(), reports.stop()])));
+    const stored = async (): Promise<unknown> =>
+      (await admin.get(speakerStatuses, { namespace, name: VICTIM })).status;
+    const deadNodes = [{ node: "node3", since: "2026-01-01T00:00:00Z" }];
+    const addressConflicts = [{ address: "fd00::1", mac: "02:00:00:00:00:0a" }];
+    deaths.start();
+    reports.start();
+    deaths.update({ deadNodes });
+    reports.update({ addressConflicts });
+    await expect.poll(stored).toEqual({ deadNodes, addressConflicts });
+    deaths.update({ deadNodes: [] });
+    await expect.poll(stored).toEqual({ deadNodes: [], addressConflicts });
   });
 
   it.each(PER_NODE)("can't create or change a $kind of another node", async (type) => {

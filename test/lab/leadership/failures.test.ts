@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { beforeEach, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { writesIn } from "../../apiserver/writes.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
@@ -30,6 +30,7 @@ const SPEAKERS = ["-n", "metallb-system", "-l", "app.kubernetes.io/component=spe
 interface PluginOutput {
   readonly healthy?: boolean;
   readonly layer2?: { readonly node: string; readonly why: string };
+  readonly history?: readonly object[];
   readonly moves?: readonly {
     readonly service: string;
     readonly from: string;
@@ -85,6 +86,16 @@ describeOnLab(
         },
         { ...WITHIN, what: `an event that ${next} announces` },
       );
+      await eventually(
+        async () => {
+          const { stdout } = await lab().herald(["explain", first.name, "--output=json"]);
+          const failover = { from: first.node, to: next, reason: "LeaderDead" };
+          expect((JSON.parse(stdout) as PluginOutput).history).toContainEqual(
+            expect.objectContaining({ ...failover, interruptionMs: expect.any(Number) }),
+          );
+        },
+        { ...WITHIN, what: "the failover in the history" },
+      );
 
       await lab().restore(first.node);
       await lab().waitForNode(first.node, "True");
@@ -129,7 +140,7 @@ describeOnLab(
         async () => {
           const { layer2 } = await ask("explain", name);
           assert.equal(layer2?.node, firstOf(after).node);
-          assert.match(layer2?.why ?? "", /^Handed over from /);
+          assert.equal(layer2?.why, `Handed over from ${node}.`);
         },
         { ...WITHIN, what: "the explanation names the new leader" },
       );
