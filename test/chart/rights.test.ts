@@ -279,6 +279,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
       ({ verb, resource = "" }) =>
         !["get", "list", "watch"].includes(verb) && sensitive.test(resource),
     );
-    assert.deepEqual(changing.map(describeRight), []);
+    // An admission policy limits this one.
+    assert.deepEqual(changing.map(describeRight), ["herald-controller: patch pods/status"]);
   });
 });
