@@ -131,6 +131,8 @@ export const NODE_SITUATIONS: readonly Situation[] = [
       );
       const stopRecording = await recordAnnouncements(scene.lab);
       scene.onUndo(stopRecording);
+      // As on busy nodes, the survivors run only half of the time.
+      throttle(scene, scene.nodesExcept(leader), { pauseMs: 50, runMs: 50 });
       await powerOff(scene, leader);
       return async () => {
         await leadersOf(scene.lab, vips);
