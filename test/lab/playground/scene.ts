@@ -41,6 +41,7 @@ const [folder = "", mode] = process.argv.slice(2);
 // main.ts disconnects when the user presses Ctrl+C, or when it's killed.
 process.exitCode = INTERRUPTED;
 process.on("disconnect", () => process.exit());
+if (!process.connected) process.exit();
 try {
   await play();
   process.exitCode = 0;
