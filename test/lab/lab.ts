@@ -261,11 +261,12 @@ export class Lab {
     await this.kubectl(["wait", "--for=condition=Established", "--timeout=90s", "-f", CRD_FOLDER], {
       timeoutMs: 95_000,
     });
-    await this.apply(
-      JSON.stringify({ apiVersion: "v1", kind: "List", items: heraldWorkloads(options) }),
-    );
+    // Two controllers on one node would use the same ports.
+    const { controllers = Math.min(2, this.nodes.length) } = options;
+    const items = heraldWorkloads({ ...options, controllers });
+    await this.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
     try {
-      await this.#waitForHerald(options.controllers ?? 2, say);
+      await this.#waitForHerald(controllers, say);
     } catch (error) {
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}\n${this.#lastLogLines()}`,

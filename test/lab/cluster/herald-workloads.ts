@@ -12,7 +12,7 @@ import { BACKEND_HOST } from "./hosts.ts";
 
 /** Changes to how Herald is started in a lab. */
 export interface HeraldOptions {
-  /** Controllers; 2 when left out. */
+  /** Controllers; when left out, 2, or 1 in a lab with one node. */
   readonly controllers?: number;
   /** Runs the controllers on the host `backend`, where no fault hits them, and no speaker there. */
   readonly controllersOnBackend?: boolean;
