@@ -10,7 +10,7 @@ import { PageCommands } from "../lab/page-commands.ts";
 import { helm4Path, programPath } from "../lab/programs.ts";
 import { metalLbChart, metalLbManifests } from "../peers/metallb/installation.ts";
 import { NAMESPACE } from "./fixtures.ts";
-import { LocalTerminal, twice, withFailures, WITHOUT_PODS } from "./terminal.ts";
+import { LocalTerminal, TIMEOUT_MS, twice, withFailures, WITHOUT_PODS } from "./terminal.ts";
 
 const HERE = `--namespace ${NAMESPACE}`;
 const NAMESPACED = "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
@@ -54,7 +54,7 @@ describe.each([
   // Failing each command takes long, so only one version does it.
   { name: "Helm 3", helmPath: () => programPath("helm"), attempts: twice },
   { name: "Helm 4", helmPath: helm4Path, attempts: withFailures },
-])("$name", ({ helmPath, attempts }) => {
+])("$name", { timeout: TIMEOUT_MS }, ({ helmPath, attempts }) => {
   let shell: LocalTerminal;
 
   beforeAll(() => {

@@ -6,7 +6,8 @@ import type { ApiServer, KubectlResult } from "../apiserver/api-server.ts";
 import type { Terminal } from "../lab/page-commands.ts";
 import { CHECKOUT, programPath } from "../lab/programs.ts";
 
-const TIMEOUT_MS = 280_000;
+/** A migration with failures runs about a hundred commands, also on a busy machine. */
+export const TIMEOUT_MS = 900_000;
 
 /** Replacements for the commands that would wait for pods. */
 export const WITHOUT_PODS = { "rollout status": "get" } as const;
