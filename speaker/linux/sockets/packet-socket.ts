@@ -47,14 +47,16 @@ const ETHER_TYPE_IPV6 = 0x86dd;
 /** Offset of the packet type, which says whether the frame is for this host. */
 const PACKET_TYPE = 0xfffff000 + 4;
 const PACKET_OTHERHOST = 3;
+/** Offset of the index of the interface that the kernel has assigned the frame to. */
+const INTERFACE_INDEX = 0xfffff000 + 8;
 const WHOLE_FRAME = 0xffff;
 
 /**
  * Accepts ARP requests and replies for this host and broadcasts. Replies answer our own ARP probes,
  * and show that the network works. The kernel removes VLAN tags before a packet socket receives the
  * frame, so a request from another VLAN would look like a normal one. But without a device for this
- * VLAN, the kernel marks the frame as one for another host, which the filter checks. Frames with
- * priority tags (VLAN ID 0) pass.
+ * VLAN, the kernel marks the frame as one for another host, which the filter checks. With a device,
+ * `onlyOn` drops it. Frames with priority tags (VLAN ID 0) pass.
  */
 const arpFilter: readonly BpfInstruction[] = [
   { code: LOAD_BYTE, jt: 0, jf: 0, k: PACKET_TYPE },
@@ -94,6 +96,19 @@ const neighborFilter: readonly BpfInstruction[] = [
   { code: RETURN, jt: 0, jf: 0, k: 0 },
 ];
 
+/**
+ * Limits a filter to the frames of one interface. A socket on a network card also receives those of
+ * the interfaces on top of it, such as VLANs, and its replies would go to the wrong network.
+ */
+function onlyOn(interfaceIndex: number, filter: readonly BpfInstruction[]): BpfInstruction[] {
+  return [
+    { code: LOAD_WORD, jt: 0, jf: 0, k: INTERFACE_INDEX },
+    { code: JUMP_IF_EQUAL, jt: 1, jf: 0, k: interfaceIndex },
+    { code: RETURN, jt: 0, jf: 0, k: 0 },
+    ...filter,
+  ];
+}
+
 /** Accepts every frame of the socket's EtherType: for clients in tests and benchmarks. */
 export const acceptAllFilter: readonly BpfInstruction[] = [
   { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
@@ -106,7 +121,7 @@ export const acceptAllFilter: readonly BpfInstruction[] = [
  */
 export function openArpSocket(
   interfaceIndex: number,
-  filter: readonly BpfInstruction[] = arpFilter,
+  filter: readonly BpfInstruction[] = onlyOn(interfaceIndex, arpFilter),
 ): PacketSocket {
   return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_ARP, filter });
 }
@@ -119,7 +134,7 @@ export function openArpSocket(
  */
 export function openNdpSocket(
   interfaceIndex: number,
-  filter: readonly BpfInstruction[] = neighborFilter,
+  filter: readonly BpfInstruction[] = onlyOn(interfaceIndex, neighborFilter),
 ): PacketSocket {
   return openPacketSocket({ interfaceIndex, etherType: ETHER_TYPE_IPV6, filter });
 }
