@@ -25,7 +25,7 @@ export interface BfdSocketsSystem extends NetworkFailuresSystem {
   readonly poller: Pick<Poller, "add" | "remove">;
   readonly random: Random;
   /** @throws SysError */
-  openReceiver(at: Listener): BfdReceiver;
+  openReceiver(at: Listener, others: readonly BfdReceiver[]): BfdReceiver;
   /** @throws SysError */
   openSender(target: BfdTarget): BfdSender;
   /** Whether this address is on a network of this node, so that no router is in between. */
@@ -195,7 +195,7 @@ export class BfdSockets {
 
   #listen({ listener, listenerKey }: RunningSession): void {
     if (this.#receivers.has(listenerKey)) return;
-    const receiver = this.#system.openReceiver(listener);
+    const receiver = this.#system.openReceiver(listener, [...this.#receivers.values()]);
     this.#receivers.set(listenerKey, receiver);
     this.#system.poller.add(receiver.fd);
   }

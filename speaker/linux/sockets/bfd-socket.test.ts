@@ -82,6 +82,17 @@ describe.skipIf(why !== undefined)(`BFD sockets${why === undefined ? "" : ` (${w
     ]);
   });
 
+  test.each([
+    ["eth0", undefined],
+    [undefined, "eth0"],
+  ])("share a port between the devices %s and %s, but with no other program", (first, second) => {
+    const listen = (device: string | undefined, others: BfdReceiver[]): BfdReceiver =>
+      open(pair.speaker, () => openBfdReceiver({ family: "IPv4", port: PORT, device }, others));
+    listen(second, [listen(first, [])]);
+    expect(() => listen(first, [])).toThrow("bind: EADDRINUSE");
+    expect(() => listen(second, [])).toThrow("bind: EADDRINUSE");
+  });
+
   test("refuse a port that another program uses, and an address that isn't on this node", () => {
     pair.ip(pair.speaker, "link", "set", "lo", "up");
     open(pair.speaker, () => openBfdReceiver({ family: "IPv4", port: PORT, device: undefined }));

@@ -19,7 +19,15 @@ import {
   sendToIp,
   setOption,
 } from "../libc-inet.ts";
-import { allocateFixed, close, hostByteOrder, lastErrno, libc, MSG_DONTWAIT } from "../libc.ts";
+import {
+  allocateFixed,
+  close,
+  hostByteOrder,
+  lastErrno,
+  libc,
+  MSG_DONTWAIT,
+  SOL_SOCKET,
+} from "../libc.ts";
 import { SysError } from "../sys-error.ts";
 import {
   decodeSocketAddress,
@@ -69,6 +77,7 @@ export interface BfdTarget extends IpEndpoint {
   readonly device: string | undefined;
 }
 
+const SO_REUSEPORT = 15;
 const IPPROTO_IP = 0;
 const IP_RECVTTL = 12;
 const IPPROTO_IPV6 = 41;
@@ -109,25 +118,49 @@ let message: { readonly address: bigint; readonly memory: ArrayBuffer } | undefi
 /**
  * Opens a socket for the packets to one port of this node.
  *
- * @throws SysError EADDRINUSE, ENODEV
+ * @param others the open receivers of this program. They may have the same port in other VRFs.
+ * @throws SysError EADDRINUSE if another program uses the port, ENODEV
  */
-export function openBfdReceiver({
-  family,
-  port,
-  device,
-}: {
-  readonly family: IpFamily;
-  readonly port: number;
-  readonly device: string | undefined;
-}): BfdReceiver {
+export function openBfdReceiver(
+  {
+    family,
+    port,
+    device,
+  }: {
+    readonly family: IpFamily;
+    readonly port: number;
+    readonly device: string | undefined;
+  },
+  others: readonly BfdReceiver[] = [],
+): BfdReceiver {
   const address = family === "IPv4" ? "0.0.0.0" : "::";
   const fd = openIpDescriptor(address, "udp");
   closeOnError(fd, () => {
     setOption(fd, { ...RECEIVE_TTL[family], value: Int32Array.of(1) });
     if (device !== undefined) bindToDevice(fd, device);
-    bindIp(fd, { address, port });
+    const own = [fd, ...others.map((other) => other.fd)];
+    whileSharingPorts(own, () => bindIp(fd, { address, port }));
   });
   return { fd, receive: () => receiveWithTtl(fd), close: () => close(fd) };
+}
+
+/**
+ * A socket outside of all VRFs receives none of their packets, but it blocks the port there too,
+ * unless both sockets have SO_REUSEPORT. The option doesn't stay, because then another program
+ * could bind the port, and take packets away.
+ */
+function whileSharingPorts(fds: readonly number[], bind: () => void): void {
+  const share = (value: 0 | 1): void => {
+    for (const fd of fds) {
+      setOption(fd, { level: SOL_SOCKET, name: SO_REUSEPORT, value: Int32Array.of(value) });
+    }
+  };
+  share(1);
+  try {
+    bind();
+  } finally {
+    share(0);
+  }
 }
 
 /**
