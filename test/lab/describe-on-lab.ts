@@ -12,6 +12,8 @@ export interface OnLabOptions {
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
   readonly herald?: HeraldOptions;
+  /** Changes the lab before Herald starts. */
+  readonly prepare?: (lab: Lab) => Promise<void>;
 }
 
 /**
@@ -35,6 +37,7 @@ export function describeOnLab(
       let failed = true;
       const start = async (): Promise<void> => {
         running = await Lab.up(options);
+        await options.prepare?.(running);
         await running.startHerald(options.herald);
         failed = false;
       };

@@ -1,99 +1,85 @@
-/** A router that a node reaches only through a VRF. Not every kernel has VRFs. */
+/** A node with one router in a VRF, and one outside of it. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, test } from "vitest";
-import { describeOnLab } from "../describe-on-lab.ts";
+import { afterAll, beforeAll, test } from "vitest";
 import { eventually } from "../eventually.ts";
+import { SECOND_MAC, describeWithGuest } from "../guest/guest.ts";
 import { CLIENT } from "../lab.ts";
 import { WITHIN } from "../observers/observe.ts";
-import { nodeNamed, pool } from "../resources.ts";
+import { pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Frr, nextHops } from "./routers.ts";
 
 const SERVICE = "192.168.10.1";
-const ROUTER = "10.99.0.1";
-const NODE = "10.99.0.2";
-const object = (kind: string, version: string, spec: object): string =>
-  JSON.stringify({
-    apiVersion: `metallb.io/${version}`,
-    kind,
-    metadata: { name: "red", namespace: "metallb-system" },
-    spec,
-  });
+/** One FRR is both routers. */
+const RED = { router: "10.99.0.1", node: "10.99.0.2" };
+const PLAIN = { router: "172.20.0.100", node: "172.20.0.11" };
 const CONFIGURATION = `router bgp 64513
  no bgp ebgp-requires-policy
- neighbor ${NODE} remote-as 64512
- neighbor ${NODE} bfd
+ neighbor ${RED.node} remote-as 64512
+ neighbor ${RED.node} password s3cret
+ neighbor ${RED.node} bfd
+ neighbor ${PLAIN.node} remote-as 64512
+ neighbor ${PLAIN.node} bfd
 exit
 `;
 
-const hasVrf =
-  spawnSync("unshare", ["--net", "ip", "link", "add", "red", "type", "vrf", "table", "10"])
-    .status === 0;
-describe.skipIf(!hasVrf)("a node with a router in a VRF (needs kernel support)", () => {
-  describeOnLab("announces", { name: "bgpvrf", nodes: 1, herald: { controllers: 1 } }, (lab) => {
-    let frr: Frr;
+function object(kind: string, name: string, spec: object): string {
+  const apiVersion = kind === "BGPPeer" ? "metallb.io/v1beta2" : "metallb.io/v1beta1";
+  const metadata = { name, namespace: "metallb-system" };
+  return `${JSON.stringify({ apiVersion, kind, metadata, spec })}\n---\n`;
+}
 
-    beforeAll(async () => {
-      const ip = async (host: string, ...commands: string[]): Promise<void> => {
-        for (const command of commands) {
-          const { code, stderr } = await lab().exec(host, ["ip", ...command.split(" ")]);
-          assert.equal(code, 0, `ip ${command}: ${stderr}`);
-        }
-      };
-      await ip("node1", "link add red type vrf table 10", "link set red up");
-      await ip(
-        CLIENT,
-        `link add cable type veth peer name cable netns ${lab().namespace("node1")}`,
-        `address add ${ROUTER}/24 dev cable`,
-        "link set cable up",
-      );
-      await ip(
-        "node1",
-        "link set cable master red",
-        `address add ${NODE}/24 dev cable`,
-        "link set cable up",
-      );
-      frr = new Frr(lab(), CLIENT);
-      await frr.start(CONFIGURATION);
-      await lab().apply(
-        [
-          `${pool("routed", [`${SERVICE}/32`])}${object("BGPAdvertisement", "v1beta1", {})}`,
-          object("BFDProfile", "v1beta1", { receiveInterval: 1000, transmitInterval: 1000 }),
-          object("BGPPeer", "v1beta2", {
-            myASN: 64512,
-            peerASN: 64513,
-            peerAddress: ROUTER,
-            vrf: "red",
-            bfdProfile: "red",
-            nodeSelectors: [nodeNamed("node1")],
-          }),
-          app({ name: "web" }),
-        ].join("\n---\n"),
-      );
-    });
-    afterAll(() => frr?.stop());
+function peer(name: string, spec: object): string {
+  return object("BGPPeer", name, { myASN: 64512, peerASN: 64513, bfdProfile: "calm", ...spec });
+}
 
-    test("its Services there, and watches the router with BFD", async () => {
-      await eventually(
-        async () => assert.deepEqual(await nextHops(lab(), CLIENT, SERVICE), [NODE]),
-        { ...WITHIN, what: "a route through the VRF" },
-      );
-      await eventually(
-        async () => {
-          const text = await lab().kubectl([
-            "get",
-            "bgpsessionstates",
-            "-n",
-            "metallb-system",
-            "-o",
-            "jsonpath={range .items[*]}" +
-              "{.status.vrf} {.status.bgpStatus} {.status.bfdStatus}{end}",
-          ]);
-          assert.equal(text, "red Established Up");
-        },
-        { ...WITHIN, what: "both sessions" },
-      );
-    });
+describeWithGuest("a node with a VRF", { name: "bgpvrf", nodes: 1 }, (lab, guest) => {
+  let frr: Frr;
+
+  beforeAll(async () => {
+    await guest().plugIn(1, SECOND_MAC);
+    await guest().ip(
+      "link add red up type vrf table 10",
+      "link set eth1 master red up",
+      `address add ${RED.node}/24 dev eth1`,
+    );
+    await lab().exec(CLIENT, ["ip", "address", "add", `${RED.router}/24`, "dev", "eth0"]);
+    frr = new Frr(lab(), CLIENT);
+    await frr.start(CONFIGURATION);
+    await lab().apply(
+      pool("routed", [`${SERVICE}/32`]) +
+        object("BGPAdvertisement", "all", {}) +
+        object("BFDProfile", "calm", { receiveInterval: 2000, transmitInterval: 2000 }) +
+        peer("red", { peerAddress: RED.router, vrf: "red", password: "s3cret" }) +
+        peer("plain", { peerAddress: PLAIN.router }) +
+        app({ name: "web", replicas: 1 }),
+    );
+  });
+  afterAll(() => frr?.stop());
+
+  test("announces its Services inside and outside of the VRF", async () => {
+    await eventually(
+      async () => assert.deepEqual(await nextHops(lab(), CLIENT, SERVICE), [RED.node, PLAIN.node]),
+      { ...WITHIN, what: "a route with both next hops" },
+    );
+  });
+
+  test("watches both routers with BFD", async () => {
+    await eventually(
+      async () => {
+        const text = await lab().kubectl([
+          "get",
+          "bgpsessionstates",
+          "-n",
+          "metallb-system",
+          "-o",
+          "jsonpath={range .items[*]}" +
+            '{.status.bgpStatus} {.status.bfdStatus} [{.status.vrf}]{"\\n"}{end}',
+        ]);
+        const sessions = text.trim().split("\n").toSorted();
+        assert.deepEqual(sessions, ["Established Up []", "Established Up [red]"]);
+      },
+      { ...WITHIN, what: "all sessions" },
+    );
   });
 });

@@ -99,22 +99,27 @@ export function startKubeProxy(
     name: `kube-proxy-${node}`,
     namespace: namespaceOf(state.name, node),
     env: { PATH: searchPath() },
-    argv: [
-      programPath("kube-proxy"),
-      `--kubeconfig=${folder.kubeconfig}`,
-      `--hostname-override=${node}`,
-      "--proxy-mode=iptables",
-      `--cluster-cidr=${POD_RANGES}`,
-      // Otherwise, it would change limits of the whole machine.
-      "--conntrack-max-per-core=0",
-      "--conntrack-tcp-timeout-established=0",
-      "--conntrack-tcp-timeout-close-wait=0",
-      // Handles a new Service after a tenth of a second. The default of one second saves work in
-      // large clusters.
-      "--iptables-min-sync-period=100ms",
-      "--v=1",
-    ],
+    argv: kubeProxyArgv(folder, node),
   });
+}
+
+/** The command line of a node's kube-proxy, in iptables mode. */
+export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
+  return [
+    programPath("kube-proxy"),
+    `--kubeconfig=${folder.kubeconfig}`,
+    `--hostname-override=${node}`,
+    "--proxy-mode=iptables",
+    `--cluster-cidr=${POD_RANGES}`,
+    // Otherwise, it would change limits of the whole machine.
+    "--conntrack-max-per-core=0",
+    "--conntrack-tcp-timeout-established=0",
+    "--conntrack-tcp-timeout-close-wait=0",
+    // Handles a new Service after a tenth of a second. The default of one second saves work in
+    // large clusters.
+    "--iptables-min-sync-period=100ms",
+    "--v=1",
+  ];
 }
 
 /** Address of the API server for all hosts of the lab. */

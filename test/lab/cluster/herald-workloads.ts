@@ -24,6 +24,8 @@ export interface HeraldOptions {
   readonly membership?: boolean;
   /** Changes for the speakers of some nodes, by name of the node. */
   readonly speakerOverrides?: Readonly<Record<string, ProgramOverride>>;
+  /** The same for the controllers. */
+  readonly controllerOverrides?: Readonly<Record<string, ProgramOverride>>;
   /** More environment for both. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -96,10 +98,9 @@ function workload(
     value,
   }));
   if (takesPart) env.push(...membershipEnvironment(labels));
+  const overrides = isSpeaker ? options.speakerOverrides : options.controllerOverrides;
   const annotations =
-    isSpeaker && options.speakerOverrides !== undefined
-      ? { [OVERRIDES_ANNOTATION]: JSON.stringify(options.speakerOverrides) }
-      : {};
+    overrides === undefined ? {} : { [OVERRIDES_ANNOTATION]: JSON.stringify(overrides) };
   const mounts = takesPart
     ? { volumeMounts: [{ name: "memberlist", mountPath: SECRET_PATH }] }
     : {};

@@ -170,13 +170,18 @@ function quoted(name: string): string {
 }
 
 async function configureHost(lab: string, host: Host, hosts: readonly Host[]): Promise<void> {
-  const namespace = namespaceOf(lab, host.name);
+  await batch(namespaceOf(lab, host.name), addressCommands(host, hosts, "eth0"));
+  if (host.pods) await configurePods(lab, host.name, host.pods);
+}
+
+/** The commands of ip(8) that give a host its addresses and routes on this interface. */
+export function addressCommands(host: Host, hosts: readonly Host[], card: string): string[] {
   const upstream = hosts.find((other) => other.name === UPSTREAM_HOST);
   const lines = [
     "link set lo up",
-    "link set eth0 up",
-    `addr replace ${host.ipv4}/16 dev eth0`,
-    `addr replace ${host.ipv6}/64 dev eth0 nodad`,
+    `link set ${card} up`,
+    `addr replace ${host.ipv4}/16 dev ${card}`,
+    `addr replace ${host.ipv6}/64 dev ${card} nodad`,
   ];
   // A process that connects to a Service needs a route before kube-proxy's rule changes the
   // address.
@@ -189,15 +194,14 @@ async function configureHost(lab: string, host: Host, hosts: readonly Host[]): P
   // Only hosts in the cluster know the pods' ranges. The client is outside of it.
   if (host.name !== UPSTREAM_HOST) {
     for (const other of hosts) {
-      if (!other.pods || other === host) continue;
+      if (!other.pods || other.name === host.name) continue;
       lines.push(
         `route replace ${other.pods.ipv4Range} via ${other.ipv4}`,
         `route replace ${other.pods.ipv6Range} via ${other.ipv6}`,
       );
     }
   }
-  await batch(namespace, lines);
-  if (host.pods) await configurePods(lab, host.name, host.pods);
+  return lines;
 }
 
 async function configurePods(lab: string, node: string, pods: HostLinks): Promise<void> {

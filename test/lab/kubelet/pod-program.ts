@@ -103,7 +103,7 @@ export class PodProgram {
       const record: ProcessRecord = processes.start({
         name: this.#name,
         namespace: namespaceOf(lab, host.name),
-        argv: [NODE, this.#options.program, ...this.#args],
+        argv: [...(this.#override.command ?? [NODE, this.#options.program]), ...this.#args],
         env: this.#environment(),
         onExit: () => this.#ended(record),
       });
@@ -221,7 +221,7 @@ export class PodProgram {
  * same cores needs longer than its hold. With autogroups, only the second setting counts
  * (sched(7)).
  */
-function grantCpuRequest(pid: number): void {
+export function grantCpuRequest(pid: number): void {
   const nice = -10;
   try {
     setPriority(pid, nice);

@@ -59,6 +59,8 @@ export interface PodContainer {
 
 /** Changes for a program on one node. */
 export interface ProgramOverride {
+  /** Runs in place of Node.js and the program, as the `command` of a container does. */
+  readonly command?: readonly string[];
   /** More arguments. */
   readonly args?: readonly string[];
   /** Environment with priority over the pod's own. */

@@ -1,0 +1,202 @@
+/**
+ * Runs a node of the lab on Debian's kernel, which has IPVS, bonds, VLANs, VRFs, and netem. The
+ * kernel is User-Mode Linux, an ordinary process that sees this machine's files, read-only.
+ *
+ * ```text
+ * the lab's switch ── uplink [access switch] port0 ── eth0 [node] pods ── the node's pods
+ *                                            port1 ── eth1
+ * ```
+ *
+ * The node and its access switch are inside the guest, because the guest's own network cards never
+ * lose their carrier. The node's namespace in the lab only passes frames on.
+ */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe } from "vitest";
+import { kubeProxyArgv } from "../cluster/control-plane.ts";
+import { type Host, type HostLinks, hostsOf } from "../cluster/hosts.ts";
+import { ProcessTable } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import { addressCommands } from "../cluster/topology.ts";
+import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
+import { eventually } from "../eventually.ts";
+import { grantCpuRequest } from "../kubelet/pod-program.ts";
+import type { Lab } from "../lab.ts";
+import { WITHIN } from "../observers/observe.ts";
+import { CHECKOUT, NODE } from "../programs.ts";
+
+/** The node that runs in the guest. */
+export const GUEST = "node1";
+/** The MAC address of its second network card. The first has that of `Lab.nodeMac`. */
+export const SECOND_MAC = "02:00:ac:14:01:0b";
+
+const KERNEL = ["linux.uml", "rootfstype=hostfs", "ro", "con=null", "con0=null,fd:1"];
+const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: HostLinks };
+/** The guest takes commands at its address in the pod network, which no test disconnects. */
+const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
+
+/**
+ * Like `describeOnLab`, but node1 is a guest. It has one network card, and no kube-proxy yet.
+ * The group is skipped if this machine can't run a guest.
+ */
+export function describeWithGuest(
+  title: string,
+  options: Pick<OnLabOptions, "name" | "nodes">,
+  define: (lab: () => Lab, guest: () => Guest) => void,
+): void {
+  const speaker = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
+  const command = [...ENTER, "setpriv", "--bounding-set=-all,+net_raw", ...speaker];
+  const herald = {
+    controllers: 1,
+    controllersOnBackend: true,
+    speakerOverrides: { [GUEST]: { command } },
+  };
+  const prepare = (lab: Lab): Promise<void> => new Guest(lab).boot();
+  describe.skipIf(!canBoot())("on Debian's kernel (needs kernel support)", () => {
+    describeOnLab(title, { ...options, herald, prepare }, (lab) =>
+      define(lab, () => new Guest(lab())),
+    );
+  });
+}
+
+/** User-Mode Linux needs ptrace and tap devices, and doesn't run on every processor. */
+function canBoot(): boolean {
+  const argv = ["--wait", ...KERNEL, `uml_dir=${tmpdir()}`, "init=/bin/uname"];
+  const { stdout } = spawnSync("setsid", argv, { encoding: "utf8", timeout: WITHIN.timeoutMs });
+  return existsSync("/dev/net/tun") && /^Linux\r?$/m.test(stdout);
+}
+
+export class Guest {
+  readonly #lab: Lab;
+  readonly #processes: ProcessTable;
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    this.#processes = new ProcessTable(labFolder(lab.name).path);
+  }
+
+  /** Moves the node into a guest. The guest ends with the lab. */
+  async boot(): Promise<void> {
+    await this.#processes.stop(`kube-proxy-${GUEST}`, 0);
+    await this.#bridgeToTaps();
+    const { pid } = this.#start("kernel", [
+      ...KERNEL,
+      "mem=768M",
+      `uml_dir=${labFolder(this.#lab.name).path}`,
+      "eth0=tuntap,tap-uplink",
+      "eth1=tuntap,tap-pods",
+      `init=${join(import.meta.dirname, "init")}`,
+      `address=${HOST.pods.ipv4Gateway}`,
+    ]);
+    grantCpuRequest(pid);
+    this.#start("probe", ["socat", "TCP-LISTEN:17472,fork", `TCP:${HOST.pods.ipv4Gateway}:17472`]);
+    await eventually(() => this.run("true"), { ...WITHIN, what: "the guest to boot" });
+    await this.ip(`address add ${HOST.pods.ipv6Gateway}/64 dev pods`);
+    await this.plugIn(0, HOST.mac);
+    await this.setAddressesOn("eth0");
+  }
+
+  /**
+   * Runs a bash script on the node, and returns its output.
+   *
+   * @throws AssertionError when one of its commands fails.
+   */
+  async run(script: string): Promise<string> {
+    const argv = [...ENTER, "bash", "-ec", `${script}\necho succeeded`];
+    const { stdout, stderr } = await this.#lab.exec(GUEST, argv);
+    assert.ok(stdout.endsWith("succeeded\n"), `${script}: ${stdout}${stderr}`);
+    return stdout.slice(0, -"succeeded\n".length);
+  }
+
+  /** Runs a program on the access switch, and returns its output. See `run`. */
+  runOnSwitch(command: string): Promise<string> {
+    return this.run(`nsenter --net=/run/netns/switch ${command}`);
+  }
+
+  /** Runs commands of ip(8) on the node. */
+  async ip(...commands: string[]): Promise<void> {
+    await this.run(ipBatch(commands));
+  }
+
+  /** Runs commands of ip(8) on the access switch. Its bridge is br0. */
+  async ipOnSwitch(...commands: string[]): Promise<void> {
+    await this.runOnSwitch(ipBatch(commands));
+  }
+
+  /** Gives the node the network card ethN, which is down, with a cable to portN of the switch. */
+  async plugIn(number: number, mac: string): Promise<void> {
+    await this.ipOnSwitch(
+      `link add port${number} up master br0 type veth ` +
+        `peer name eth${number} address ${mac} netns 1`,
+    );
+  }
+
+  /** Gives an interface the node's addresses and routes. */
+  async setAddressesOn(name: string): Promise<void> {
+    await this.ip(...addressCommands(HOST, hostsOf(this.#lab.nodes.length), name));
+  }
+
+  /** Starts kube-proxy in IPVS mode, in place of the one that runs, and waits for its rules. */
+  async startKubeProxy({ strictArp }: { readonly strictArp: boolean }): Promise<void> {
+    await this.#processes.stop(`kube-proxy-${GUEST}`, 0);
+    const isGone = "if pidof kube-proxy; then false; fi";
+    await eventually(() => this.run(isGone), { ...WITHIN, what: "kube-proxy to end" });
+    this.#start("kube-proxy", [
+      ...ENTER,
+      ...kubeProxyArgv(labFolder(this.#lab.name), GUEST),
+      "--proxy-mode=ipvs",
+      `--ipvs-strict-arp=${strictArp}`,
+      // Each sync starts dozens of processes, which is slow in a guest.
+      "--ipvs-sync-period=1h",
+      "--iptables-sync-period=1h",
+    ]);
+    await eventually(
+      async () => {
+        const metrics = await this.run("curl -sS http://127.0.0.1:10249/metrics");
+        const synced = metrics.match(
+          /^kubeproxy_sync_proxy_rules_duration_seconds_count.* [1-9]/gm,
+        );
+        assert.equal(synced?.length, 2);
+      },
+      { timeoutMs: 400_000, intervalMs: 3000, what: "kube-proxy to sync both families" },
+    );
+  }
+
+  #start(name: string, argv: readonly string[]): { readonly pid: number } {
+    const namespace = this.#lab.namespace(GUEST);
+    return this.#processes.start({ name: `${name}-${GUEST}`, namespace, argv });
+  }
+
+  /** Turns the node's namespace into two bridges, each with a tap device for the guest. */
+  async #bridgeToTaps(): Promise<void> {
+    const bridge = (card: string, name: string): string[] => [
+      `address flush dev ${card}`,
+      `tuntap add tap-${name} mode tap`,
+      `link add br-${name} up type bridge mcast_snooping 0`,
+      `link set ${card} master br-${name}`,
+      `link set tap-${name} master br-${name} up`,
+    ];
+    const commands = [
+      // The guest has the former address.
+      "link set eth0 address 02:00:ac:14:ff:0b",
+      ...bridge("eth0", "uplink"),
+      ...bridge("pods", "pods"),
+      `address add ${HOST.pods.ipv4Prefix}253/24 dev br-pods`,
+    ];
+    const script = [
+      "nft flush ruleset",
+      "sysctl -qw net.ipv6.conf.all.disable_ipv6=1",
+      ipBatch(commands),
+    ].join("\n");
+    const { code, stderr } = await this.#lab.exec(GUEST, ["bash", "-ec", script]);
+    assert.equal(code, 0, stderr);
+  }
+}
+
+/** One process for all commands, because a guest starts processes slowly. */
+function ipBatch(commands: readonly string[]): string {
+  return `ip -batch - <<<'${commands.join("\n")}'`;
+}

@@ -1,0 +1,271 @@
+/** Layer 2 on a node with IPVS, VLANs, bonds, and netem. The other nodes are ordinary ones. */
+import assert from "node:assert/strict";
+import { beforeAll, describe, onTestFinished, test } from "vitest";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { eventually } from "../eventually.ts";
+import { CLIENT } from "../lab.ts";
+import { answererOtherThan } from "../observers/leaders.ts";
+import { expectNeighbor } from "../observers/neighbors.ts";
+import { WITHIN, eventsOf, expectLeader, leaderOf, untilAnswerFrom } from "../observers/observe.ts";
+import { advertisement, nodeNamed, pool } from "../resources.ts";
+import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
+import { GUEST, SECOND_MAC, describeWithGuest } from "./guest.ts";
+
+/** The addresses of each Service. Each has a pool with its own name. */
+const VIPS = {
+  web: ["172.20.250.1", "fd00:20::250:1"],
+  local: ["172.20.250.2", "fd00:20::250:2"],
+  pinned: ["172.20.250.3", "fd00:20::250:3"],
+  alb: ["172.20.250.4", "fd00:20::250:4"],
+  vlan: ["192.168.50.10"],
+} as const;
+type Name = keyof typeof VIPS;
+
+const ONLY_GUEST = { nodeSelectors: [nodeNamed(GUEST)] };
+const CLIENT_ADDRESSES = ["172.20.0.100", "fd00:20::100"];
+
+function poolAndService(name: Name, options: Partial<AppOptions> = {}): string {
+  const ranges = VIPS[name].map((address) => `${address}-${address}`);
+  const manifest = service({
+    name,
+    backend: "web",
+    annotations: { "metallb.io/address-pool": name },
+    serviceSpec: [
+      `ipFamilyPolicy: ${ranges.length === 2 ? "RequireDualStack" : "SingleStack"}`,
+      "allocateLoadBalancerNodePorts: false",
+    ],
+    ...options,
+  });
+  return `${pool(name, ranges)}${manifest}`;
+}
+
+function urlOf(address: string): string {
+  return address.includes(":") ? `http://[${address}]/` : `http://${address}/`;
+}
+
+describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
+  const until = <T>(what: string, assertion: () => Promise<T>): Promise<T> =>
+    eventually(assertion, { ...WITHIN, what });
+
+  const advertise = (name: Name, spec: object = {}): Promise<void> =>
+    lab().apply(advertisement(name, { ipAddressPools: [name], ...spec }));
+
+  const pullCable = (): Promise<void> => guest().ipOnSwitch("link set port0 down");
+
+  /** Sends one ARP request from the client, and returns the MAC addresses in the replies. */
+  async function ask(address: string, ...flags: string[]): Promise<string> {
+    const arping = ["arping", "-i", "eth0", "-c", "1", "-r", "-p", ...flags, address];
+    return (await lab().exec(CLIENT, arping)).stdout;
+  }
+
+  const untilLeads = (node: string, name: Name): Promise<void> =>
+    until(`${node} to lead ${name}`, async () => assert.equal(await leaderOf(lab(), name), node));
+
+  async function untilConnects(name: Name): Promise<void> {
+    for (const address of VIPS[name]) {
+      await until(`a connection to ${address}`, () => lab().curl(CLIENT, urlOf(address)));
+    }
+  }
+
+  /** Only this node answers ARP and NDP, and the client connects. */
+  async function untilServes(node: string, name: Exclude<Name, "vlan">): Promise<void> {
+    const [ipv4, ipv6] = VIPS[name];
+    await Promise.all([expectLeader(lab(), name, ipv4, node), expectNeighbor(lab(), ipv6, node)]);
+    await untilConnects(name);
+  }
+
+  /** Makes this node serve the Service web, and then lets all nodes be its backups. */
+  async function moveWebTo(node: string): Promise<void> {
+    await advertise("web", { nodeSelectors: [nodeNamed(node)] });
+    await untilServes(node, "web");
+    await advertise("web", { nodeSelectors: [] });
+  }
+
+  /** The client's neighbor cache has this MAC address for the Service. The client doesn't ask. */
+  async function untilCached(name: Name, mac: string): Promise<void> {
+    for (const address of VIPS[name]) {
+      await until(`the client to have ${mac} for ${address}`, async () => {
+        const { stdout } = await lab().exec(CLIENT, ["ip", "neighbor", "show", address]);
+        assert.ok(stdout.includes(mac), stdout);
+      });
+    }
+  }
+
+  /** A client in VLAN 50 connects. */
+  async function untilConnectsInVlan(): Promise<void> {
+    await guest().ipOnSwitch("neighbor flush dev vlan50");
+    const curl = `curl -sSf --max-time 5 ${urlOf(VIPS.vlan[0])}`;
+    await until("a connection in the VLAN", () => guest().runOnSwitch(curl));
+  }
+
+  // All Services exist before kube-proxy starts, so that it syncs only once.
+  beforeAll(async () => {
+    const manifests = [
+      deployment({ name: "web", replicas: 1, nodeName: BACKEND_HOST }),
+      deployment({ name: "local", replicas: 1, nodeName: GUEST }),
+      poolAndService("web"),
+      poolAndService("local", { backend: "local", externalTrafficPolicy: "Local" }),
+      poolAndService("pinned"),
+      poolAndService("alb"),
+      poolAndService("vlan"),
+    ];
+    await lab().apply(manifests.join("---\n"));
+    await guest().ipOnSwitch(
+      "link add vlan50 up link br0 type vlan id 50",
+      "address add 192.168.50.1/24 dev vlan50",
+    );
+  });
+
+  describe("with kube-proxy in IPVS mode, without strictARP,", () => {
+    beforeAll(async () => {
+      await guest().startKubeProxy({ strictArp: false });
+      await untilAnswerFrom(lab(), VIPS.web[0], GUEST);
+    });
+
+    test("doesn't keep another node from leading", async () => {
+      await advertise("web", { nodeSelectors: [nodeNamed("node2")] });
+      await untilLeads("node2", "web");
+      await untilConnects("web");
+    });
+
+    test("is named in an event, and by doctor", async () => {
+      await until("the event", async () => {
+        const events = await eventsOf(lab(), "web");
+        assert.match(events.join("\n"), /UnexpectedARPReply .* node node1 .*strictARP/);
+      });
+      await until("doctor's advice", async () => {
+        const { stdout } = await lab().herald(["doctor"]);
+        assert.match(stdout, /strict ?ARP/);
+      });
+    });
+  });
+
+  describe("with kube-proxy in IPVS mode, with strictARP,", () => {
+    beforeAll(async () => {
+      await guest().startKubeProxy({ strictArp: true });
+    });
+
+    test("is silent while another node leads", async () => {
+      await moveWebTo("node2");
+    });
+
+    test("takes over a VIP, and loses it with its cable", async () => {
+      await moveWebTo(GUEST);
+      await pullCable();
+      onTestFinished(() => guest().ipOnSwitch("link set port0 up"));
+      const leader = await answererOtherThan(lab(), "web", VIPS.web[0], [GUEST]);
+      await untilCached("web", await lab().nodeMac(leader));
+      await untilConnects("web");
+    });
+
+    test("keeps the client's address with the policy Local", async () => {
+      await advertise("local");
+      await untilServes(GUEST, "local");
+      for (const [index, address] of VIPS.local.entries()) {
+        const answer = await until("an answer", () => lab().curl(CLIENT, urlOf(address)));
+        assert.equal(answer.client, CLIENT_ADDRESSES[index]);
+      }
+    });
+  });
+
+  describe("with a VLAN", () => {
+    beforeAll(async () => {
+      await guest().ip("link add vlan50 up link eth0 type vlan id 50");
+      await advertise("vlan", ONLY_GUEST);
+      await advertise("pinned", ONLY_GUEST);
+    });
+
+    test("serves it without an address there", async () => {
+      await guest().ip("route replace 192.168.50.0/24 dev vlan50");
+      await untilConnectsInVlan();
+    });
+
+    test("serves it with an address there", async () => {
+      await guest().ip("address replace 192.168.50.11/24 dev vlan50");
+      await untilConnectsInVlan();
+    });
+
+    test("gives a tagged request no untagged reply", async () => {
+      const [vip] = VIPS.pinned;
+      await untilServes(GUEST, "pinned");
+      const capture = await lab().capture(CLIENT, `arp and arp[6:2] == 2 and src host ${vip}`);
+      await ask(vip, "-V", "50", "-S", "172.20.8.50", "-s", "02:00:00:00:00:50");
+      // The speaker answers in order, so a wrong reply would come before this one.
+      await until("the reply to an untagged request", async () => {
+        await ask(vip, "-S", "172.20.8.10", "-s", "02:00:00:00:00:10");
+        assert.match((await capture.frames()).join("\n"), /> 02:00:00:00:00:10/);
+      });
+      assert.doesNotMatch((await capture.stop()).join("\n"), /> 02:00:00:00:00:50/);
+    });
+  });
+
+  describe("with a bond", () => {
+    /** Replaces the node's network cards with two new ones in bond0. */
+    async function bond(options: string): Promise<void> {
+      await guest().run("for name in br50 bond0 eth0 eth1; do ip link delete $name || true; done");
+      await guest().plugIn(0, await lab().nodeMac(GUEST));
+      await guest().plugIn(1, SECOND_MAC);
+      await guest().ip(
+        `link add bond0 type bond miimon 100 ${options}`,
+        "link set eth0 master bond0",
+        "link set eth1 master bond0",
+      );
+      await guest().setAddressesOn("bond0");
+    }
+
+    test("in the mode active-backup, announces the MAC address of the other card", async () => {
+      await bond("mode active-backup fail_over_mac active");
+      await untilServes(GUEST, "pinned");
+      await pullCable();
+      await untilCached("pinned", SECOND_MAC);
+      await untilConnects("pinned");
+    });
+
+    test("in the mode balance-alb, doesn't take its second card for another host", async () => {
+      await bond("mode balance-alb");
+      await advertise("alb", ONLY_GUEST);
+      await untilLeads(GUEST, "alb");
+      // The bond gives each new client the MAC address of one of its cards.
+      let client = 0;
+      await until("a reply that names the second card", async () => {
+        client += 1;
+        assert.ok((await ask(VIPS.alb[0], "-S", `172.20.9.${client}`)).includes(SECOND_MAC));
+      });
+      await untilConnects("alb");
+      await pullCable();
+      await untilConnects("alb");
+      assert.doesNotMatch(
+        (await eventsOf(lab(), "alb")).join("\n"),
+        /Conflict|ClearAssignment|Another machine/,
+      );
+    });
+
+    test("in the mode 802.3ad, also serves a bridge on a VLAN on the bond", async () => {
+      await bond("mode 802.3ad lacp_rate fast");
+      await guest().ipOnSwitch(
+        "link add lag type bond miimon 100 mode 802.3ad lacp_rate fast",
+        ...["port0", "port1"].flatMap((port) => [
+          `link set ${port} nomaster down`,
+          `link set ${port} master lag`,
+        ]),
+        "link set lag master br0 up",
+      );
+      await guest().ip(
+        "link add br50 up type bridge",
+        "link add vlan50 up link bond0 master br50 type vlan id 50",
+        "address add 192.168.50.11/24 dev br50",
+      );
+      await untilServes(GUEST, "pinned");
+      await untilConnectsInVlan();
+      await pullCable();
+      await untilServes(GUEST, "pinned");
+      await untilConnectsInVlan();
+    });
+  });
+
+  test("takes over and hands over a VIP on a link that delays and reorders", async () => {
+    await guest().run("tc qdisc replace dev bond0 root netem delay 80ms 60ms reorder 25%");
+    await moveWebTo(GUEST);
+    await moveWebTo("node2");
+  });
+});
