@@ -79,13 +79,14 @@ async function startCluster(): Promise<Lab> {
   ]);
   await joinNetwork(NAME);
   startRouter(lab);
-  await lab.kubectl(["apply", "-f", join(import.meta.dirname, "deployment.yaml")]);
+  await lab.kubectl(["apply", "-f", join(import.meta.dirname, "pods.yaml")]);
 
   console.log("Installing Herald");
   await lab.startHerald();
 
   console.log(`Creating Services. The client uses web (${WEB}), which has a pod on every node`);
-  await lab.kubectl(["rollout", "status", "deployment/web", "--timeout=2m"]);
+  const onEveryNode = `--for=jsonpath={.status.numberReady}=${NODES}`;
+  await lab.kubectl(["wait", "daemonset/web", onEveryNode, "--timeout=2m"]);
   await lab.kubectl(["apply", "-f", join(import.meta.dirname, "cluster.yaml")]);
   await poll(() => hasRoutes(lab), { timeoutMs: 120_000, what: "the router to learn a route" });
   return lab;

@@ -1,9 +1,9 @@
+# A DaemonSet, because a Deployment can put all pods on the node that is ready first.
 # The lab simulates its pods: each one answers HTTP with its name.
 apiVersion: apps/v1
-kind: Deployment
+kind: DaemonSet
 metadata: { name: web }
 spec:
-  replicas: 3
   selector: { matchLabels: { app: web } }
   template:
     metadata: { labels: { app: web } }
