@@ -59,6 +59,14 @@ describe("the pods to mark when node a is dead", () => {
     expect(marked([slice("web", "1@a", "2@b"), ipv6])).toEqual([]);
   });
 
+  it("never leave a port without a ready endpoint", () => {
+    const tcp = { ...slice("web", "1@a", "2@b"), ports: [{ name: "tcp", port: 53 }] };
+    const udp = { ...slice("web", "3@a"), ports: [{ name: "udp", port: 53 }] };
+    expect(marked([tcp, udp])).toEqual(["1"]);
+    const otherNumber = { ...slice("web", "4@b"), ports: [{ name: "udp", port: 5353 }] };
+    expect(marked([tcp, udp, otherNumber])).toEqual(["1", "3"]);
+  });
+
   it("can't be protected or crowded out by another namespace", () => {
     const forged = Array.from({ length: 2 * MAX_PODS }, (_, index) => `x${index}@a`);
     const own = { ...WEB, metadata: { namespace: "tenant", name: "web" } };

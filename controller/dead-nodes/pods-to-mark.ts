@@ -38,16 +38,16 @@ export function podsToMark(
   const managed = new Set(services.filter((service) => isManaged(service, lbClass)).map(keyOf));
   const wanted = new Map<string, PodOnNode>();
   const indispensable = new Set<string>();
-  // kube-proxy treats the IP families of a Service separately.
-  const groups = Map.groupBy(slices, (slice) => `${serviceKeyOfSlice(slice)} ${slice.addressType}`);
-  for (const group of groups.values()) {
-    const ready = group.flatMap((slice) => readyEndpointsOf(slice));
-    const hasSurvivor = ready.some(({ endpoint }) => !dead.has(endpoint.nodeName ?? ""));
-    for (const { slice, endpoint } of ready) {
+  const hasSurvivor = (slice: EndpointSlice): boolean =>
+    readyEndpointsOf(slice).some(({ nodeName }) => !dead.has(nodeName ?? ""));
+  const survivingPorts = new Set(slices.filter(hasSurvivor).flatMap(servicePortsOf));
+  for (const slice of slices) {
+    const survives = servicePortsOf(slice).every((port) => survivingPorts.has(port));
+    for (const endpoint of readyEndpointsOf(slice)) {
       const pod = podOf(slice, endpoint);
       if (pod?.node !== node) continue;
       const key = `${pod.namespace}/${pod.name}`;
-      if (!hasSurvivor) indispensable.add(key);
+      if (!survives) indispensable.add(key);
       if (managed.has(serviceKeyOfSlice(slice) ?? "")) wanted.set(key, pod);
     }
   }
@@ -60,11 +60,19 @@ function isManaged({ spec, status }: Service, lbClass: string): boolean {
   return spec.type === "LoadBalancer" && (spec.loadBalancerClass ?? "") === lbClass && hasAddress;
 }
 
-function readyEndpointsOf(slice: EndpointSlice): { slice: EndpointSlice; endpoint: Endpoint }[] {
+/**
+ * A key for each port that the slice serves. kube-proxy balances each port and IP family of a
+ * Service separately, and named target ports can lead to different pods.
+ */
+function servicePortsOf(slice: EndpointSlice): string[] {
+  const names = (slice.ports ?? []).map(({ name }) => name ?? "");
+  const family = `${serviceKeyOfSlice(slice)} ${slice.addressType}`;
+  return [family, ...names.map((name) => `${family} ${name}`)];
+}
+
+function readyEndpointsOf(slice: EndpointSlice): Endpoint[] {
   if (serviceKeyOfSlice(slice) === undefined) return [];
-  return (slice.endpoints ?? [])
-    .filter(({ conditions }) => conditions?.ready ?? true)
-    .map((endpoint) => ({ slice, endpoint }));
+  return (slice.endpoints ?? []).filter(({ conditions }) => conditions?.ready ?? true);
 }
 
 /** The pod is always in the namespace of the slice, whatever the reference says. */

@@ -132,7 +132,7 @@ export interface EndpointSlice extends KubeObject {
   addressType: "IPv4" | "IPv6" | "FQDN";
   endpoints?: Endpoint[] | null;
   /** Empty if the pods have no port that the Service names. */
-  ports?: object[] | null;
+  ports?: Fields<k8s.DiscoveryV1EndpointPort, "name" | "port" | "protocol">[] | null;
 }
 
 export type Endpoint = Fields<
