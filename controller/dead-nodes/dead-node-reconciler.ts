@@ -23,6 +23,7 @@ import {
   services,
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
+import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
 import { stripFor, stripMetadata } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { isNotReady } from "../../lib/placement/object-info.ts";
@@ -39,6 +40,29 @@ import { type PodOnNode, podsToMark, type Workloads } from "./pods-to-mark.ts";
 const CONTROL_NODES = 3;
 /** Number of dead nodes that are handled at the same time. */
 const CONCURRENCY = 4;
+/**
+ * Number of a node's pods that are marked at the same time. Without a limit, each mark would wait
+ * in the client's queue for the dry runs of all other pods.
+ */
+const CONCURRENT_MARKS = 16;
+
+/** Why pods stay ready for now, and what the user can do. */
+const OBSTACLES = {
+  mostNodesDead: "more than half of the nodes seem dead. Check the network",
+  answered: "it answers the controller. Check the network between the nodes",
+  inconclusive:
+    "no other node answers the controller either. " +
+    "Allow TCP connections from the controller to the kubelet port of all nodes",
+} as const;
+
+/** Lasts while the speakers report the node dead. */
+interface Death {
+  readonly node: string;
+  /** The UIDs of the pods that were handled. No pod is marked twice. */
+  readonly handled: Set<string>;
+  /** Why its pods stay ready, as last logged. */
+  obstacle?: string;
+}
 
 export interface DeadNodeReconcilerOptions {
   readonly client: KubeClient;
@@ -67,8 +91,8 @@ export class DeadNodeReconciler {
   readonly #pods: Informer<Pod>;
   readonly #queue: WorkQueue;
   readonly #markedTotal: Counter;
-  /** By node that is down: the UIDs of the pods that were handled. No pod is marked twice. */
-  readonly #deaths = new Map<string, Set<string>>();
+  /** By name of the node. */
+  readonly #deaths = new Map<string, Death>();
 
   constructor(options: DeadNodeReconcilerOptions) {
     this.#options = options;
@@ -119,7 +143,7 @@ export class DeadNodeReconciler {
     }
     for (const node of down.keys()) {
       if (this.#deaths.has(node)) continue;
-      this.#deaths.set(node, new Set());
+      this.#deaths.set(node, { node, handled: new Set() });
       this.#queue.add(node);
     }
   }
@@ -127,10 +151,11 @@ export class DeadNodeReconciler {
   /** @throws KubeError */
   async #reconcile(name: string): Promise<WorkResult> {
     const { urgentClient } = this.#options;
-    const handled = this.#deaths.get(name);
+    const death = this.#deaths.get(name);
     const suspect = this.#nodes.get(name);
     // Kubernetes itself marks the pods of a Node that isn't ready.
-    if (handled === undefined || suspect === undefined || isNotReady(suspect)) return "done";
+    if (death === undefined || suspect === undefined || isNotReady(suspect)) return "done";
+    if (this.#areMostNodesDead()) return this.#postpone(death, OBSTACLES.mostNodesDead);
 
     // Idle connections may lead to an API server on the dead node.
     urgentClient.closeIdleConnections();
@@ -138,26 +163,19 @@ export class DeadNodeReconciler {
       probeKubelet({ suspect, controls: this.#controlNodes() }, this.#options),
       this.#readWorkloads(),
     ]);
-    if (this.#deaths.get(name) !== handled) return "done";
-    const dead = this.#deadNodes();
-    if (2 * dead.size > this.#nodes.list().length) {
-      this.#leaveAlone(name, "more than half of the nodes seem dead. Check the network");
-      return "done";
-    }
-    if (probe === "answered") {
-      this.#leaveAlone(name, "it answers the controller. Check the network between the nodes");
-      return "done";
-    }
-    if (probe === "inconclusive") {
-      this.#leaveAlone(
-        name,
-        "no other node answers the controller either. " +
-          "Allow TCP connections from the controller to the kubelet port of all nodes",
-      );
-      return "retry";
-    }
-    const selected = podsToMark(name, dead, workloads).filter(({ uid }) => !handled.has(uid));
-    return this.#markAll(name, selected, handled);
+    if (this.#deaths.get(name) !== death) return "done";
+    // More reports may have arrived during the probe.
+    if (this.#areMostNodesDead()) return this.#postpone(death, OBSTACLES.mostNodesDead);
+    if (probe !== "silent") return this.#postpone(death, OBSTACLES[probe]);
+    const selected = podsToMark(name, this.#deadNodes(), workloads);
+    return this.#markAll(
+      death,
+      selected.filter(({ uid }) => !death.handled.has(uid)),
+    );
+  }
+
+  #areMostNodesDead(): boolean {
+    return 2 * this.#deadNodes().size > this.#nodes.list().length;
   }
 
   /** The nodes that are down by the speakers' vote, or not ready for Kubernetes. */
@@ -191,12 +209,12 @@ export class DeadNodeReconciler {
     return { services: serviceList.items, slices: sliceList.items, lbClass };
   }
 
-  async #markAll(
-    node: string,
-    selected: readonly PodOnNode[],
-    handled: Set<string>,
-  ): Promise<WorkResult> {
-    const results = await Promise.allSettled(selected.map((pod) => this.#mark(pod, handled)));
+  async #markAll(death: Death, selected: readonly PodOnNode[]): Promise<WorkResult> {
+    const { node, handled } = death;
+    const limiter = new RequestLimiter(CONCURRENT_MARKS);
+    const results = await Promise.allSettled(
+      selected.map((pod) => limiter.run(() => this.#mark(pod, handled))),
+    );
     const outcomes = results.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
     const errors = results.flatMap((each): unknown[] =>
       each.status === "rejected" ? [each.reason] : [],
@@ -208,8 +226,8 @@ export class DeadNodeReconciler {
       marked,
     });
     if (outcomes.includes("noPolicy")) {
-      this.#leaveAlone(
-        node,
+      this.#logObstacle(
+        death,
         "the cluster doesn't enforce Herald's ValidatingAdmissionPolicy. " +
           "Set the Helm value controller.markDeadNodePods to true or false",
       );
@@ -217,8 +235,7 @@ export class DeadNodeReconciler {
     const [error] = errors;
     if (error === undefined) return "done";
     const reason = error instanceof KubeError ? error.message : "of an unexpected error";
-    this.#leaveAlone(node, `the API server refused the change: ${reason}`);
-    return "retry";
+    return this.#postpone(death, `the API server refused the change: ${reason}`);
   }
 
   /** @throws KubeError */
@@ -243,7 +260,16 @@ export class DeadNodeReconciler {
     return outcome;
   }
 
-  #leaveAlone(node: string, why: string): void {
+  /** An obstacle can go away while the node stays dead, so the queue tries again. */
+  #postpone(death: Death, why: string): WorkResult {
+    this.#logObstacle(death, why);
+    return "retry";
+  }
+
+  #logObstacle(death: Death, why: string): void {
+    if (death.obstacle === why) return;
+    death.obstacle = why;
+    const { node } = death;
     this.#options.log.warn("deadNodePodsLeftReady", {
       msg: `The speakers report node ${node} dead, but its pods stay ready, because ${why}`,
       node,
@@ -254,5 +280,6 @@ export class DeadNodeReconciler {
 /** What `podsToMark` needs of a slice. */
 function withPodsOnly(slice: EndpointSlice): EndpointSlice {
   const endpoints = (slice.endpoints ?? []).map((endpoint) => ({ ...endpoint, addresses: [] }));
-  return { metadata: stripMetadata(slice.metadata), addressType: slice.addressType, endpoints };
+  const { metadata, addressType, ports } = slice;
+  return { metadata: stripMetadata(metadata), addressType, endpoints, ports: ports ?? [] };
 }
