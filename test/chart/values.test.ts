@@ -55,6 +55,7 @@ const TAKEN: readonly string[] = [
   "controller: {image: {repository: quay.io/metallb/controller}}\n" +
     "speaker: {image: {repository: example.com/mirrored-metallb-speaker, tag: v0.16}}",
   "global: {imageRegistry: example.org}",
+  "global:",
   "frr-k8s: null\nfrrk8s: null\ncontroller: {tlsMinVersion: null, tlsCipherSuites: ''}",
   "prometheus: {prometheusRule: {enabled: true, extraAlerts: null}}",
   "psp: {create: true}",
