@@ -29,6 +29,6 @@ function describeAffected(services: readonly string[]): string {
   if (services.length === 0) return "";
   return (
     ` Pods there still count as ready, so connections to ${countOf(services.length, "Service")} ` +
-    `fail until Kubernetes notices: ${listOf(services)}.`
+    `can fail: ${listOf(services)}.`
   );
 }
