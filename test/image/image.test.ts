@@ -16,18 +16,25 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
 import { heraldVersion } from "../../lib/runtime/version.ts";
+import { describeOnLab } from "../lab/describe-on-lab.ts";
+import { expectNeighbor } from "../lab/observers/neighbors.ts";
+import { expectAddress, untilAnswerFrom } from "../lab/observers/observe.ts";
 import { ARCHITECTURE, CHECKOUT } from "../lab/programs.ts";
+import { advertisement, pool } from "../lab/resources.ts";
+import { app } from "../lab/walkthrough/manifests.ts";
 
 const BUILD_TIMEOUT_MS = 600_000;
 const OTHER = ARCHITECTURE === "amd64" ? "arm64" : "amd64";
 /** `e_machine` in elf(5). */
 const MACHINES: Readonly<Record<string, number>> = { amd64: 62, arm64: 183 };
+const EMULATOR = OTHER === "arm64" ? "qemu-aarch64" : "qemu-x86_64";
 const folder = mkdtempSync(join(tmpdir(), "herald-image-test-"));
 const root = join(folder, ARCHITECTURE);
 let firstBuild = "";
 
 beforeAll(() => {
   firstBuild = build(ARCHITECTURE);
+  build(OTHER);
 }, BUILD_TIMEOUT_MS);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -148,15 +155,35 @@ test("the bill of materials names every package, and each has its license", () =
   );
 });
 
-test(
-  `the image for ${OTHER} has only programs and libraries for ${OTHER}`,
-  { timeout: BUILD_TIMEOUT_MS },
-  () => {
-    build(OTHER);
-    for (const architecture of [ARCHITECTURE, OTHER]) {
-      const found = machines(architecture);
-      assert.ok(found.length > 5, `${found.length} files`);
-      assert.deepEqual(new Set(found), new Set([MACHINES[architecture]]));
-    }
-  },
-);
+test(`the image for ${OTHER} has only programs and libraries for ${OTHER}`, () => {
+  for (const architecture of [ARCHITECTURE, OTHER]) {
+    const found = machines(architecture);
+    assert.ok(found.length > 5, `${found.length} files`);
+    assert.deepEqual(new Set(found), new Set([MACHINES[architecture]]));
+  }
+});
+
+/** Runs a program of the other architecture's image on node1, with the image's libraries. */
+function emulated(program: string): Record<string, { command: string[] }> {
+  const image = join(folder, OTHER);
+  const node = [EMULATOR, "-L", image, join(image, "usr/local/bin/node")];
+  return { node1: { command: [...node, join(image, `opt/herald/${program}.mjs`)] } };
+}
+
+const herald = {
+  controllers: 1,
+  controllerOverrides: emulated("controller"),
+  speakerOverrides: emulated("speaker"),
+};
+describeOnLab(`the image for ${OTHER}, in QEMU,`, { name: "qemu", nodes: 1, herald }, (lab) => {
+  test("assigns addresses, and answers ARP and NDP", async () => {
+    await lab().apply(
+      pool("both", ["172.20.250.1/32", "fd00:20::250:1/128"]) +
+        advertisement("all") +
+        app({ name: "web", replicas: 1, serviceSpec: ["ipFamilyPolicy: RequireDualStack"] }),
+    );
+    await expectAddress(lab(), "web", "172.20.250.1");
+    await untilAnswerFrom(lab(), "172.20.250.1", "node1");
+    await expectNeighbor(lab(), "fd00:20::250:1", "node1");
+  });
+});
