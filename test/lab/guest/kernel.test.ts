@@ -1,5 +1,7 @@
 /** Layer 2 on a node with IPVS, VLANs, bonds, and netem. The other nodes are ordinary ones. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { beforeAll, describe, onTestFinished, test } from "vitest";
 import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { eventually } from "../eventually.ts";
@@ -165,6 +167,13 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
         const answer = await until("an answer", () => lab().curl(CLIENT, urlOf(address)));
         assert.equal(answer.client, CLIENT_ADDRESSES[index]);
       }
+    });
+
+    test("announces VIPs of both families without waiting for kube-proxy", async () => {
+      await advertise("pinned", ONLY_GUEST);
+      await untilServes(GUEST, "pinned");
+      const log = readFileSync(join(lab().logFolder, `speaker-${GUEST}.log`), "utf8");
+      assert.deepEqual(log.match(/.*notForwarded.*/g), null);
     });
   });
 
