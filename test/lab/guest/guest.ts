@@ -12,7 +12,7 @@
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe } from "vitest";
@@ -64,8 +64,15 @@ export function describeWithGuest(
 
 /** User-Mode Linux needs ptrace and tap devices, and doesn't run on every processor. */
 function canBoot(): boolean {
-  const argv = ["--wait", ...KERNEL, `uml_dir=${tmpdir()}`, "init=/bin/uname"];
-  const { stdout } = spawnSync("setsid", argv, { encoding: "utf8", timeout: WITHIN.timeoutMs });
+  // The kernel panics when its first process ends, and can leave a core dump.
+  const cwd = mkdtempSync(join(tmpdir(), "herald-guest-"));
+  const argv = ["--wait", ...KERNEL, `uml_dir=${cwd}`, "init=/bin/uname"];
+  const { stdout } = spawnSync("setsid", argv, {
+    cwd,
+    encoding: "utf8",
+    timeout: WITHIN.timeoutMs,
+  });
+  rmSync(cwd, { recursive: true, force: true });
   return existsSync("/dev/net/tun") && /^Linux\r?$/m.test(stdout);
 }
 
