@@ -34,6 +34,8 @@ let firstBuild = "";
 
 beforeAll(() => {
   firstBuild = build(ARCHITECTURE);
+}, BUILD_TIMEOUT_MS);
+beforeAll(() => {
   build(OTHER);
 }, BUILD_TIMEOUT_MS);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
