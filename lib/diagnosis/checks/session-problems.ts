@@ -1,4 +1,5 @@
 /** BGP sessions that aren't established, or that don't announce everything. */
+import { OTHER_SPEAKER, SHARE_THE_ROUTER } from "../../placement/session-errors.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SessionStatus } from "../cluster/speaker-statuses.ts";
 import type { Problem } from "../problem.ts";
@@ -18,15 +19,26 @@ export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterVie
         subject: { kind: "Router", name: peer },
         reason: "BgpSessionDown",
         message: describeSessions(peer, faulty),
-        nextStep:
-          faulty.length < sessions.length
-            ? "Other nodes have a working session. Check that the router has these nodes as " +
-              "neighbors, and that they reach its port 179."
-            : "Check the BGPPeer, port 179, and the configuration of the router.",
+        nextStep: nextStepFor(faulty, sessions),
         command: `kubectl get bgpsessionstates --namespace ${namespace}`,
       },
     ];
   });
+}
+
+function nextStepFor(faulty: readonly SessionStatus[], all: readonly SessionStatus[]): string {
+  if (firstError(faulty).includes(OTHER_SPEAKER)) return SHARE_THE_ROUTER;
+  if (faulty.length === all.length) {
+    return "Check the BGPPeer, port 179, and the configuration of the router.";
+  }
+  return (
+    "Other nodes have a working session. Check that the router has these nodes as " +
+    "neighbors, and that they reach its port 179."
+  );
+}
+
+function firstError(sessions: readonly SessionStatus[]): string {
+  return sessions.find(({ lastError }) => lastError !== "")?.lastError ?? "";
 }
 
 /** @param sessions either all are established, or none is */
@@ -35,7 +47,7 @@ function describeSessions(peer: string, sessions: readonly SessionStatus[]): str
   const [noun, has, isNot] =
     sessions.length === 1 ? ["session", "has", "isn't"] : ["sessions", "have", "aren't"];
   const subject = `The BGP ${noun} of ${nodes} with ${peer}`;
-  const error = sessions.find(({ lastError }) => lastError !== "")?.lastError ?? "";
+  const error = firstError(sessions);
   return sessions[0]?.state === "Established"
     ? `${subject} ${has} a problem: ${error}`
     : `${subject} ${isNot} established. ${error}`.trimEnd();

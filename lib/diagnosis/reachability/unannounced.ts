@@ -8,6 +8,7 @@ import {
   type ServiceInfo,
   type WithdrawReason,
 } from "../../placement/eligibility.ts";
+import { OTHER_SPEAKER, SHARE_THE_ROUTER } from "../../placement/session-errors.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { mayBeProxied } from "../cluster/restarts.ts";
 import { listPods } from "../cluster/speaker-settings.ts";
@@ -250,7 +251,7 @@ function explainSessions(
   return unreachable(
     "NoBgpSession",
     `No BGP session that could announce ${address} is established.${why}`,
-    "Check the BGPPeer and the router.",
+    why.includes(OTHER_SPEAKER) ? SHARE_THE_ROUTER : "Check the BGPPeer and the router.",
     command,
   );
 }

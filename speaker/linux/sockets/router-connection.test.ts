@@ -1,7 +1,14 @@
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import {
+  type AddressInfo,
+  createConnection,
+  createServer,
+  type Server,
+  type Socket,
+} from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished } from "vitest";
+import { OTHER_SPEAKER } from "../../../lib/placement/session-errors.ts";
 import {
   connectToRouter,
   type ConnectionEvents,
@@ -107,5 +114,52 @@ describe("a connection to a router", () => {
     });
     await connection.close();
     for (const socket of sockets) socket.destroy();
+  });
+});
+
+describe("beside another session with the router", () => {
+  /** "connected", or why not. The connection stays until the test ends. */
+  function attempt(target: RouterTarget): Promise<string> {
+    return new Promise((resolve) => {
+      const connection = connect(target, {
+        onConnected: () => resolve("connected"),
+        onEnd: resolve,
+      });
+      onTestFinished(() => connection.close());
+    });
+  }
+
+  async function connectAsOther(host: string, { port }: RouterTarget): Promise<Socket> {
+    const other = createConnection({ host, port });
+    onTestFinished(() => void other.destroy());
+    await once(other, "connect");
+    return other;
+  }
+
+  const closeWithPeer = (socket: Socket): void =>
+    void socket.resume().on("end", () => socket.end());
+
+  it("sends nothing until the other program's session has ended", async () => {
+    let accepted = 0;
+    const target = await listen((socket) => {
+      accepted += 1;
+      closeWithPeer(socket);
+    });
+    const other = await connectAsOther("127.0.0.1", target);
+    expect(await attempt(target)).toBe(OTHER_SPEAKER);
+    await once(other.end(), "close");
+    expect(accepted).toBe(1);
+    expect(await attempt(target)).toBe("connected");
+  });
+
+  it("connects from another source address", async () => {
+    const target = await listen(closeWithPeer);
+    await connectAsOther("127.0.0.1", target);
+    expect(await attempt({ ...target, sourceAddress: "127.0.0.2" })).toBe("connected");
+  });
+
+  it("connects if the session is its own", async () => {
+    const target = await listen(closeWithPeer);
+    expect([await attempt(target), await attempt(target)]).toEqual(["connected", "connected"]);
   });
 });

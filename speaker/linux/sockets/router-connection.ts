@@ -4,12 +4,16 @@
  * The fake for tests is `speaker/io/bgp/router-fake.ts`.
  */
 
+import { fstatSync } from "node:fs";
 import { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
+import { OTHER_SPEAKER } from "../../../lib/placement/session-errors.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import {
   bindIp,
   bindToDevice,
+  connectIp,
+  localEndpoint,
   markAsNetworkControl,
   openIpDescriptor,
   setOption,
@@ -17,6 +21,7 @@ import {
 import { close, hostByteOrder } from "../libc.ts";
 import { findLocalEnd, type LocalEnd, onlyAddress } from "../network/local-end.ts";
 import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
+import { hasOtherSpeaker } from "./other-speaker.ts";
 import { encodeSocketAddress } from "./socket-address.ts";
 
 export interface RouterTarget {
@@ -76,7 +81,15 @@ const REASONS: Readonly<Record<string, string>> = {
   ENODEV: "the interface doesn't exist",
 };
 
-/** Starts to connect. All errors arrive as `onEnd`, never before this returns. */
+/** The sockets of this process. Its own sessions in two VRFs can have the same addresses. */
+const ownInodes = new Set<number>();
+/** A check that is under way can still see a socket that was just closed (milliseconds). */
+const KEEP_INODE_MS = 10_000;
+
+/**
+ * Starts to connect, unless another program on this node has the session. All errors arrive as
+ * `onEnd`, never before this returns.
+ */
 export const connectToRouter: ConnectToRouter = (target, events) => {
   let isOpen = true;
   let search: NeighborSearch | undefined;
@@ -88,10 +101,15 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     isOpen = false;
     events.onEnd(reason);
   };
-  const connect = (address: string): void => {
+  const connectIfFree = async (address: string): Promise<void> => {
     search = undefined;
+    const isTaken = await isSessionTaken({ ...target, address });
+    if (isTaken) end(OTHER_SPEAKER);
+    else if (isOpen) attempt(() => connect(address));
+  };
+  const connect = (address: string): void => {
     router = address;
-    socket = new Socket({ fd: openDescriptor({ ...target, address }) });
+    socket = openSocket({ ...target, address });
     socket.on("connect", () =>
       attempt(() => {
         const own = isOpen ? socket?.localAddress : undefined;
@@ -125,10 +143,10 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
   };
   attempt(() => {
     if (target.address !== undefined) {
-      connect(target.address);
+      void connectIfFree(target.address);
     } else {
       search = findNeighborRouter(target.device ?? "", {
-        onFound: (address) => attempt(() => connect(address)),
+        onFound: (address) => void connectIfFree(address),
         onFailed: end,
       });
     }
@@ -157,14 +175,52 @@ function closeBothEnds(socket: Socket | undefined): Promise<void> {
   });
 }
 
+/** A target whose address is given or was discovered. A link-local one has a zone. */
+type KnownTarget = RouterTarget & { readonly address: string };
+
+/** Never rejects. If the router can't be reached, the attempt to connect reports why. */
+async function isSessionTaken(target: KnownTarget): Promise<boolean> {
+  try {
+    const source = target.sourceAddress ?? chooseSource(target);
+    const router = { address: withoutZone(target.address), port: target.port };
+    return await hasOtherSpeaker({ source, router }, ownInodes);
+  } catch {
+    return false;
+  }
+}
+
+/** The source address that the kernel would use. Connecting a UDP socket sends nothing. */
+function chooseSource({ address, port, device }: KnownTarget): string {
+  const fd = openIpDescriptor(withoutZone(address), "udp");
+  try {
+    if (device !== undefined) bindToDevice(fd, device);
+    connectIp(fd, { address: withoutZone(address), port });
+    return withoutZone(localEndpoint(fd).address);
+  } finally {
+    close(fd);
+  }
+}
+
+function withoutZone(address: string): string {
+  return address.replace(/%.*/, "");
+}
+
+function openSocket(target: KnownTarget): Socket {
+  const fd = openDescriptor(target);
+  const { ino } = fstatSync(fd);
+  ownInodes.add(ino);
+  const forget = (): void => void setTimeout(() => ownInodes.delete(ino), KEEP_INODE_MS).unref();
+  return new Socket({ fd }).once("close", forget);
+}
+
 function openDescriptor({
   address,
   sourceAddress,
   device,
   password,
   maxSilenceMs,
-}: RouterTarget & { readonly address: string }): number {
-  const [plain = ""] = address.split("%");
+}: KnownTarget): number {
+  const plain = withoutZone(address);
   const fd = openIpDescriptor(plain, "tcp");
   try {
     markAsNetworkControl(fd, plain);

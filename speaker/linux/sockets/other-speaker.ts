@@ -1,0 +1,103 @@
+/**
+ * Finds the BGP session of another program on this node, such as Calico's BIRD. A router keeps one
+ * session per neighbor address. With graceful restart, it takes a second connection for a restart,
+ * and drops the first session with its routes (RFC 4724 §4.2). So the check comes before the SYN.
+ */
+
+import { createReadStream } from "node:fs";
+import { createInterface } from "node:readline";
+import { setImmediate } from "node:timers/promises";
+import { formatIpAddress, ipAddressFromBytes } from "../../../lib/net/ip-address.ts";
+import { ByteWriter } from "../../wire/byte-writer.ts";
+import { hostByteOrder } from "../libc.ts";
+import type { IpEndpoint } from "./socket-address.ts";
+
+/** The two ends of a session. Addresses are canonical, and have no zone. */
+export interface SessionEnds {
+  readonly source: string;
+  readonly router: IpEndpoint;
+}
+
+interface TcpSocket {
+  readonly local: IpEndpoint;
+  readonly remote: IpEndpoint;
+  readonly inode: number;
+}
+
+const BGP_PORT = 179;
+/** An IPv6 socket can have an IPv4 connection, so both tables count for IPv4. See proc_net(5). */
+const SOCKET_TABLES = ["/proc/net/tcp", "/proc/net/tcp6"];
+/** After this time, the rest of the tables isn't read. A session has 10 s to come up. */
+const MAX_READ_MS = 5_000;
+/** A row in the state ESTABLISHED (01) or SYN_SENT (02), with both ends and the inode. */
+const LIVE_ROW = /^ *\d+: (\w+:\w+) (\w+:\w+) 0[12](?: +\S+){5} +(\d+)/;
+const IPV4_MAPPED_BYTES = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+
+interface Check {
+  readonly ends: SessionEnds;
+  /** The sockets that match. */
+  readonly inodes: number[];
+}
+
+/** The checks that begin in this turn of the event loop. They share one read, which is slow. */
+let batch: { readonly checks: Check[]; readonly done: Promise<void> } | undefined;
+
+/**
+ * Whether another program has a session between these addresses, or is opening one. False if that
+ * can't be found out.
+ *
+ * @param ownInodes the sockets of this process
+ */
+export async function hasOtherSpeaker(
+  ends: SessionEnds,
+  ownInodes: ReadonlySet<number>,
+): Promise<boolean> {
+  const check: Check = { ends, inodes: [] };
+  batch ??= { checks: [], done: setImmediate().then(runBatch) };
+  batch.checks.push(check);
+  await batch.done;
+  return check.inodes.some((inode) => !ownInodes.has(inode));
+}
+
+async function runBatch(): Promise<void> {
+  const checks = batch?.checks ?? [];
+  batch = undefined;
+  const signal = AbortSignal.timeout(MAX_READ_MS);
+  for (const table of SOCKET_TABLES) {
+    for await (const socket of liveSockets(table, signal)) {
+      for (const { ends, inodes } of checks) if (isSession(socket, ends)) inodes.push(socket.inode);
+    }
+  }
+}
+
+/** Either end can have opened the connection. */
+function isSession({ local, remote }: TcpSocket, { source, router }: SessionEnds): boolean {
+  const isBgp = remote.port === router.port || local.port === BGP_PORT;
+  return isBgp && local.address === source && remote.address === router.address;
+}
+
+async function* liveSockets(table: string, signal: AbortSignal): AsyncGenerator<TcpSocket> {
+  const input = createReadStream(table, { signal });
+  try {
+    for await (const row of createInterface({ input })) {
+      const [, local, remote, inode] = LIVE_ROW.exec(row) ?? [];
+      if (local === undefined || remote === undefined) continue;
+      yield { local: parseEndpoint(local), remote: parseEndpoint(remote), inode: Number(inode) };
+    }
+  } catch {
+    // The time is up, or the kernel has no IPv6.
+  } finally {
+    input.destroy();
+  }
+}
+
+/** The address is in words of 32 bits, in the host's byte order: "0100007F:00B3". */
+function parseEndpoint(text: string): IpEndpoint {
+  const [words = "", port = ""] = text.split(":");
+  const writer = new ByteWriter(16, hostByteOrder);
+  for (const word of words.match(/.{8}/g) ?? []) writer.u32(Number.parseInt(word, 16));
+  const bytes = writer.finish();
+  const isMapped = IPV4_MAPPED_BYTES.every((byte, index) => bytes[index] === byte);
+  const address = ipAddressFromBytes(isMapped ? bytes.subarray(IPV4_MAPPED_BYTES.length) : bytes);
+  return { address: formatIpAddress(address), port: Number.parseInt(port, 16) };
+}
