@@ -222,7 +222,6 @@ export class Cluster {
         connectToRouter: this.router.connect,
         forwarding: new ForwardingWait({
           isForwarded: ({ address }) => !this.unforwarded.has(`${node} ${address}`),
-          apiServer: { address: "10.96.0.1", port: 443 },
         }),
         // The threads report no networks, so there are no tests.
         openTestSockets: () => [new FakePacketNetwork().open(), new FakePacketNetwork().open()],

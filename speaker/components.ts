@@ -21,7 +21,7 @@ import {
   serviceL2Statuses,
   services,
 } from "../lib/kube/objects.ts";
-import { stripServiceForSpeaker } from "../lib/kube/strip.ts";
+import { isApiService, stripServiceForSpeaker } from "../lib/kube/strip.ts";
 import type { IpFamily } from "../lib/net/ip-address.ts";
 import { AddressTable } from "../lib/placement/address-table.ts";
 import { countResults, registerFreshness } from "../lib/server/metrics.ts";
@@ -136,6 +136,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const metalLbSpeakers = createMetalLbSpeakers(context, reconcilers);
   const counters = registerMetrics(context, announced, bgp);
 
+  followApiService(context);
   routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
   const eventLog = new EventLog(log, metrics.registry);
   const deadNodes = new DeadNodes(options.clock, reporters.speakerStatus);
@@ -359,6 +360,21 @@ function registerMetrics(
     lastTurnAgoMs: () => thread.lastTurnAgoMs(),
   });
   return counters;
+}
+
+/**
+ * Tells both forwarding probes the address of the Service `kubernetes`. `KUBERNETES_SERVICE_HOST`
+ * wouldn't do, because users set it to the API server's own address.
+ */
+function followApiService({ options, thread, informers }: Context): void {
+  informers.services.listen({
+    onChange({ object: { metadata, spec } }) {
+      if (!isApiService(metadata) || spec.clusterIP === undefined) return;
+      const service = { address: spec.clusterIP, port: spec.ports?.[0]?.port ?? 443 };
+      options.forwarding.apiService = service;
+      thread.send({ kind: "apiService", service });
+    },
+  });
 }
 
 /** Passes the changes of the informers to the components that need them. */

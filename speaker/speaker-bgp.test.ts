@@ -260,6 +260,10 @@ describe("a speaker with a BGP peer", () => {
   it("announces a route when the node forwards its traffic, or after three seconds", async () => {
     const routes = (address: string): boolean[] =>
       cluster.router.connections.map((connection) => connection.routes.has(`${address}/32`));
+    cluster.api.put(services, {
+      metadata: { name: "kubernetes", namespace: "default" },
+      spec: { type: "ClusterIP", clusterIP: "10.96.0.1", ports: [{ port: 443 }] },
+    });
     for (const address of ["172.20.255.201", "172.20.255.202"]) {
       cluster.unforwarded.add(`node1 ${address}`);
     }

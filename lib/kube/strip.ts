@@ -126,13 +126,19 @@ function stripEndpointSlice(object: KubeObject): object {
   };
 }
 
+/** Whether this is the Service through which pods reach the API server. */
+export function isApiService({ namespace, name }: Service["metadata"]): boolean {
+  return namespace === "default" && name === "kubernetes";
+}
+
 /**
  * What a speaker needs of a Service. Every node keeps all Services, so it's less than what the
  * controller needs.
  */
 export function stripServiceForSpeaker({ metadata, spec, status }: Service): Service {
   if (spec.type !== "LoadBalancer") {
-    return { metadata: defined(metadata, IDENTITY), spec: defined(spec, ["type"]) };
+    const kept = defined(spec, isApiService(metadata) ? ["type", "clusterIP", "ports"] : ["type"]);
+    return { metadata: defined(metadata, IDENTITY), spec: kept };
   }
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
   return {

@@ -16,8 +16,8 @@ beforeEach(() => {
       probed.push(`${address} from ${from}`);
       return forwarded.has(address);
     },
-    apiServer: API_SERVER,
   });
+  wait.apiService = API_SERVER;
 });
 
 test("an address whose traffic is forwarded doesn't wait", () => {
@@ -35,9 +35,7 @@ test("an address waits until its traffic is forwarded", () => {
   expect(wait.timeout(PROBE_INTERVAL_MS)).toEqual([]);
   expect(wait.isWaiting("192.0.2.80")).toBe(true);
   forwarded.add("192.0.2.80");
-  expect(wait.timeout(2 * PROBE_INTERVAL_MS)).toEqual([
-    { address: "192.0.2.80", isForwarded: true },
-  ]);
+  expect(wait.timeout(2 * PROBE_INTERVAL_MS)).toEqual([{ address: "192.0.2.80" }]);
   expect([wait.isWaiting("192.0.2.80"), wait.nextTimeout()]).toEqual([false, undefined]);
 });
 
@@ -83,4 +81,40 @@ test("probes as a client that may use the Service, of the address's family", () 
     "fd00:1::80 from fd00::",
     "192.0.2.81 from 192.0.2.1",
   ]);
+});
+
+/** Takes an address at this second, and returns the warnings until its probes end. */
+function take(address: string, second: number): string[] {
+  wait.begin(address, WEB, second * 1000);
+  const released = wait.timeout(second * 1000 + WAIT_AT_MOST_MS);
+  return released.flatMap(({ warning }) => warning ?? []);
+}
+
+test("after two timeouts in a row, addresses no longer wait, and the log says so once", () => {
+  expect(take("192.0.2.80", 0)).toEqual([expect.not.stringContaining("no longer waits")]);
+  expect(take("192.0.2.81", 10)).toEqual([expect.stringContaining("no longer waits")]);
+  expect(take("192.0.2.82", 20)).toEqual([]);
+  wait.begin("192.0.2.83", WEB, 30_000);
+  expect(wait.isWaiting("192.0.2.83")).toBe(false);
+});
+
+test("addresses that wait at the same time count as one timeout", () => {
+  wait.begin("192.0.2.80", WEB, 0);
+  expect(take("192.0.2.81", 1)).toHaveLength(2);
+  wait.begin("192.0.2.82", WEB, 10_000);
+  expect(wait.isWaiting("192.0.2.82")).toBe(true);
+});
+
+test("addresses wait again when a rule appears, but not because of an old rule", () => {
+  take("192.0.2.80", 0);
+  take("192.0.2.81", 10);
+  forwarded.add("192.0.2.82");
+  take("192.0.2.82", 20);
+  wait.begin("192.0.2.83", WEB, 30_000);
+  expect(wait.isWaiting("192.0.2.83")).toBe(false);
+
+  forwarded.add("192.0.2.83");
+  expect(wait.timeout(30_500)).toEqual([]);
+  wait.begin("192.0.2.84", WEB, 40_000);
+  expect(wait.isWaiting("192.0.2.84")).toBe(true);
 });

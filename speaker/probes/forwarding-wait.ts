@@ -3,6 +3,9 @@
  * traffic. kube-proxy needs up to two seconds for the rules of a new Service. If a client's first
  * packet comes earlier, the kernel also misroutes everything that the client sends after it on this
  * connection. So the connection fails after many seconds.
+ *
+ * The probe only sees kube-proxy's rules. With another data plane, it fails although the node
+ * forwards. So addresses only wait on a node that has such rules, and only while waiting helps.
  */
 
 import type { ClientSample } from "../../lib/placement/eligibility.ts";
@@ -18,43 +21,57 @@ export const WAIT_AT_MOST_MS = 3_000;
  * others wait for the next round.
  */
 const MAX_FAILED_PROBES = 8;
+/**
+ * After this many timeouts in a row, addresses no longer wait. That happens with the leftover rules
+ * of a removed kube-proxy. Addresses that wait at the same time count as one.
+ */
+const MAX_TIMEOUTS = 2;
 /** Addresses for documentation, which no client has (RFC 5737, RFC 3849). */
 const ANY_CLIENT = { IPv4: "192.0.2.1", IPv6: "2001:db8::1" } as const;
+
+const CHECK_KUBE_PROXY = "Check kube-proxy on this node, unless you have replaced it";
+const STOPS_WAITING =
+  "This node no longer waits for kube-proxy, until it sees a new rule. " +
+  "If you have replaced kube-proxy, for example with Cilium, you don't need to do anything. " +
+  "Otherwise, check kube-proxy on this node";
 
 export interface ForwardingWaitSystem {
   /** Whether this node forwards such a connection. False if that can't be found out. */
   isForwarded(connection: ClientConnection): boolean;
-  /**
-   * The API server's Service. This speaker uses it, so the node forwards it. If `isForwarded`
-   * denies that, then there is no kube-proxy here, and nothing to wait for. Undefined outside of a
-   * pod.
-   */
-  readonly apiServer: { readonly address: string; readonly port: number } | undefined;
 }
 
-/** Kubernetes gives every pod the address of the API server's Service. */
-export function apiServerOf({
-  KUBERNETES_SERVICE_HOST: address,
-  KUBERNETES_SERVICE_PORT: port,
-}: Readonly<Record<string, string | undefined>>): ForwardingWaitSystem["apiServer"] {
-  return address === undefined ? undefined : { address, port: Number(port) || 443 };
+/** The cluster IP and the port of the Service `kubernetes`. */
+export interface ApiService {
+  readonly address: string;
+  readonly port: number;
 }
 
-/** An address whose wait is over. `isForwarded` is false if the wait timed out. */
+/** An address whose wait is over. */
 export interface Released {
   readonly address: string;
-  readonly isForwarded: boolean;
+  /** For the log, if the wait timed out. */
+  readonly warning?: string;
 }
 
-interface Waiting {
+interface Probed {
   readonly connection: ClientConnection;
   readonly until: Instant;
+  /** The number of timeouts in a row when the probes began. */
+  readonly timeoutsBefore: number;
 }
 
 export class ForwardingWait {
+  /**
+   * Every cluster has this Service. If the probe fails for it, there is no kube-proxy here, and
+   * nothing to wait for.
+   */
+  apiService: ApiService | undefined;
   readonly #system: ForwardingWaitSystem;
-  readonly #waiting = new Map<string, Waiting>();
+  /** Includes addresses that don't wait. Their probes show whether waiting would help again. */
+  readonly #probed = new Map<string, Probed>();
   #probeAt: Instant | undefined;
+  /** Timeouts since kube-proxy was last seen to add a rule. */
+  #timeouts = 0;
 
   constructor(system: ForwardingWaitSystem) {
     this.#system = system;
@@ -64,52 +81,77 @@ export class ForwardingWait {
   begin(address: string, sample: ClientSample, now: Instant): void {
     const connection = connectionTo(address, sample);
     if (this.#system.isForwarded(connection) || !this.#hasKubeProxy()) return;
-    this.#waiting.set(address, { connection, until: now + WAIT_AT_MOST_MS });
+    const until = now + WAIT_AT_MOST_MS;
+    this.#probed.set(address, { connection, until, timeoutsBefore: this.#timeouts });
     this.#probeAt ??= now + PROBE_INTERVAL_MS;
   }
 
   isWaiting(address: string): boolean {
-    return this.#waiting.has(address);
+    const probed = this.#probed.get(address);
+    return probed !== undefined && probed.timeoutsBefore < MAX_TIMEOUTS;
   }
 
   /** This node has lost the address. */
   end(address: string): void {
-    this.#waiting.delete(address);
+    this.#probed.delete(address);
   }
 
   /** Probes again, and returns the addresses whose wait is over. */
   timeout(now: Instant): Released[] {
     if (!isDue(this.#probeAt, now)) return [];
-    const over: Released[] = [];
-    let refusals = 0;
-    // A copy, because the loop moves entries to the end.
-    const all = [...this.#waiting];
-    for (const [address, waiting] of all) {
-      const isProbed = refusals < MAX_FAILED_PROBES;
-      const isForwarded = isProbed && this.#system.isForwarded(waiting.connection);
-      if (isProbed && !isForwarded) refusals += 1;
-      if (isForwarded || isDue(waiting.until, now)) {
-        this.#waiting.delete(address);
-        over.push({ address, isForwarded });
-      } else if (isProbed) {
-        // Move it to the end, so that the next round probes the others first.
-        this.#waiting.delete(address);
-        this.#waiting.set(address, waiting);
+    const forwarded = this.#probeRound();
+    if (forwarded.size > 0) this.#timeouts = 0;
+    const released: Released[] = [];
+    for (const [address, probed] of this.#probed) {
+      const isForwarded = forwarded.has(address);
+      if (!isForwarded && !isDue(probed.until, now)) continue;
+      if (this.isWaiting(address)) {
+        released.push(isForwarded ? { address } : this.#timeOut(address, probed));
       }
+      this.#probed.delete(address);
     }
-    this.#probeAt = this.#waiting.size === 0 ? undefined : now + PROBE_INTERVAL_MS;
-    return over;
+    this.#probeAt = this.#probed.size === 0 ? undefined : now + PROBE_INTERVAL_MS;
+    return released;
   }
 
   nextTimeout(): Instant | undefined {
     return this.#probeAt;
   }
 
+  /** Returns the addresses that this node has begun to forward. */
+  #probeRound(): Set<string> {
+    const forwarded = new Set<string>();
+    let failures = 0;
+    // A copy, because the loop moves entries to the end.
+    const all = [...this.#probed];
+    for (const [address, probed] of all) {
+      if (failures === MAX_FAILED_PROBES) break;
+      if (this.#system.isForwarded(probed.connection)) {
+        forwarded.add(address);
+        continue;
+      }
+      failures += 1;
+      // The next round probes the others first.
+      this.#probed.delete(address);
+      this.#probed.set(address, probed);
+    }
+    return forwarded;
+  }
+
+  #timeOut(address: string, { timeoutsBefore }: Probed): Released {
+    const counts = timeoutsBefore === this.#timeouts;
+    if (counts) this.#timeouts += 1;
+    const what =
+      `kube-proxy has no rule for ${address} after ${WAIT_AT_MOST_MS / 1000} s, ` +
+      "so this node announces it anyway.";
+    const next = counts && this.#timeouts === MAX_TIMEOUTS ? STOPS_WAITING : CHECK_KUBE_PROXY;
+    return { address, warning: `${what} ${next}` };
+  }
+
   #hasKubeProxy(): boolean {
-    const { apiServer, isForwarded } = this.#system;
-    if (apiServer === undefined) return false;
-    const sample: ClientSample = { protocol: "TCP", port: apiServer.port, clients: [] };
-    return isForwarded(connectionTo(apiServer.address, sample));
+    if (this.apiService === undefined) return false;
+    const { address, port } = this.apiService;
+    return this.#system.isForwarded(connectionTo(address, { protocol: "TCP", port, clients: [] }));
   }
 }
 

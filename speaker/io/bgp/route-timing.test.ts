@@ -12,7 +12,7 @@ it("doesn't count terminating pods while others on this node are ready", async (
   const timing = new RouteTiming({
     clock,
     log: silentLogger,
-    forwarding: new ForwardingWait({ isForwarded: () => true, apiServer: undefined }),
+    forwarding: new ForwardingWait({ isForwarded: () => true }),
     onChange: () => (changes += 1),
   });
   const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["10.0.0.0/24"] } }];

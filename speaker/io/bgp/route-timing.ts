@@ -101,16 +101,8 @@ export class RouteTiming {
     const { clock, log, forwarding, onChange } = this.#options;
     const now = clock.now();
     const over = forwarding.timeout(now);
-    for (const { address, isForwarded } of over) {
-      if (!isForwarded) {
-        log.warn("notForwarded", {
-          msg:
-            `This node doesn't forward the traffic to ${address} yet, ` +
-            "and announces it anyway. " +
-            "Check kube-proxy, or the CNI plugin that replaces it, on this node",
-          address,
-        });
-      }
+    for (const { address, warning } of over) {
+      if (warning !== undefined) log.warn("notForwarded", { msg: warning, address });
     }
     const hasEnded = now >= this.#endsAt;
     if (hasEnded) this.#endsAt = Infinity;

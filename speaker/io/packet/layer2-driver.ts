@@ -252,15 +252,10 @@ export class Layer2Driver {
   /** Sends the announcements that are due. Returns the addresses whose wait is over. */
   timeout(): ForwardingInput[] {
     const released = this.#system.forwarding?.timeout(this.#system.now()) ?? [];
-    for (const { address, isForwarded } of released) {
-      if (!isForwarded) {
+    for (const { address, warning } of released) {
+      if (warning !== undefined) {
         this.#system.counters.dropped("notForwarded");
-        this.#system.warn("notForwarded", {
-          msg:
-            `This node doesn't forward the traffic to ${address} yet, and announces it anyway. ` +
-            "Check kube-proxy, or the CNI plugin that replaces it, on this node",
-          address,
-        });
+        this.#system.warn("notForwarded", { msg: warning, address });
       }
       this.#gain(address);
     }

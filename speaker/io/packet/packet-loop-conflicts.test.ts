@@ -112,7 +112,6 @@ class Scene {
         elector: this.elector,
         forwarding: new ForwardingWait({
           isForwarded: ({ address }) => this.isForwarded || address === API_SERVER.address,
-          apiServer: API_SERVER,
         }),
       },
     );
@@ -144,6 +143,7 @@ class Scene {
     const sample = { protocol: "TCP", port: 80, clients: [] } as const;
     const row = { address, group: address, interfaces: "all", candidates: [], sample } as const;
     this.isForwarded = false;
+    this.tell({ kind: "apiService", service: API_SERVER });
     this.tell({ kind: "slice", upsert: [row], remove: [], isLast: true });
   }
 

@@ -225,6 +225,9 @@ export class PacketLoop {
       case "gateways":
         this.#interfaces.setGateways(message.gateways);
         return;
+      case "apiService":
+        if (this.#system.forwarding) this.#system.forwarding.apiService = message.service;
+        return;
       case "collect":
         this.#system.post({ ...this.#counters.collect(), bfd: this.#system.bfd?.counters() ?? [] });
         return;

@@ -11,6 +11,7 @@ import type {
   LeadReason,
 } from "../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import type { ApiService } from "../../probes/forwarding-wait.ts";
 
 /** A default gateway, and the interface that leads to it. */
 export interface GatewayRoute {
@@ -43,6 +44,8 @@ export type ToPacketThread =
   | Extract<ElectionInput, { kind: "peers" | "synced" | "notReady" | "metalLbNodes" | "stop" }>
   /** The default gateways of this node, best first. They show whether the network works. */
   | { readonly kind: "gateways"; readonly gateways: readonly GatewayRoute[] }
+  /** For the forwarding probe. */
+  | { readonly kind: "apiService"; readonly service: ApiService }
   /** All routers to watch with BFD from now on. */
   | { readonly kind: "bfdPeers"; readonly peers: readonly BfdPeer[] }
   /** Requests a `counters` message. */

@@ -98,10 +98,10 @@ describeOnLab(
             .filter((line) => line.includes('"notForwarded"')),
         )
         .join("\n");
+      const wasLate = (address: string): boolean =>
+        late.includes(`"${address}"`) || late.includes("no longer waits");
       assert.deepEqual(
-        results.filter(
-          ({ address, result }) => result !== "connected" && !late.includes(`"${address}"`),
-        ),
+        results.filter(({ address, result }) => result !== "connected" && !wasLate(address)),
         [],
       );
 
