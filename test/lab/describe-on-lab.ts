@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
 import { addToSummary } from "../summary.ts";
 import type { HeraldOptions } from "./cluster/herald-workloads.ts";
+import type { PodNetwork } from "./cluster/state.ts";
 import { Lab, whyNoLab } from "./lab.ts";
 
 /** The lab for a group of tests. */
@@ -11,6 +12,7 @@ export interface OnLabOptions {
   readonly nodes: number;
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
+  readonly podNetwork?: PodNetwork;
   readonly herald?: HeraldOptions;
   /** Changes the lab before Herald starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;

@@ -8,9 +8,11 @@ import {
   checkHeraldBuilt,
   heraldNamespace,
   heraldWorkloads,
+  writeExcludedInterfaces,
 } from "./cluster/herald-workloads.ts";
 import { UPSTREAM_HOST, hostsOf, nodeNames } from "./cluster/hosts.ts";
 import { nsenterArgv } from "./cluster/processes.ts";
+import type { PodNetwork } from "./cluster/state.ts";
 import type { BackendAnswer } from "./kubelet/backend-server.ts";
 import { HERALD_NAMESPACE } from "./kubelet/pods.ts";
 import { type Capture, startCapture } from "./observers/capture.ts";
@@ -53,6 +55,7 @@ export interface LabOptions {
   readonly stays?: boolean;
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
+  readonly podNetwork?: PodNetwork;
 }
 
 /** Why no lab can run on this machine, as a sentence; undefined when one can. */
@@ -88,6 +91,7 @@ export class Lab {
       await Cluster.create(options.name ?? "lab", options.nodes ?? 3, {
         stays: options.stays ?? false,
         nodeGraceSeconds: options.nodeGraceSeconds,
+        podNetwork: options.podNetwork,
       }),
     );
     try {
@@ -263,7 +267,9 @@ export class Lab {
     });
     // Two controllers on one node would use the same ports.
     const { controllers = Math.min(2, this.nodes.length) } = options;
-    const items = heraldWorkloads({ ...options, controllers });
+    const excluded = writeExcludedInterfaces(this.cluster.folder.path);
+    const env = { HERALD_EXCLUDEL2: excluded, ...options.env };
+    const items = heraldWorkloads({ ...options, controllers, env });
     await this.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
     try {
       await this.#waitForHerald(controllers, say);
@@ -348,6 +354,11 @@ export class Lab {
   /** See `Cluster.stopAgent`. */
   stopAgent(node: string): Promise<void> {
     return this.cluster.stopAgent(node);
+  }
+
+  /** See `Cluster.stopKubeProxy`. */
+  stopKubeProxy(node: string): Promise<void> {
+    return this.cluster.stopKubeProxy(node);
   }
 
   crashSpeaker(node: string): Promise<void> {

@@ -1,6 +1,7 @@
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
+import { checkCniPlugins } from "../kubelet/cni-pods.ts";
 import type { KubeletCommand } from "../kubelet/main.ts";
 import { pause, poll } from "../poll.ts";
 import { LabUnavailable, NODE, checkLabPossible } from "../programs.ts";
@@ -12,8 +13,9 @@ import {
   startKubeProxy,
   stopApiServer,
 } from "./control-plane.ts";
-import { CONTROL_HOST, MAX_NODES, hostsOf, namespaceOf, nodeNames } from "./hosts.ts";
+import { CONTROL_HOST, type Host, MAX_NODES, hostsOf, namespaceOf, nodeNames } from "./hosts.ts";
 import { dropApi, dropMatching, mendLink, setLoss, silenceSwitch } from "./link-faults.ts";
+import { buildOverlay } from "./overlay.ts";
 import {
   ProcessTable,
   endProcess,
@@ -67,15 +69,17 @@ export class Cluster {
   static async create(
     name: string,
     nodeCount: number,
-    options: { readonly stays: boolean; readonly nodeGraceSeconds?: number | undefined },
+    options: { readonly stays: boolean } & Pick<LabState, "nodeGraceSeconds" | "podNetwork">,
   ): Promise<Cluster> {
+    const { nodeGraceSeconds, podNetwork } = options;
+    if (podNetwork === "overlay") checkCniPlugins();
     const folder = await Cluster.makeWay(name, nodeCount);
     const owner = ownIdentity();
-    const { nodeGraceSeconds } = options;
-    const cluster = new Cluster(folder, { name, nodeCount, nodeGraceSeconds, owner });
+    const cluster = new Cluster(folder, { name, nodeCount, nodeGraceSeconds, podNetwork, owner });
     writeState(folder, cluster.state);
     try {
-      await buildNetwork(name, hostsOf(nodeCount));
+      await buildNetwork(name, cluster.#routedHosts());
+      if (podNetwork === "overlay") await buildOverlay(name, hostsOf(nodeCount));
       await startControlPlane(folder, cluster.state, cluster.processes);
       cluster.#startKubeletSimulator();
       for (const node of nodeNames(nodeCount)) {
@@ -99,6 +103,7 @@ export class Cluster {
       name,
       nodeCount,
       nodeGraceSeconds,
+      podNetwork,
       ...(options.stays ? {} : { owner }),
       readyAt: new Date().toISOString(),
     });
@@ -224,17 +229,27 @@ export class Cluster {
   async killAll(node: string): Promise<void> {
     this.#expectNode(node);
     await this.#order({ kind: "power", node, on: false });
-    for (const host of [node, podsHost(node)]) {
-      await killNamespace(namespaceOf(this.state.name, host));
-      await forgetState(this.state.name, host);
+    const { name } = this.state;
+    const ofPods = (await listNamespaces(name)).filter((namespace) =>
+      namespace.startsWith(namespaceOf(name, podsHost(node))),
+    );
+    for (const namespace of [namespaceOf(name, node), ...ofPods]) {
+      await killNamespace(namespace);
+      await forgetState(namespace);
     }
+  }
+
+  /** Stops a node's kube-proxy until `restore`. Its rules stay. */
+  async stopKubeProxy(node: string): Promise<void> {
+    this.#expectNode(node);
+    await this.processes.stop(`kube-proxy-${node}`, 0);
   }
 
   /** Stops a node's kubelet and kube-proxy, as `systemctl stop k3s-agent` does. Pods continue. */
   async stopAgent(node: string): Promise<void> {
     this.#expectNode(node);
     await this.#order({ kind: "reach", node, on: false });
-    await this.processes.stop(`kube-proxy-${node}`, 0);
+    await this.stopKubeProxy(node);
   }
 
   /** SIGKILL to the speaker of a node, which restarts as in Kubernetes. */
@@ -316,7 +331,7 @@ export class Cluster {
     await healPartition(name, node, this.hostNames());
     await mendLink(name, node);
     await setCable(name, node, "up");
-    await reconfigureHost(name, hostsOf(this.state.nodeCount), node);
+    await reconfigureHost(name, this.#routedHosts(), node);
     if (!this.processes.isRunning(`kube-proxy-${node}`)) {
       startKubeProxy(this.folder, this.state, this.processes, node);
     }
@@ -359,6 +374,13 @@ export class Cluster {
         `${namespaces.length} namespaces, folder ${this.folder.path}`,
       ...programs,
     ].join("\n");
+  }
+
+  /** The hosts, with the ranges of their pods unless an overlay carries those. */
+  #routedHosts(): Host[] {
+    const hosts = hostsOf(this.state.nodeCount);
+    if (this.state.podNetwork !== "overlay") return hosts;
+    return hosts.map(({ name, ipv4, ipv6, mac }) => ({ name, ipv4, ipv6, mac }));
   }
 
   #startKubeletSimulator(): void {

@@ -1,5 +1,6 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { load } from "js-yaml";
 import {
   COMPONENT_LABEL,
   HERALD_NAMESPACE,
@@ -56,6 +57,17 @@ export function checkHeraldBuilt(): void {
   if (!existsSync(CRD_FOLDER) || !readdirSync(CRD_FOLDER).some((file) => file.endsWith(".yaml"))) {
     throw new LabUnavailable(`${CRD_FOLDER} contains no custom resource definitions.`);
   }
+}
+
+/** Writes the chart's default `excludel2.yaml` to the directory, and returns its path. */
+export function writeExcludedInterfaces(folder: string): string {
+  const values = load(readFileSync(join(CHECKOUT, "charts/herald/values.yaml"), "utf8")) as {
+    speaker: { excludeInterfaces: { interfaces: string[] } };
+  };
+  const path = join(folder, "excludel2.yaml");
+  const { interfaces } = values.speaker.excludeInterfaces;
+  writeFileSync(path, JSON.stringify({ announcedInterfacesToExclude: interfaces }));
+  return path;
 }
 
 /** Herald's namespace. Its other objects come after the CRDs. */

@@ -4,12 +4,20 @@ import { LabUnavailable } from "../programs.ts";
 import { isLabName, MAX_LAB_NAME_LENGTH } from "./hosts.ts";
 import type { ProcessIdentity } from "./processes.ts";
 
+/**
+ * With `routed`, the pods of a node share one network namespace, and nodes route to each other's
+ * pods. With `overlay`, each pod has its own namespace from CNI plugins, and nodes use VXLAN.
+ */
+export type PodNetwork = "routed" | "overlay";
+
 /** The data of a lab that is saved between two commands. */
 export interface LabState {
   readonly name: string;
   readonly nodeCount: number;
   /** Time until a silent Node becomes NotReady. The default is `NODE_GRACE_SECONDS`. */
   readonly nodeGraceSeconds?: number | undefined;
+  /** The default is `routed`. */
+  readonly podNetwork?: PodNetwork | undefined;
   /**
    * The process that the lab belongs to: first the one that starts it, and then the test. Missing
    * if the lab stays until a user stops it.

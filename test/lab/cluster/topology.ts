@@ -114,8 +114,8 @@ export async function reconfigureHost(
  * Deletes the state that a machine loses without power: netfilter rules, conntrack entries, and the
  * neighbor cache.
  */
-export async function forgetState(lab: string, host: string): Promise<void> {
-  const enter = [`--net=/run/netns/${namespaceOf(lab, host)}`];
+export async function forgetState(namespace: string): Promise<void> {
+  const enter = [`--net=/run/netns/${namespace}`];
   await run("nsenter", [...enter, "nft", "flush", "ruleset"]);
   await run("nsenter", [...enter, "conntrack", "-F"]).catch(() => undefined);
   await run("nsenter", [...enter, "ip", "neigh", "flush", "all"]).catch(() => undefined);
@@ -241,9 +241,14 @@ async function setSysctls(namespace: string): Promise<void> {
   await run("nsenter", [`--net=/run/netns/${namespace}`, "sysctl", "-q", "-w", ...ipv4, ...ipv6]);
 }
 
-async function batch(namespace: string | undefined, lines: readonly string[]): Promise<void> {
+/** Runs commands of `ip` or `bridge` in a namespace. */
+export async function batch(
+  namespace: string | undefined,
+  lines: readonly string[],
+  program: "ip" | "bridge" = "ip",
+): Promise<void> {
   if (lines.length > 0) {
-    await feed("ip", [...(namespace ? ["-n", namespace] : []), "-batch", "-"], lines);
+    await feed(program, [...(namespace ? ["-n", namespace] : []), "-batch", "-"], lines);
   }
 }
 

@@ -7,8 +7,9 @@ import { type LabFolder, type LabState, labFolder, readState } from "../cluster/
 import { pause } from "../poll.ts";
 import { CHECKOUT, kubernetesVersion } from "../programs.ts";
 import { Api, ApiError, type WatchEvent } from "./api.ts";
+import { CniPods } from "./cni-pods.ts";
 import { NodeStatusReporter } from "./node-status.ts";
-import { PodBackends } from "./pod-backends.ts";
+import { type NodePods, PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
 import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
 import {
@@ -51,7 +52,7 @@ class KubeletSimulator {
   readonly #processes: ProcessTable;
   readonly #heraldFolder = process.env["HERALD_DIST"] ?? join(CHECKOUT, "dist");
   readonly #reporters = new Map<string, NodeStatusReporter>();
-  readonly #backends = new Map<string, PodBackends>();
+  readonly #backends = new Map<string, NodePods>();
   readonly #programs = new Map<string, PodProgram>();
   readonly #nodes = new Map<string, Node>();
   readonly #pods = new Map<string, Pod>();
@@ -135,7 +136,8 @@ class KubeletSimulator {
   #addNode(host: Host): void {
     const reporter = new NodeStatusReporter(this.#api, host);
     this.#reporters.set(host.name, reporter);
-    this.#backends.set(host.name, new PodBackends(this.#state.name, host, this.#processes));
+    const Pods = this.#state.podNetwork === "overlay" ? CniPods : PodBackends;
+    this.#backends.set(host.name, new Pods(this.#state.name, host, this.#processes));
     void reporter.run(kubernetesVersion());
   }
 

@@ -1,4 +1,9 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import {
+  type ChildProcess,
+  type ChildProcessWithoutNullStreams,
+  execFile,
+  spawn,
+} from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -18,11 +23,36 @@ const LAST_POD = 253;
 /** After this time, a pod counts as Ready even if it doesn't listen yet. */
 const LISTEN_BUDGET_MS = 5000;
 
+export type PodPorts = readonly { readonly port: number; readonly protocol: "TCP" | "UDP" }[];
+
+/** The ordinary pods of one node. */
+export type NodePods = Pick<
+  PodBackends,
+  "addressesOf" | "serve" | "release" | "powerOff" | "powerOn"
+>;
+
 /** An ordinary pod on a node. */
 interface Placed {
   readonly number: number;
   readonly pod: string;
-  readonly ports: readonly { readonly port: number; readonly protocol: "TCP" | "UDP" }[];
+  readonly ports: PodPorts;
+}
+
+/** Starts `backend-server.ts`. Its record and its log have the name `backend-OWNER`. */
+export function spawnBackendServer(
+  processes: ProcessTable,
+  owner: string,
+  namespace: string,
+): ChildProcessWithoutNullStreams {
+  const name = `backend-${owner}`;
+  const argv = [NODE, join(import.meta.dirname, "backend-server.ts")];
+  const child = spawn("nsenter", nsenterArgv(namespace, argv));
+  child.stderr.on("data", (text) => appendFileSync(processes.logPath(name), String(text)));
+  // Writing to a killed server fails here. Its exit is handled separately.
+  child.stdin.on("error", () => undefined);
+  child.on("error", () => undefined);
+  if (child.pid !== undefined) processes.remember(name, child.pid, argv);
+  return child;
 }
 
 /** The ordinary pods of one node: their addresses, and the server that answers on all of them. */
@@ -55,7 +85,7 @@ export class PodBackends {
    * @param pod name in the answers. `preferred` is the IPv4 address that the API already shows.
    * @throws Error when the node has no free address.
    */
-  serve(uid: string, pod: string, ports: Placed["ports"], preferred?: string): Promise<void> {
+  serve(uid: string, pod: string, ports: PodPorts, preferred?: string): Promise<void> {
     return this.#inTurn(async () => {
       if (this.#placed.has(uid)) return;
       const number = this.#freeNumber(preferred);
@@ -118,24 +148,14 @@ export class PodBackends {
   }
 
   #startServer(): ChildProcess {
-    const name = `backend-${this.#host.name}`;
-    const argv = [NODE, join(import.meta.dirname, "backend-server.ts")];
-    const child = spawn(
-      "nsenter",
-      nsenterArgv(namespaceOf(this.#lab, podsHost(this.#host.name)), argv),
-      { stdio: ["pipe", "pipe", "pipe"] },
-    );
-    child.stderr.on("data", (text) => appendFileSync(this.#processes.logPath(name), String(text)));
-    // Writing to a killed server fails here. Its exit is handled separately.
-    child.stdin.on("error", () => undefined);
+    const { name } = this.#host;
+    const child = spawnBackendServer(this.#processes, name, namespaceOf(this.#lab, podsHost(name)));
     createInterface({ input: child.stdout }).on("line", (line) => this.#settle(Number(line)));
-    child.on("error", () => undefined);
     child.on("exit", () => {
       if (this.#server !== child) return;
       this.#server = undefined;
       setTimeout(() => void this.#inTurn(() => this.#order()), 500);
     });
-    if (child.pid !== undefined) this.#processes.remember(name, child.pid, argv);
     return child;
   }
 

@@ -226,7 +226,8 @@ export function runningStatus(pod: Pod, host: Host, view: PodView, now: string):
       hostIP: host.ipv4,
       hostIPs: [{ ip: host.ipv4 }, { ip: host.ipv6 }],
       podIP: view.ips[0],
-      podIPs: view.ips.map((ip) => ({ ip })),
+      // A pod with a new sandbox has other addresses, which the patch would add to the old ones.
+      podIPs: [...view.ips.map((ip) => ({ ip })), { $patch: "replace" }],
       conditions: [
         condition("Initialized", true),
         condition("ContainersReady", view.ready),
