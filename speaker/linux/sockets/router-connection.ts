@@ -101,15 +101,18 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     isOpen = false;
     events.onEnd(reason);
   };
-  const connectIfFree = async (address: string): Promise<void> => {
+  const connectIfFree = (address: string): void => {
     search = undefined;
-    const isTaken = await isSessionTaken({ ...target, address });
-    if (isTaken) end(OTHER_SPEAKER);
-    else if (isOpen) attempt(() => connect(address));
+    const fd = openDescriptor({ ...target, address });
+    void isSessionTaken({ ...target, address }).then((isTaken) => {
+      if (isTaken) end(OTHER_SPEAKER);
+      if (isOpen) attempt(() => connect(fd, address));
+      else close(fd);
+    });
   };
-  const connect = (address: string): void => {
+  const connect = (fd: number, address: string): void => {
     router = address;
-    socket = openSocket({ ...target, address });
+    socket = ownSocket(fd);
     socket.on("connect", () =>
       attempt(() => {
         const own = isOpen ? socket?.localAddress : undefined;
@@ -143,10 +146,10 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
   };
   attempt(() => {
     if (target.address !== undefined) {
-      void connectIfFree(target.address);
+      connectIfFree(target.address);
     } else {
       search = findNeighborRouter(target.device ?? "", {
-        onFound: (address) => void connectIfFree(address),
+        onFound: (address) => attempt(() => connectIfFree(address)),
         onFailed: end,
       });
     }
@@ -205,8 +208,7 @@ function withoutZone(address: string): string {
   return address.replace(/%.*/, "");
 }
 
-function openSocket(target: KnownTarget): Socket {
-  const fd = openDescriptor(target);
+function ownSocket(fd: number): Socket {
   const { ino } = fstatSync(fd);
   ownInodes.add(ino);
   const forget = (): void => void setTimeout(() => ownInodes.delete(ino), KEEP_INODE_MS).unref();
