@@ -4,11 +4,14 @@ import type { Problem } from "../problem.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import { countOf, listOf } from "../wording.ts";
 
+const NO_MARKS = "Herald marks no pod as not ready while more than half of the nodes are down.";
+
 /** One finding for all nodes that are down. It's an error while clients are affected. */
 export function downNodeProblems(view: ClusterView, services: readonly ServiceReport[]): Problem[] {
   const down = [...view.downNodes.keys()].toSorted();
   if (down.length === 0) return [];
   const isOne = down.length === 1;
+  const isMajority = 2 * down.length > view.snapshot.nodes.length;
   const names = listOf(down);
   const affected = services.filter(({ lostPods }) => lostPods !== undefined);
   return [
@@ -19,7 +22,9 @@ export function downNodeProblems(view: ClusterView, services: readonly ServiceRe
       message:
         `${names} ${isOne ? "is" : "are"} down: the other nodes get no answer, not even from ` +
         `the kernel.${describeAffected(affected.map(({ service }) => service))}`,
-      nextStep: `Check the power and the network of the ${isOne ? "node" : "nodes"}.`,
+      nextStep:
+        `Check the power and the network of the ${isOne ? "node" : "nodes"}.` +
+        (isMajority && affected.length > 0 ? ` ${NO_MARKS}` : ""),
       command: isOne ? `kubectl describe node ${names}` : "kubectl get nodes",
     },
   ];

@@ -56,6 +56,12 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
     });
   });
 
+  it("explains why pods stay ready if most nodes are down", () => {
+    const most = [reportsDead("node1", "node2", "node3")];
+    const [problem] = explainCluster(snapshotWith({ speakerStatuses: most })).problems;
+    expect(problem?.nextStep).toMatch(/marks no pod .* more than half/);
+  });
+
   it("is a warning when its pods are no longer ready", () => {
     const endpointSlices = [endpoints("web", "node1")];
     expect(problemsOf({ speakerStatuses, endpointSlices })).toEqual([
