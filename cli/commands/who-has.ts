@@ -46,7 +46,7 @@ export const whoHasCommand = buildCommand<ClusterFlags, [address: string], CliCo
     ).catch((error: unknown) => {
       throw new CliError(
         `The speaker on ${prober.node} couldn't send the probe: ${messageOf(error).trim()} ` +
-          "Check that you have RBAC permission to run 'kubectl exec' in the namespace " +
+          "Check that 'kubectl exec' works for you in the namespace " +
           `${namespace}. The plugin and the speaker must have the same version.`,
       );
     });
