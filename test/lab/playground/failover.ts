@@ -55,7 +55,7 @@ export function resultOf({ node, unpluggedAt, attempts }: Failover): string {
   const seconds = ((last.at - unpluggedAt) / 1000).toFixed(1);
   return (
     `Result: the last connection failed ${seconds} s after ${node} lost power ` +
-    `(${count(attempts, "failed")} failed in all).`
+    `(${count(attempts, "failed")} failed).`
   );
 }
 

@@ -6,7 +6,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { constants } from "node:os";
 import { delimiter, join } from "node:path";
@@ -19,10 +19,14 @@ const { values } = parseArgs({
   allowNegative: true,
 });
 
+const isRoot = process.getuid?.() === 0;
+
 mkdirSync(cacheFolder(), { recursive: true });
 const folder = mkdtempSync(join(cacheFolder(), "playground-"));
 try {
-  process.exitCode = await supervise(startScene());
+  const scene = startScene();
+  writeEnterScript(scene);
+  process.exitCode = await supervise(scene);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
@@ -32,7 +36,7 @@ try {
  * there, and removes their networks and their /run.
  */
 function startScene(): ChildProcess {
-  const asRoot = process.getuid?.() === 0 ? [] : ["--user", "--map-root-user"];
+  const asRoot = isRoot ? [] : ["--user", "--map-root-user"];
   const namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const withOwnRun = ["sh", "-c", 'mount -t tmpfs run /run && exec "$@"', "-"];
   const scene = [NODE, join(import.meta.dirname, "scene.ts"), folder, values.keep ? "keep" : "end"];
@@ -50,6 +54,13 @@ function startScene(): ChildProcess {
       HERALD_DIST: join(folder, "dist"),
     },
   });
+}
+
+/** Writes `enter`, which runs a command where the lab's network namespaces are visible. */
+function writeEnterScript({ pid }: ChildProcess): void {
+  const user = isRoot ? "" : "--user --preserve-credentials ";
+  const script = `#!/bin/sh\nexec nsenter --target ${pid} ${user}--mount --wd=. "$@"\n`;
+  writeFileSync(join(folder, "enter"), script, { mode: 0o755 });
 }
 
 /** The lab can't reach a proxy, and needs none. */

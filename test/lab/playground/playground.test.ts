@@ -45,6 +45,8 @@ describe.skipIf(reason !== undefined)(`npm start${reason ? ` (${reason})` : ""}`
       { ...WITHIN, what: "the plugin to list the Services" },
     );
 
+    expect(await start.inOtherTerminal("on-client ip -4 address")).toContain("172.20.0.100");
+
     const browser = await Browser.open(undefined, await start.waitFor(/http:\S+/));
     try {
       await pullThePlug(new MapPage(browser));

@@ -131,11 +131,12 @@ The node is plugged in again. Now it's your turn. Open the live map, and pull a 
 
   ${styleText("cyan", url)}
 
-To use kubectl, run this in another terminal:
+To use kubectl, or to be the client, run this in another terminal:
 
   ${writeUserTools({ lab, folder, server })}
   kubectl get services
   kubectl herald explain web
+  on-client curl 172.20.255.200
 
 Press Ctrl+C to remove the playground.`);
 }

@@ -1,10 +1,10 @@
-/** Lets the user run `kubectl` and `kubectl herald` against the playground, in another terminal. */
+/** Lets the user run `kubectl`, `kubectl herald`, and `on-client` in another terminal. */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readToken, writeKubeconfig } from "../cluster/control-plane.ts";
 import { labFolder } from "../cluster/state.ts";
-import type { Lab } from "../lab.ts";
-import { NODE, programPath } from "../programs.ts";
+import { CLIENT, type Lab } from "../lab.ts";
+import { NODE, programPath, searchPath } from "../programs.ts";
 
 export interface UserToolsOptions {
   readonly lab: Lab;
@@ -14,7 +14,7 @@ export interface UserToolsOptions {
   readonly server: string;
 }
 
-/** Writes a kubeconfig and both programs. Returns the shell command that selects them. */
+/** Writes a kubeconfig and the programs. Returns the shell command that selects them. */
 export function writeUserTools({ lab, folder, server }: UserToolsOptions): string {
   const kubeconfig = join(folder, "kubeconfig");
   const ofLab = labFolder(lab.name);
@@ -26,6 +26,14 @@ export function writeUserTools({ lab, folder, server }: UserToolsOptions): strin
   // The machine's own Node.js can be too old for the plugin.
   const plugin = `exec ${quoted(NODE)} ${quoted(join(folder, "dist/kubectl-herald"))} "$@"`;
   writeFileSync(join(bin, "kubectl-herald"), `#!/bin/sh\n${plugin}\n`, { mode: 0o755 });
+
+  const onClient = [
+    `env PATH=${quoted(searchPath())} no_proxy='*'`,
+    quoted(join(folder, "enter")),
+    `nsenter --net=/run/netns/${lab.namespace(CLIENT)}`,
+  ];
+  const onClientScript = `#!/bin/sh\nexec ${onClient.join(" ")} "$@"\n`;
+  writeFileSync(join(bin, "on-client"), onClientScript, { mode: 0o755 });
 
   const script = join(folder, "env");
   const variables = [
