@@ -106,9 +106,9 @@ function sceneOf(lab: Lab): Scene {
   };
 }
 
-/** Waits until all Nodes and pods are Ready. */
+/** Waits until all Nodes and pods are Ready. The lab doesn't report that for MetalLB's pods. */
 export async function untilReady(lab: Lab): Promise<void> {
-  const wait = ["wait", "--for=condition=Ready", "--timeout=90s", "--all"];
+  const wait = ["wait", "--for=condition=Ready", "--timeout=90s", "--selector=app!=metallb"];
   await lab.kubectl([...wait, "nodes,pods", "--all-namespaces"]);
 }
 
