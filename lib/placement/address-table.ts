@@ -37,6 +37,8 @@ export interface AddressRow {
   /** Of the first Service that has the address. */
   readonly sample?: ClientSample | undefined;
   /** See `Announcement`. */
+  readonly localNodes?: readonly string[] | undefined;
+  /** See `Announcement`. */
   readonly order?: readonly string[] | undefined;
 }
 
@@ -155,13 +157,14 @@ export class AddressTable {
       .sort(compareText)
       .flatMap((key) => this.#services.get(key) ?? []);
     const candidates = mergeCandidates(announcements);
-    const order = announcements[0]?.order;
+    const { order, localNodes } = announcements[0] ?? {};
     return addresses.map((address) => ({
       address,
       group,
       candidates,
       interfaces: this.#interfacesOf(address),
       sample: this.#sampleOf(address),
+      ...(localNodes === undefined ? {} : { localNodes }),
       ...(order === undefined ? {} : { order }),
     }));
   }
@@ -213,6 +216,7 @@ function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefin
     sameInterfaces(a.interfaces, b.interfaces) &&
     sameCandidates(a.candidates, b.candidates) &&
     sameSample(a.sample, b.sample) &&
+    sameTexts(a.localNodes ?? [], b.localNodes ?? []) &&
     sameTexts(a.order ?? [], b.order ?? [])
   );
 }
@@ -224,6 +228,7 @@ function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
     sameInterfaces(a.interfaces, b.interfaces) &&
     sameCandidates(a.candidates, b.candidates) &&
     sameSample(a.sample, b.sample) &&
+    sameTexts(a.localNodes ?? [], b.localNodes ?? []) &&
     sameTexts(a.order ?? [], b.order ?? [])
   );
 }

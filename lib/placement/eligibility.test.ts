@@ -182,6 +182,18 @@ describe("why a Service is not announced", () => {
 });
 
 describe("who may announce", () => {
+  it("differs from who still serves, while a local pod terminates", () => {
+    const endpoints = [
+      { nodeName: "node2", ready: true },
+      { nodeName: "node1", ready: false, serving: true },
+      { nodeName: "node3", ready: false, serving: false },
+    ];
+    expect(evaluate({ service: service({ localTraffic: true }), endpoints })).toMatchObject({
+      candidates: [{ node: "node2" }],
+      localNodes: ["node1", "node2"],
+    });
+  });
+
   it("is every node, sorted by name, when nothing restricts it", () => {
     expect(evaluate({ nodes: [node("node3"), node("node1"), node("node2")] })).toEqual({
       kind: "announce",

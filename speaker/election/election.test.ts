@@ -155,6 +155,19 @@ describe("a failure", () => {
   });
 });
 
+describe("a handover with the policy Local", () => {
+  test.each([
+    ["waits for the data plane while the old leader's pod drains", ["a", "b"], true],
+    ["doesn't wait when the old leader's pod is gone", ["b"], false],
+  ])("%s", (_, localNodes, waitsForDataPlane) => {
+    const cluster = FakeCluster.settled("ab");
+    cluster.tell("ab", { kind: "row", row: rowOf("b", { localNodes }) }).runUntil(4_000);
+    expect(cluster.outputs("leads")).toMatchObject([
+      { on: "b", reason: "HandedOver", waitsForDataPlane },
+    ]);
+  });
+});
+
 describe("the quorum", () => {
   test("comes 1 s after a majority has begun to serve", () => {
     const cluster = new FakeCluster("abc").start("a").start("b");

@@ -22,6 +22,7 @@ const HEALTHY: View = {
   canTake: true,
   inheritedTerm: undefined,
   isSuccessor: false,
+  canRivalServe: true,
   isRivalPending: false,
   isReportedOwner: false,
   hasConflictAhead: false,

@@ -264,8 +264,8 @@ function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: nu
     kind: "leader",
     term: term ?? view.newTerm(),
     reason,
-    // Waiting would prolong a failover. In a handover, the old leader still answers.
-    waitsForDataPlane: isInitial || reason === "HandedOver",
+    // Waiting would prolong a failover. In a handover, the old leader usually still serves.
+    waitsForDataPlane: isInitial || (reason === "HandedOver" && view.canRivalServe),
     // The refreshes of many VIPs are spread over the second half of the interval.
     refreshAt: now + REFRESH_MS * (1 - view.random() / 2),
     defendedAt: -Infinity,

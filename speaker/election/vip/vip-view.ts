@@ -95,6 +95,12 @@ export class VipView {
     return this.rival?.successor === this.#node;
   }
 
+  /** False if the Service has the policy Local, and the rival's node has no pod any more. */
+  get canRivalServe(): boolean {
+    const node = this.rival?.node ?? "";
+    return this.#vip.rows.values().some(({ localNodes }) => localNodes?.includes(node) ?? true);
+  }
+
   get isRivalPending(): boolean {
     return this.#claims.some(({ node, state }) => node === this.rival?.node && state === "pending");
   }
