@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, expect, test } from "vitest";
-import { writesIn } from "../../apiserver/writes.ts";
+import { keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import type { Lab } from "../lab.ts";
@@ -51,6 +51,19 @@ async function untilAnnounced(lab: Lab, leaders: Leaders): Promise<void> {
     },
     { ...WITHIN, what: "the conditions name the leaders" },
   );
+}
+
+const SERVICES = "/api/v1/namespaces/default/services";
+
+/** All versions of Services that are newer than this one. */
+async function changesSince(lab: Lab, version: string): Promise<Service[]> {
+  const watch = `${SERVICES}?watch=1&timeoutSeconds=2&resourceVersion=${version}`;
+  const lines = (await lab.kubectl(["get", "--raw", watch])).trim().split("\n");
+  return lines.map((line) => (JSON.parse(line) as { object: Service }).object);
+}
+
+function announcementOf({ status }: Service): string {
+  return status?.conditions?.find(({ type }) => type === "metallb.io/Announced")?.message ?? "";
 }
 
 describeOnLab(
@@ -119,11 +132,8 @@ describeOnLab(
           ),
         { ...WITHIN, what: "a good status" },
       );
-      const patches = async (): Promise<number> =>
-        writesIn(await lab().kubectl(["get", "--raw", "/metrics"])).get("PATCH services/status") ??
-        0;
       await untilAnnounced(lab(), before);
-      const patchesBefore = await patches();
+      const list = JSON.parse(await lab().kubectl(["get", "--raw", SERVICES])) as Service;
       const { node, name } = firstOf(before);
       const { moves = [] } = await ask("simulate", "drain", node);
       const led = [...before]
@@ -145,11 +155,12 @@ describeOnLab(
         { ...WITHIN, what: "the explanation names the new leader" },
       );
       await untilAnnounced(lab(), after);
-      assert.equal(
-        (await patches()) - patchesBefore,
-        moves.length,
-        "one patch for each Service that moved",
-      );
+      // The condition also names the node that tests the Service, which can change at any time.
+      const written = (await changesSince(lab(), list.metadata.resourceVersion ?? ""))
+        .filter((service) => !announcementOf(service).startsWith(`${node} announces `))
+        .map(keyOf)
+        .filter((key) => led.includes(key));
+      assert.deepEqual(written.sort(), led, "one patch for each Service that moved");
     });
 
     test("its speaker is killed: a proxy responder answers, and connections last", async () => {
