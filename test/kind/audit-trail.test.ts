@@ -75,6 +75,12 @@ describe("what Herald asked for, from an audit log", () => {
     ]);
   });
 
+  it("leaves out dry runs", async () => {
+    const url = "/api/v1/namespaces/default/pods/web/status?dryRun=All";
+    const steps = [{ from: 0, to: SECOND, values: {} }];
+    expect(await auditedRequests([line({ url, code: 403 }), line()], steps)).toEqual([LISTED]);
+  });
+
   it("leaves out what an administrator asks in a ServiceAccount's name", async () => {
     const asked = JSON.stringify({
       ...(JSON.parse(line()) as object),

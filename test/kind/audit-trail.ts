@@ -84,6 +84,8 @@ export async function auditedRequests(
     const event = JSON.parse(line) as AuditEvent;
     // MetalLB can be in the same namespace.
     if (!event.user.username.startsWith(`${prefix}herald-`)) continue;
+    // The controller sends a dry run that its admission policy must refuse.
+    if (event.requestURI.includes("dryRun=")) continue;
     const request = requestOf(event, event.user.username.slice(prefix.length));
     const at = Date.parse(event.requestReceivedTimestamp);
     if (first === undefined || at < first.from) continue;
