@@ -77,8 +77,8 @@ describe("what Herald asked for, from an audit log", () => {
 
   it("leaves out dry runs", async () => {
     const url = "/api/v1/namespaces/default/pods/web/status?dryRun=All";
-    const steps = [{ from: 0, to: SECOND, values: {} }];
-    expect(await auditedRequests([line({ url, code: 403 }), line()], steps)).toEqual([LISTED]);
+    const log = [line({ url, code: 403 }), line()];
+    assert.deepEqual(await auditedRequests(log, INSTALLED), [LISTED]);
   });
 
   it("leaves out what an administrator asks in a ServiceAccount's name", async () => {
