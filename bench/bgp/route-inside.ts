@@ -6,6 +6,7 @@
  * Usage: `node route-inside.ts NAMESPACE_OF_FRR NAMESPACE_OF_BIRD`
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { services } from "../../lib/kube/objects.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
@@ -17,8 +18,8 @@ import {
   connectToRouter,
   type RouterConnection,
 } from "../../speaker/linux/sockets/router-connection.ts";
-import { connect, median } from "../cluster-load.ts";
 import { type Figure, printFigure } from "../figure.ts";
+import { median } from "../median.ts";
 import { wantedRuns } from "../samples.ts";
 import { RouteWatch } from "./route-watch.ts";
 
@@ -45,7 +46,13 @@ interface Router {
 }
 
 const [frrNamespace = "", birdNamespace = ""] = process.argv.slice(2);
-const client = connect();
+const client = createKubeClient({
+  kubeConfig: loadKubeConfig(),
+  userAgent: "herald-bench",
+  clock: systemClock,
+  maxInFlight: 32,
+  requestTimeoutMs: 60_000,
+});
 const routers = [
   await openRouter("FRR", "172.20.0.100", frrNamespace),
   await openRouter("BIRD", "172.20.0.200", birdNamespace),

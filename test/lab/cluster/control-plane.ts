@@ -64,7 +64,8 @@ export async function startApiServer(
 ): Promise<void> {
   const namespace = namespaceOf(state.name, CONTROL_HOST);
   if (!processes.isRunning("apiserver")) {
-    processes.start({ name: "apiserver", namespace, argv: apiServerArgv(folder) });
+    const argv = [...apiServerArgv(folder), ...(state.apiServerArgs ?? [])];
+    processes.start({ name: "apiserver", namespace, argv });
   }
   await poll(
     () => {

@@ -18,6 +18,8 @@ export interface LabState {
   readonly nodeGraceSeconds?: number | undefined;
   /** The default is `routed`. */
   readonly podNetwork?: PodNetwork | undefined;
+  /** More flags for the API server. */
+  readonly apiServerArgs?: readonly string[];
   /**
    * The process that the lab belongs to: first the one that starts it, and then the test. Missing
    * if the lab stays until a user stops it.

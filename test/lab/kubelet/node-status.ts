@@ -32,7 +32,7 @@ export class NodeStatusReporter {
 
   /** Registers the Node, with retries, and then renews its Lease until it's stopped. */
   async run(kubeletVersion: string): Promise<never> {
-    while (!(await this.#try(() => this.#register(kubeletVersion)))) await pause(200);
+    while (!(await this.#try(() => this.register(kubeletVersion)))) await pause(200);
     for (;;) {
       const renewed = !this.speaks || (await this.#try(() => this.#renew()));
       // After an outage of the API server, the Node must not become unknown.
@@ -53,7 +53,8 @@ export class NodeStatusReporter {
     });
   }
 
-  async #register(kubeletVersion: string): Promise<void> {
+  /** Creates the Node and its Lease, and reports the Node as Ready. */
+  async register(kubeletVersion: string): Promise<void> {
     const { name, ipv4, ipv6, pods } = this.host;
     const isBackend = name === BACKEND_HOST;
     await this.#createOnce("/api/v1/nodes", {

@@ -1,0 +1,24 @@
+import { readFileSync } from "node:fs";
+
+/**
+ * The environment of Herald's image, as far as it changes the memory. The certificates that this
+ * machine adds for Node.js would take another megabyte.
+ */
+export const IMAGE_ENVIRONMENT = { MALLOC_ARENA_MAX: "2", NODE_EXTRA_CA_CERTS: "" } as const;
+
+/** The memory of a process in MB (10^6 bytes). */
+export interface Memory {
+  readonly rss: number;
+  /** The part of `rss` that the kernel can't reclaim: heap, stacks, and buffers. */
+  readonly anonymous: number;
+  /** The highest `rss` so far. */
+  readonly peak: number;
+}
+
+/** @throws Error when there is no such process */
+export function memoryOf(pid: number): Memory {
+  const status = readFileSync(`/proc/${pid}/status`, "utf8");
+  const megabytes = (key: string): number =>
+    (Number(new RegExp(`^${key}:\\s+(\\d+) kB`, "m").exec(status)?.[1] ?? Number.NaN) * 1024) / 1e6;
+  return { rss: megabytes("VmRSS"), anonymous: megabytes("RssAnon"), peak: megabytes("VmHWM") };
+}

@@ -1,0 +1,105 @@
+/** The requests of the load balancer's programs, from the API server's audit log. */
+import { createReadStream, existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+
+/** A request to the API server. */
+export interface Request {
+  /** The name of the service account. */
+  readonly account: string;
+  /** For example "patch". */
+  readonly verb: string;
+  /** For example "services/status". */
+  readonly resource: string;
+  /** The name of the object, if the request is for one. */
+  readonly name: string;
+  /** The HTTP status. */
+  readonly code: number;
+  /** When the response was sent, in milliseconds since the epoch. */
+  readonly at: number;
+}
+
+interface AuditEvent {
+  readonly stage: string;
+  readonly stageTimestamp: string;
+  readonly verb: string;
+  readonly user: { readonly username: string };
+  readonly objectRef?: Readonly<Partial<Record<"resource" | "subresource" | "name", string>>>;
+  readonly responseStatus?: { readonly code?: number };
+}
+
+const POLICY = {
+  apiVersion: "audit.k8s.io/v1",
+  kind: "Policy",
+  omitStages: ["RequestReceived"],
+  rules: [{ level: "Metadata", userGroups: ["system:serviceaccounts"] }],
+};
+
+export class AuditLog {
+  /** The flags with which the API server writes this log. */
+  readonly apiServerArgs: readonly string[];
+  readonly #path: string;
+  #requests: Request[] = [];
+  #bytesRead = 0;
+
+  constructor(folder: string) {
+    const policy = join(folder, "audit-policy.json");
+    writeFileSync(policy, JSON.stringify(POLICY));
+    this.#path = join(folder, "audit.jsonl");
+    this.apiServerArgs = [
+      `--audit-policy-file=${policy}`,
+      `--audit-log-path=${this.#path}`,
+      "--audit-log-maxsize=10000",
+    ];
+  }
+
+  /** Call it while no API server runs. */
+  clear(): void {
+    rmSync(this.#path, { force: true });
+    this.#requests = [];
+    this.#bytesRead = 0;
+  }
+
+  /** The requests from this time on (milliseconds since the epoch). Calls must not overlap. */
+  async since(time: number): Promise<Request[]> {
+    if (!existsSync(this.#path)) return [];
+    const added = await text(createReadStream(this.#path, { start: this.#bytesRead }));
+    const wholeLines = added.split("\n").slice(0, -1);
+    for (const line of wholeLines) {
+      this.#bytesRead += Buffer.byteLength(line) + 1;
+      const event = JSON.parse(line) as AuditEvent;
+      const isEndOfWatch = event.verb === "watch" && event.stage === "ResponseComplete";
+      if (!isEndOfWatch) this.#requests.push(requestOf(event));
+    }
+    return this.#requests.filter(({ at }) => at >= time);
+  }
+}
+
+function requestOf({ user, verb, objectRef, responseStatus, stageTimestamp }: AuditEvent): Request {
+  const { resource = "other", subresource, name = "" } = objectRef ?? {};
+  return {
+    account: user.username.split(":").at(-1) ?? "",
+    verb,
+    resource: subresource === undefined ? resource : `${resource}/${subresource}`,
+    name,
+    code: responseStatus?.code ?? 0,
+    at: Date.parse(stageTimestamp),
+  };
+}
+
+/** Whether the request changes an object. Leases don't count, because their renewal never ends. */
+export function isWrite({ verb, resource }: Request): boolean {
+  return !["get", "list", "watch"].includes(verb) && resource !== "leases";
+}
+
+/** The most frequent kinds of requests, such as "1000 patch services/status, 3 list pods". */
+export function summarize(requests: readonly Request[]): string {
+  const kinds = Map.groupBy(requests, ({ verb, resource, code }) =>
+    code < 400 ? `${verb} ${resource}` : `${verb} ${resource} (${code})`,
+  );
+  return [...kinds]
+    .toSorted(([, a], [, b]) => b.length - a.length)
+    .slice(0, 5)
+    .map(([kind, { length }]) => `${length} ${kind}`)
+    .join(", ");
+}

@@ -1,0 +1,45 @@
+/**
+ * What Herald and MetalLB cost, against the number of Services. Needs root, `npm run build`, and
+ * `scripts/setup peers`.
+ *
+ * Options:
+ *
+ * - `--sizes=100,1000,5000`: the numbers of LoadBalancer Services.
+ * - `--only=herald` or `--only=metallb`.
+ * - `--nodes=3`: the number of speakers.
+ * - `--node-options=--cpu-prof,--cpu-prof-dir=/tmp/profiles`: for Herald's programs.
+ * - `--skip=churn,new,restart`: leaves out steps.
+ *
+ * This file makes the network. `inside.ts` does the rest, on the control host.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { Cluster } from "../../test/lab/cluster/cluster.ts";
+import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
+import { CONTROL_HOST, hostsOf, namespaceOf } from "../../test/lab/cluster/hosts.ts";
+import { nsenterArgv, ownIdentity } from "../../test/lab/cluster/processes.ts";
+import { labFolder, writeState } from "../../test/lab/cluster/state.ts";
+import { buildNetwork } from "../../test/lab/cluster/topology.ts";
+import { checkLabPossible, searchPath } from "../../test/lab/programs.ts";
+import { numberOption } from "../options.ts";
+
+checkLabPossible();
+checkHeraldBuilt();
+const name = `bench-scaling-${process.pid}`;
+const nodeCount = numberOption("nodes", 3);
+writeState(labFolder(name), { name, nodeCount, owner: ownIdentity() });
+try {
+  await buildNetwork(name, hostsOf(nodeCount));
+  const program = join(import.meta.dirname, "inside.ts");
+  const argv = [process.execPath, program, name, ...process.argv.slice(2)];
+  const child = spawn("nsenter", nsenterArgv(namespaceOf(name, CONTROL_HOST), argv), {
+    env: { ...process.env, PATH: searchPath() },
+    stdio: "inherit",
+  });
+  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => child.kill(signal));
+  const [code] = await once(child, "exit");
+  process.exitCode = code === 0 ? 0 : 1;
+} finally {
+  await Cluster.remove(name);
+}

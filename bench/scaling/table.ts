@@ -1,0 +1,55 @@
+/** The results in Markdown. Pure. */
+import type { Figure } from "../figure.ts";
+import {
+  QUANTITIES,
+  type Quantity,
+  PRODUCTS,
+  type Role,
+  ROLES,
+  sizesOf,
+  valueOf,
+} from "./figures.ts";
+
+const HEADINGS: Readonly<Record<Role, string>> = {
+  speaker: "Speaker",
+  controller: "Controller",
+  standby: "Standby controller",
+};
+
+/** The plot, the goals, and a table for each program. */
+export function scalingTables(figures: readonly Figure[]): string {
+  return [
+    "![Memory and CPU time against the number of Services](../images/scaling.svg)",
+    goalTable(figures),
+    "Each cell shows Herald / MetalLB.",
+    ...ROLES.map((role) => roleTable(figures, role)),
+  ].join("\n\n");
+}
+
+function goalTable(figures: readonly Figure[]): string {
+  const rows = figures
+    .filter(({ goal }) => goal !== undefined)
+    .map((figure) => [figure.case, figure.note ?? "", figure.value.toFixed(2), figure.goal ?? ""]);
+  return markdown(["Case", "Herald / MetalLB", "Ratio", "Goal"], rows);
+}
+
+function roleTable(figures: readonly Figure[], role: Role): string {
+  const sizes = sizesOf(figures);
+  const rows = (Object.keys(QUANTITIES) as Quantity[]).flatMap((quantity) => {
+    const { title, unit } = QUANTITIES[quantity];
+    const cells = sizes.map((size) =>
+      PRODUCTS.flatMap((product) => valueOf(figures, { product, size, role, quantity }) ?? [])
+        .map((value) => Number(value.toPrecision(3)))
+        .join(" / "),
+    );
+    const isMeasured = cells.some((cell) => cell !== "");
+    return isMeasured ? [[unit === "" ? title : `${title} (${unit})`, ...cells]] : [];
+  });
+  const columns = sizes.map((size) => `${size.toLocaleString("en")} Services`);
+  return markdown([HEADINGS[role], ...columns], rows);
+}
+
+function markdown(header: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
+  return [line(header), `${"|---".repeat(header.length)}|`, ...rows.map(line)].join("\n");
+}
