@@ -5,7 +5,7 @@ import { defineConfig } from "vitest/config";
  * matches all files. So every test file runs in exactly one command:
  *
  * - `make test` runs `lab-main` and `unit`.
- * - `make test-e2e` runs `lab`, `kind`, `rights`, and `slow`.
+ * - `make test-e2e` runs `situations`, `lab`, `kind`, `rights`, and `slow`.
  */
 const FILES = {
   /** Assignment, ARP, NDP, failover, and BGP with real packets. */
@@ -15,6 +15,8 @@ const FILES = {
     "test/lab/speaker-layer2/ndp.test.ts",
     "test/lab/bgp/bfd.test.ts",
   ],
+  /** The longest lab file. In `lab`, it would start last, because its source is short. */
+  situations: ["test/lab/situations/situations.test.ts"],
   /** Kubernetes in network namespaces. Other files directly in test/lab/ are unit tests. */
   lab: ["test/lab/*/**/*.test.ts", "test/lab/lab.test.ts"],
   kind: ["test/kind/**/*.test.ts"],
@@ -62,6 +64,7 @@ const config = defineConfig({
       { test: { ...filesOf("unit"), ...WITHOUT_CLUSTER } },
       { test: { ...filesOf("slow"), ...WITHOUT_CLUSTER } },
       { test: { ...filesOf("lab-main"), ...ON_LAB } },
+      { test: { ...filesOf("situations"), ...ON_LAB } },
       { test: { ...filesOf("lab"), ...ON_LAB } },
       { test: { ...filesOf("kind"), ...ON_KIND } },
       { test: { ...filesOf("rights"), ...WITHOUT_CLUSTER } },

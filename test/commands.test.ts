@@ -52,6 +52,7 @@ const TESTS = {
   "test/image/image.test.ts": PASSES,
   "test/kind/new.test.ts": PASSES,
   "test/lab/new/new.test.ts": PASSES,
+  "test/lab/situations/situations.test.ts": PASSES,
   "test/lab/walkthrough/walkthrough.test.ts": PASSES,
   "test/rights-of-run.test.ts": PASSES,
 };
@@ -119,6 +120,7 @@ test("a global setup that throws fails make test-e2e, and the other parts still 
   });
   expect(status).not.toBe(0);
   expect(summary).toMatch(/^kind: FAILED/m);
+  expect(summary).toMatch(/^situations: passed/m);
   expect(summary).toMatch(/^lab: passed/m);
 });
 
