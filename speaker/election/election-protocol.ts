@@ -157,6 +157,8 @@ export type MemberOutput =
       readonly state: PeerState;
       readonly before: PeerState | undefined;
     }
+  /** The MAC addresses that another node has published. They replace its earlier ones. */
+  | { readonly kind: "memberMacs"; readonly node: string; readonly macs: readonly string[] }
   /** The node's kernel answers, but its speaker has been silent for long. Or that has ended. */
   | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
   /** Neither the node's speaker nor its kernel answers. */

@@ -72,7 +72,10 @@ export class Election implements Elector {
     });
     const peers = new PeerClaims({
       claimChanged: (address, claim) => this.#vips.claimChanged(address, claim),
-      infoChanged: (name) => this.#vips.memberChanged(name),
+      infoChanged: (name, { macs }) => {
+        this.#vips.memberChanged(name);
+        emit({ kind: "memberMacs", node: name, macs });
+      },
     });
     const gossip = new Gossip({
       membership,

@@ -104,8 +104,9 @@ interface LeaderStatus {
 interface TestStatus {
   readonly from?: string;
   readonly result?: string;
-  readonly mac?: string;
-  readonly connections?: ConnectionCounts;
+  readonly mac?: string | undefined;
+  readonly node?: string | undefined;
+  readonly connections?: ConnectionCounts | undefined;
 }
 
 export class ConnectionTester {
@@ -118,6 +119,8 @@ export class ConnectionTester {
   readonly #running = new Set<string>();
   /** The other nodes whose speakers are running. */
   readonly #others = new Set<string>();
+  /** The MAC addresses of the other nodes that aren't dead. */
+  readonly #macs = new Map<string, readonly string[]>();
   #interfaces: readonly NetworkInterface[] = [];
   #nextAt = 0;
   #timer: Timer | undefined;
@@ -138,7 +141,9 @@ export class ConnectionTester {
     if (message.kind === "started" || message.kind === "interfaces") {
       this.#interfaces = message.interfaces;
     }
+    if (message.kind === "memberMacs") this.#macs.set(message.node, message.macs);
     if (message.kind !== "member") return;
+    if (message.state === "dead") this.#macs.delete(message.node);
     if (message.state === "alive") this.#others.add(message.node);
     else this.#others.delete(message.node);
   }
@@ -244,7 +249,8 @@ export class ConnectionTester {
       if (!this.#isCurrent(service, object)) return;
       const written = statusOf(this.#leaderOf(service)).test;
       if (outcome !== undefined) this.#followUp(service, outcome, written);
-      if (isNews(outcome, written, this.#options.node)) await this.#write(object, outcome);
+      const test = outcome === undefined ? undefined : this.#describe(outcome);
+      if (isNews(test, written)) await this.#write(object, test);
     } catch (error) {
       // A diagnosis must never end the speaker.
       const isExpected = error instanceof SysError || error instanceof KubeError;
@@ -348,12 +354,17 @@ export class ConnectionTester {
     return outcome?.result === "NoHost" ? undefined : outcome;
   }
 
-  async #write({ metadata }: CustomResource, outcome: TestOutcome | undefined): Promise<void> {
-    const { client, node } = this.#options;
+  #describe({ result, mac, connections }: TestOutcome): TestStatus {
+    const [node] = this.#macs.entries().find(([, macs]) => macs.includes(mac ?? "")) ?? [];
+    return { from: this.#options.node, result, mac, node, connections };
+  }
+
+  async #write({ metadata }: CustomResource, status: TestStatus | undefined): Promise<void> {
+    const { client } = this.#options;
     const { name, namespace = "" } = metadata;
     // A merge patch removes a field with null.
-    const { result, mac = null, connections = null } = outcome ?? {};
-    const test = result === undefined ? null : { from: node, result, mac, connections };
+    const { mac = null, node = null, connections = null } = status ?? {};
+    const test = status === undefined ? null : { ...status, mac, node, connections };
     await client.patch(
       serviceL2Statuses,
       { namespace, name },
@@ -363,15 +374,12 @@ export class ConnectionTester {
   }
 }
 
-/** Whether the outcome of a test from this node is worth a write. */
-function isNews(
-  outcome: TestOutcome | undefined,
-  written: TestStatus | undefined,
-  node: string,
-): boolean {
-  if (outcome === undefined || written === undefined) return outcome !== written;
-  const { result, mac, connections } = outcome;
-  if (written.from !== node || written.result !== result || written.mac !== mac) return true;
+/** Whether the result of a test is worth a write. */
+function isNews(test: TestStatus | undefined, written: TestStatus | undefined): boolean {
+  if (test === undefined || written === undefined) return test !== written;
+  const fields = ["from", "result", "mac", "node"] as const;
+  if (fields.some((field) => test[field] !== written[field])) return true;
+  const { connections } = test;
   if (connections === undefined || written.connections === undefined) return false;
   return !isSimilarShare(shareOf(connections), shareOf(written.connections));
 }

@@ -111,6 +111,9 @@ spec:
                     mac:
                       description: MAC address of another host that uses the Service's IP.
                       type: string
+                    node:
+                      description: Name of that host, if it's a node with a speaker.
+                      type: string
                     connections:
                       description: >-
                         What became of the test's connections. Updated when the result or the share

@@ -29,6 +29,8 @@ export interface ConnectionTestStatus {
   readonly result: string;
   /** Of another machine with the address, or "". */
   readonly mac: string;
+  /** The name of that machine if it's a node with a speaker, or "". */
+  readonly node: string;
   /** All 0 if no connection was tried. */
   readonly connections: ConnectionCounts;
 }
@@ -77,13 +79,14 @@ export function leaderStatus(resource: CustomResource): LeaderStatus {
 function connectionTestStatus(
   test: Readonly<Record<string, unknown>>,
 ): ConnectionTestStatus | undefined {
-  const { from, result, mac } = test;
+  const { from, result, mac, node } = test;
   if (result === undefined) return undefined;
   const { attempts, connected, refused } = fieldsOf(test["connections"]);
   return {
     from: textOf(from),
     result: textOf(result),
     mac: textOf(mac),
+    node: textOf(node),
     connections: {
       attempts: numberOf(attempts),
       connected: numberOf(connected),

@@ -344,6 +344,18 @@ describe("a Service that another node has tested", () => {
     ).toMatch(expected);
   });
 
+  it("names a node that answers besides the leader", () => {
+    const tested = l2Status("web", "node1");
+    const test = { from: "node2", result: "OtherHost", mac: "02:00:00:00:00:03", node: "node3" };
+    const l2Statuses = [{ ...tested, status: { ...Object(tested.status), test } }];
+    const [web] = explainCluster(snapshotWith({ l2Statuses })).services;
+    expect(web?.problem).toMatchObject({
+      reason: "UnexpectedARPReply",
+      message: expect.stringContaining("names node node3 (02:00:00:00:00:03)"),
+      nextStep: expect.stringContaining("strictARP: true"),
+    });
+  });
+
   it.each([
     ["NoRoute", "announced"],
     ["Refused", "unreachable"],

@@ -132,7 +132,7 @@ export function readAnswers(
       `${listOf(others)} ${verb} for ${address}, but ${should}.`,
       "The address may be moving, so run the command again. " +
         `If the result stays the same, check with 'ip address' whether ${listOf(others)} has ` +
-        "the address on an interface.",
+        "the address on an interface. If that is kube-ipvs0, set strictARP: true for kube-proxy.",
     );
   }
   if (leader === undefined) return say(true, `No host answers for ${address}, and no node should.`);

@@ -17,6 +17,7 @@ const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
   ["NotAssignedYet", ["MetalLBRuns", "NoController"]],
   ["NotAnnouncedYet", ["SpeakersUnreachable"]],
   ["NoPools", ["NoPools"]],
+  ["UnexpectedARPReply", ["KubeProxyWithoutStrictArp"]],
 ]);
 
 /** Problems with one of these reasons have a cause each, although their fix reads the same. */

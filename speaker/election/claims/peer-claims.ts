@@ -11,7 +11,7 @@ const MAX_KNOWN_MACS = 50_000;
 export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
-  infoChanged(node: string): void;
+  infoChanged(node: string, info: NodeInfo): void;
 }
 
 interface Copy {
@@ -80,7 +80,7 @@ export class PeerClaims {
     for (const claim of claims) this.#set(publisher, copy, claim);
     if (info !== undefined) {
       for (const mac of info.macs) this.#rememberMac(mac, publisher);
-      this.#events.infoChanged(publisher);
+      this.#events.infoChanged(publisher, info);
     }
     return true;
   }

@@ -306,6 +306,7 @@ export class PacketLoop {
         return [];
       case "inUse":
       case "member":
+      case "memberMacs":
       case "blocked":
       case "settled":
       case "unreachable":

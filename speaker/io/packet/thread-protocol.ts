@@ -28,7 +28,8 @@ type ForwardedKind =
   | "settled"
   | "unreachable"
   | "nodeDead"
-  | "member";
+  | "member"
+  | "memberMacs";
 
 export type ToPacketThread =
   /** A change of the table. */

@@ -130,14 +130,21 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
       await untilConnects("web");
     });
 
-    test("is named in an event, and by doctor", async () => {
+    test("is named in an event, in the condition, and by doctor", async () => {
       await until("the event", async () => {
         const events = await eventsOf(lab(), "web");
         assert.match(events.join("\n"), /UnexpectedARPReply .* node node1 .*strictARP/);
       });
+      // node3 tests this Service. The guest wouldn't hear its own kernel.
+      const advice = /names node node1 .*strictARP: true/;
+      await until("the condition", async () => {
+        const output = "--output=jsonpath={.status.conditions[*].message}";
+        assert.match(await lab().kubectl(["get", "service", "web", output]), advice);
+      });
       await until("doctor's advice", async () => {
         const { stdout } = await lab().herald(["doctor"]);
-        assert.match(stdout, /strict ?ARP/);
+        assert.match(stdout.replaceAll(/\s+/g, " "), advice);
+        assert.doesNotMatch(stdout, /Another machine/);
       });
     });
   });
