@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, test } from "vitest";
 import { eventually } from "../eventually.ts";
-import { SECOND_MAC, describeWithGuest } from "../guest/guest.ts";
+import { describeWithGuest } from "../guest/describe-with-guest.ts";
+import { SECOND_MAC } from "../guest/guest.ts";
 import { CLIENT } from "../lab.ts";
 import { WITHIN } from "../observers/observe.ts";
 import { pool } from "../resources.ts";

@@ -15,13 +15,12 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe } from "vitest";
 import { kubeProxyArgv } from "../cluster/control-plane.ts";
+import type { HeraldOptions } from "../cluster/herald-workloads.ts";
 import { type Host, type HostLinks, hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
 import { labFolder } from "../cluster/state.ts";
 import { addressCommands } from "../cluster/topology.ts";
-import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
 import { grantCpuRequest } from "../kubelet/pod-program.ts";
 import type { Lab } from "../lab.ts";
@@ -38,32 +37,27 @@ const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: Hos
 /** The guest takes commands at its address in the pod network, which no test disconnects. */
 const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
 
-/**
- * Like `describeOnLab`, but node1 is a guest. It has one network card, and no kube-proxy yet.
- * The group is skipped if this machine can't run a guest.
- */
-export function describeWithGuest(
-  title: string,
-  options: Pick<OnLabOptions, "name" | "nodes">,
-  define: (lab: () => Lab, guest: () => Guest) => void,
-): void {
-  const speaker = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
-  const command = [...ENTER, "setpriv", "--bounding-set=-all,+net_raw", ...speaker];
-  const herald = {
-    controllers: 1,
-    controllersOnBackend: true,
-    speakerOverrides: { [GUEST]: { command } },
-  };
-  const prepare = (lab: Lab): Promise<void> => new Guest(lab).boot();
-  describe.skipIf(!canBoot())("on Debian's kernel (needs kernel support)", () => {
-    describeOnLab(title, { ...options, herald, prepare }, (lab) =>
-      define(lab, () => new Guest(lab())),
-    );
-  });
-}
+const SPEAKER = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
+
+/** Starts the speaker of node1 in the guest, with the one capability that it has in a pod. */
+export const HERALD_WITH_GUEST: HeraldOptions = {
+  controllers: 1,
+  controllersOnBackend: true,
+  speakerOverrides: {
+    [GUEST]: { command: [...ENTER, "setpriv", "--bounding-set=-all,+net_raw", ...SPEAKER] },
+  },
+};
+
+/** The options of each mode of bond. */
+const BONDS = {
+  "active-backup": "fail_over_mac active",
+  "balance-alb": "",
+  "802.3ad": "lacp_rate fast",
+} as const;
+export type BondMode = keyof typeof BONDS;
 
 /** User-Mode Linux needs ptrace and tap devices, and doesn't run on every processor. */
-function canBoot(): boolean {
+export function canBoot(): boolean {
   // The kernel panics when its first process ends, and can leave a core dump.
   const cwd = mkdtempSync(join(tmpdir(), "herald-guest-"));
   const argv = ["--wait", ...KERNEL, `uml_dir=${cwd}`, "init=/bin/uname"];
@@ -146,16 +140,44 @@ export class Guest {
     await this.ip(...addressCommands(HOST, hostsOf(this.#lab.nodes.length), name));
   }
 
-  /** Starts kube-proxy in IPVS mode, in place of the one that runs, and waits for its rules. */
-  async startKubeProxy({ strictArp }: { readonly strictArp: boolean }): Promise<void> {
+  /** Replaces the node's network with this number of new cards. See `plugIn`. */
+  async replaceCards(count: 1 | 2): Promise<void> {
+    await this.run("for name in br50 bond0 eth0 eth1; do ip link delete $name || true; done");
+    await this.runOnSwitch("ip link delete lag || true");
+    await this.plugIn(0, HOST.mac);
+    if (count === 2) await this.plugIn(1, SECOND_MAC);
+  }
+
+  /** Replaces the node's network with two new cards in bond0, which gets the node's addresses. */
+  async bond(mode: BondMode): Promise<void> {
+    const type = `type bond miimon 100 mode ${mode} ${BONDS[mode]}`;
+    await this.replaceCards(2);
+    await this.ip(
+      `link add bond0 ${type}`,
+      "link set eth0 master bond0",
+      "link set eth1 master bond0",
+    );
+    await this.setAddressesOn("bond0");
+    if (mode !== "802.3ad") return;
+    await this.ipOnSwitch(
+      `link add lag ${type}`,
+      ...["port0", "port1"].flatMap((port) => [
+        `link set ${port} nomaster down`,
+        `link set ${port} master lag`,
+      ]),
+      "link set lag master br0 up",
+    );
+  }
+
+  /** Starts kube-proxy with these flags, in place of the one that runs, and waits for its rules. */
+  async startKubeProxy(...flags: string[]): Promise<void> {
     await this.#processes.stop(`kube-proxy-${GUEST}`, 0);
     const isGone = "if pidof kube-proxy; then false; fi";
     await eventually(() => this.run(isGone), { ...WITHIN, what: "kube-proxy to end" });
     this.#start("kube-proxy", [
       ...ENTER,
       ...kubeProxyArgv(labFolder(this.#lab.name), GUEST),
-      "--proxy-mode=ipvs",
-      `--ipvs-strict-arp=${strictArp}`,
+      ...flags,
       // Each sync starts dozens of processes, which is slow in a guest.
       "--ipvs-sync-period=1h",
       "--iptables-sync-period=1h",

@@ -11,7 +11,8 @@ import { expectNeighbor } from "../observers/neighbors.ts";
 import { WITHIN, eventsOf, expectLeader, leaderOf, untilAnswerFrom } from "../observers/observe.ts";
 import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
-import { GUEST, SECOND_MAC, describeWithGuest } from "./guest.ts";
+import { describeWithGuest } from "./describe-with-guest.ts";
+import { GUEST, SECOND_MAC } from "./guest.ts";
 
 /** The addresses of each Service. Each has a pool with its own name. */
 const VIPS = {
@@ -120,7 +121,7 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
 
   describe("with kube-proxy in IPVS mode, without strictARP,", () => {
     beforeAll(async () => {
-      await guest().startKubeProxy({ strictArp: false });
+      await guest().startKubeProxy("--proxy-mode=ipvs");
       await untilAnswerFrom(lab(), VIPS.web[0], GUEST);
     });
 
@@ -151,7 +152,7 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
 
   describe("with kube-proxy in IPVS mode, with strictARP,", () => {
     beforeAll(async () => {
-      await guest().startKubeProxy({ strictArp: true });
+      await guest().startKubeProxy("--proxy-mode=ipvs", "--ipvs-strict-arp");
     });
 
     test("is silent while another node leads", async () => {
@@ -216,21 +217,8 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
   });
 
   describe("with a bond", () => {
-    /** Replaces the node's network cards with two new ones in bond0. */
-    async function bond(options: string): Promise<void> {
-      await guest().run("for name in br50 bond0 eth0 eth1; do ip link delete $name || true; done");
-      await guest().plugIn(0, await lab().nodeMac(GUEST));
-      await guest().plugIn(1, SECOND_MAC);
-      await guest().ip(
-        `link add bond0 type bond miimon 100 ${options}`,
-        "link set eth0 master bond0",
-        "link set eth1 master bond0",
-      );
-      await guest().setAddressesOn("bond0");
-    }
-
     test("in the mode active-backup, announces the MAC address of the other card", async () => {
-      await bond("mode active-backup fail_over_mac active");
+      await guest().bond("active-backup");
       await untilServes(GUEST, "pinned");
       await pullCable();
       await untilCached("pinned", SECOND_MAC);
@@ -238,7 +226,7 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
     });
 
     test("in the mode balance-alb, doesn't take its second card for another host", async () => {
-      await bond("mode balance-alb");
+      await guest().bond("balance-alb");
       await advertise("alb", ONLY_GUEST);
       await untilLeads(GUEST, "alb");
       // The bond gives each new client the MAC address of one of its cards.
@@ -257,15 +245,7 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
     });
 
     test("in the mode 802.3ad, also serves a bridge on a VLAN on the bond", async () => {
-      await bond("mode 802.3ad lacp_rate fast");
-      await guest().ipOnSwitch(
-        "link add lag type bond miimon 100 mode 802.3ad lacp_rate fast",
-        ...["port0", "port1"].flatMap((port) => [
-          `link set ${port} nomaster down`,
-          `link set ${port} master lag`,
-        ]),
-        "link set lag master br0 up",
-      );
+      await guest().bond("802.3ad");
       await guest().ip(
         "link add br50 up type bridge",
         "link add vlan50 up link bond0 master br50 type vlan id 50",

@@ -1,0 +1,21 @@
+import { describe } from "vitest";
+import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
+import type { Lab } from "../lab.ts";
+import { Guest, HERALD_WITH_GUEST, canBoot } from "./guest.ts";
+
+/**
+ * Like `describeOnLab`, but node1 is a guest. It has one network card, and no kube-proxy yet.
+ * The group is skipped if this machine can't run a guest.
+ */
+export function describeWithGuest(
+  title: string,
+  options: Pick<OnLabOptions, "name" | "nodes">,
+  define: (lab: () => Lab, guest: () => Guest) => void,
+): void {
+  const prepare = (lab: Lab): Promise<void> => new Guest(lab).boot();
+  describe.skipIf(!canBoot())("on Debian's kernel (needs kernel support)", () => {
+    describeOnLab(title, { ...options, herald: HERALD_WITH_GUEST, prepare }, (lab) =>
+      define(lab, () => new Guest(lab())),
+    );
+  });
+}
