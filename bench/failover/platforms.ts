@@ -1,0 +1,208 @@
+/**
+ * Does a failover take longer with IPVS, a VLAN, or a bond? A node on Debian's kernel gets each
+ * setup in turn. A dual-stack Service fails over between this node and an ordinary one.
+ */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
+import { eventually } from "../../test/lab/eventually.ts";
+import { type BondMode, GUEST, Guest, HERALD_WITH_GUEST } from "../../test/lab/guest/guest.ts";
+import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
+import { metricOf } from "../../test/lab/observers/metrics.ts";
+import { WITHIN, leaderOf } from "../../test/lab/observers/observe.ts";
+import { Prober } from "../../test/lab/prober.ts";
+import { advertisement, nodeNamed, pool } from "../../test/lab/resources.ts";
+import { BUSY, app } from "../../test/lab/walkthrough/manifests.ts";
+import { Samples, quantile, wantedRuns } from "../samples.ts";
+
+const VIPS = { IPv4: "172.20.250.1", IPv6: "fd00:20::250:1" } as const;
+type Family = keyof typeof VIPS;
+const FAMILIES = ["IPv4", "IPv6"] as const;
+/** The other node that can lead. The third one only provides the quorum. */
+const PARTNER = "node2";
+/** Time for a node that has returned to catch up. A random part avoids the rhythm of the probes. */
+const REST_MS = { least: 1_000, random: 400 } as const;
+/** By this time, a fault has begun to show, if it ever does. */
+const EFFECT_MS = 500;
+/** The probe interval. How soon a failure is noticed varies by this much. */
+const TOLERANCE_MS = 300;
+
+interface Setup {
+  readonly name: string;
+  readonly isBond?: boolean;
+  build(guest: Guest): Promise<void>;
+}
+
+/** The first one is the baseline. IPVS comes last, because kube-proxy leaves its rules behind. */
+const SETUPS: readonly Setup[] = [
+  { name: "Plain interface", build: usePlainCard },
+  { name: "VLAN", build: useVlan },
+  bond("active-backup"),
+  bond("balance-alb"),
+  bond("802.3ad"),
+  { name: "IPVS", build: useIpvs },
+];
+
+function bond(mode: BondMode): Setup {
+  return { name: `Bond, ${mode}`, isBond: true, build: (guest) => guest.bond(mode) };
+}
+
+async function usePlainCard(guest: Guest): Promise<void> {
+  await guest.replaceCards(1);
+  await guest.setAddressesOn("eth0");
+}
+
+/** The node's network is a tagged VLAN on its cable. */
+async function useVlan(guest: Guest): Promise<void> {
+  await guest.replaceCards(1);
+  await guest.ipOnSwitch(
+    "link set port0 nomaster",
+    "link add port0.20 up link port0 master br0 type vlan id 20",
+  );
+  await guest.ip("link set eth0 up", "link add vlan20 link eth0 type vlan id 20");
+  await guest.setAddressesOn("vlan20");
+}
+
+async function useIpvs(guest: Guest): Promise<void> {
+  await usePlainCard(guest);
+  await guest.run("iptables -t nat -F; ip6tables -t nat -F");
+  await guest.startKubeProxy("--proxy-mode=ipvs", "--ipvs-strict-arp");
+}
+
+/** A client that uses the Service in both families. */
+class Client {
+  readonly #probers: Readonly<Record<Family, Prober>>;
+
+  private constructor(probers: Readonly<Record<Family, Prober>>) {
+    this.#probers = probers;
+  }
+
+  static async start(lab: Lab): Promise<Client> {
+    const start = (address: string): Promise<Prober> =>
+      Prober.start({ lab, address, tcpPort: 80, udpPort: 81 });
+    const [IPv4, IPv6] = await Promise.all([start(VIPS.IPv4), start(VIPS.IPv6)]);
+    return new Client({ IPv4, IPv6 });
+  }
+
+  /** Starts the fault, and returns the longest time without a connection (milliseconds). */
+  async gapsAfter(startFault: () => Promise<void>): Promise<Record<Family, number>> {
+    await sleep(REST_MS.least + Math.random() * REST_MS.random);
+    const since = Date.now();
+    await startFault();
+    const gapOf = async (prober: Prober): Promise<number> => {
+      await prober.untilSteady(Date.now() + EFFECT_MS);
+      return prober.attempts().longestGapMs("tcp", since);
+    };
+    const [IPv4, IPv6] = await Promise.all([gapOf(this.#probers.IPv4), gapOf(this.#probers.IPv6)]);
+    return { IPv4, IPv6 };
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(Object.values(this.#probers).map((prober) => prober.stop()));
+  }
+}
+
+const runs = wantedRuns(5);
+const bench = "failover-platforms";
+const results = SETUPS.map((setup) => ({
+  setup,
+  from: new Samples(bench, `${setup.name}, from the node`),
+  to: new Samples(bench, `${setup.name}, to the node`),
+  cable: new Samples(bench, `${setup.name}, one cable pulled`),
+}));
+type Result = (typeof results)[number];
+
+await measureAll();
+printResults();
+
+async function measureAll(): Promise<void> {
+  const reason = whyNoLab();
+  if (reason !== undefined) throw new Error(reason);
+  checkHeraldBuilt();
+  const lab = await Lab.up({ name: "bench-platforms", nodes: 3 });
+  let failed = true;
+  try {
+    const guest = new Guest(lab);
+    await guest.boot();
+    await lab.startHerald(HERALD_WITH_GUEST);
+    const ranges = Object.values(VIPS).map((address) => `${address}-${address}`);
+    const service = app({ ...BUSY, serviceSpec: ["ipFamilyPolicy: RequireDualStack"] });
+    await lab.apply(`${pool("bench", ranges)}${service}`);
+    await lab.kubectl(["rollout", "status", `deployment/${BUSY.name}`, "--timeout=60s"]);
+    await guest.startKubeProxy();
+    for (const result of results) await measure(lab, guest, result);
+    failed = false;
+  } finally {
+    await lab.down({ failed });
+  }
+}
+
+async function measure(lab: Lab, guest: Guest, { setup, from, to, cable }: Result): Promise<void> {
+  const pulls = setup.isBond === true ? runs : 0;
+  if (to.count >= runs && cable.count >= pulls) return;
+  await setup.build(guest);
+  await letGuestLead(lab);
+  const client = await Client.start(lab);
+  const failOver = async (leader: string, backup: string): Promise<Record<Family, number>> => {
+    const gaps = await client.gapsAfter(() => lab.lossPercent(100, [leader]));
+    await lab.lossPercent(0);
+    await untilLeads(lab, backup);
+    return gaps;
+  };
+  try {
+    while (to.count < runs) {
+      from.add(await failOver(GUEST, PARTNER));
+      to.add(await failOver(PARTNER, GUEST));
+    }
+    // The cables take turns, so that the active one of an active-backup bond is pulled each time.
+    for (let pull = 0; cable.count < pulls; pull += 1) {
+      const port = `port${pull % 2}`;
+      cable.add(await client.gapsAfter(() => guest.ipOnSwitch(`link set ${port} down`)));
+      await guest.ipOnSwitch(`link set ${port} up`);
+      await untilLeads(lab, GUEST);
+    }
+  } finally {
+    await client.stop();
+  }
+}
+
+/** Makes the guest the leader, and the partner its only backup. */
+async function letGuestLead(lab: Lab): Promise<void> {
+  await lab.apply(advertisement("bench", { nodeSelectors: [nodeNamed(GUEST)] }));
+  await untilLeads(lab, GUEST);
+  await lab.apply(advertisement("bench", { nodeSelectors: [GUEST, PARTNER].map(nodeNamed) }));
+}
+
+/** Waits until this node leads, a client connects, and all speakers are members. */
+async function untilLeads(lab: Lab, node: string): Promise<void> {
+  await eventually(
+    async () => {
+      const speaker = { node: PARTNER, program: "speaker" } as const;
+      const alive = await metricOf(lab, speaker, "herald_members", { state: "alive" });
+      assert.equal(alive, lab.nodes.length - 1);
+      assert.equal(await leaderOf(lab, BUSY.name), node);
+      await lab.curl(CLIENT, `http://${VIPS.IPv4}/`);
+    },
+    { ...WITHIN, what: `${node} to lead` },
+  );
+}
+
+function printResults(): void {
+  const [plain] = results;
+  assert.ok(plain);
+  for (const result of results) {
+    for (const direction of ["from", "to"] as const) {
+      printGaps(result[direction], result === plain ? undefined : plain[direction]);
+    }
+    if (result.cable.count > 0) printGaps(result.cable, plain.from);
+  }
+}
+
+/** Prints the median and the maximum of each family. The median shouldn't exceed the baseline's. */
+function printGaps(samples: Samples, baseline: Samples | undefined): void {
+  for (const family of FAMILIES) {
+    const limit = quantile(baseline?.of(family) ?? [], 0.5) + TOLERANCE_MS;
+    const p50 = baseline === undefined ? "to compare" : `< ${Math.round(limit)} ms`;
+    samples.printQuantiles(family, { what: family, unit: "ms", goals: { p50 } });
+  }
+}
