@@ -63,6 +63,9 @@ const TAKEN: readonly string[] = [
   "controller: {tlsMinVersion: VersionTLS12, tlsCipherSuites: TLS_AES_128_GCM_SHA256}",
   "configInline: {}\nprometheus: {speakerMetricsTLSSecret: ''}",
   "image: null\ntls: null\nnetworkpolicies: null",
+  "controller: {podDisruptionBudget: null, readinessProbe: {port: null}}\n" +
+    "speaker: {readinessProbe: {port: null}, startupProbe: {port: null}}\n" +
+    "prometheus: {prometheusRule: {enabled: true, nodeDead: null}}",
   "speaker: {resources: {limits: {memory: 1Gi}}}\ncontroller: {resources: {limits: {memory: 1e9}}}",
 ];
 
@@ -96,6 +99,16 @@ describe.skipIf(!hasHelm)(
       const values = "image: {repository: quay.io/metallb/speaker, tag: v0.15.2}";
       const speaker = containerOf(find(renderedObjects({ values }), "DaemonSet", "herald-speaker"));
       expect(speaker).toHaveProperty("image", `herald:${packageVersion()}`);
+    });
+
+    it("keep the defaults of null sections, and the digits of a numeric tag", () => {
+      const values = "crds: null\nspeaker: {layer2: null}\nimage: {tag: 20260101}";
+      const objects = renderedObjects({ values });
+      expect(containerOf(find(objects, "DaemonSet", "herald-speaker"))).toMatchObject({
+        image: "herald:20260101",
+        args: expect.arrayContaining(["--failback=sticky", "--profile=default"]),
+      });
+      expect(objects.map(({ kind }) => kind)).toContain("CustomResourceDefinition");
     });
 
     it("add labels to the pods, but can't change those of the selector", () => {

@@ -1,5 +1,5 @@
 {{- if include "herald.webhooks" . }}
-{{- $policy := .Values.crds.validationFailurePolicy | default "Ignore" }}
+{{- $policy := (.Values.crds).validationFailurePolicy | default "Ignore" }}
 {{- $namespace := .Release.Namespace }}
 # These names are those of MetalLB. They are fixed, because a cluster has only one set of webhooks.
 apiVersion: v1

@@ -59,7 +59,7 @@
 
 {{- $rules := list }}
 {{- range $alerts }}
-{{- if .values.enabled }}
+{{- if (.values).enabled }}
 {{- /* The templates of Alertmanager, Slack, and PagerDuty use the first three. MetalLB's alerts have a message. */}}
 {{- $annotations := dict "summary" .summary "description" .message "runbook_url" (printf "%stroubleshooting.md#%s" (include "herald.pages" $) .see) "message" .message }}
 {{- $rule := dict "alert" .alert "expr" .expr "labels" (.values.labels | default dict) "annotations" $annotations }}
