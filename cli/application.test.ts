@@ -288,3 +288,8 @@ describe("kubectl herald simulate", () => {
 it("refuses an unknown command with 2", async () => {
   expect(await herald("frob")).toMatchObject({ code: 2, out: "" });
 });
+
+it("kubectl herald help lists each command once", async () => {
+  const { out } = await herald("help");
+  expect(out.match(/who-has/g)).toEqual(["who-has"]);
+});

@@ -62,7 +62,7 @@ const routes = buildRouteMap({
     brief: "Inspect, test, and troubleshoot Herald",
     fullDescription:
       "Inspect, test, and troubleshoot Herald.\n\n" +
-      "For the flags of a command, run 'kubectl herald help COMMAND'. " +
+      "For the arguments and flags of a command, run 'kubectl herald help COMMAND'. " +
       "To convert the ConfigMap of MetalLB 0.12 or earlier, " +
       "see 'kubectl herald convert --help'.",
   },

@@ -5,12 +5,16 @@ import { renderFor } from "./print.ts";
 
 /** The name of a command or a flag with the spaces after it, or else the indent. */
 const LABEL = /^( +(?:-\w +)?\S+ {2,}| *)(.*)$/;
+/** The usage of a group of commands: a line for each of them, and then the group's own flags. */
+const GROUP_USAGE = /^USAGE\n(?: {2}.*\n)*? {2}(.*) --help\n(?: {2}.*\n)*(?=[^]*\nCOMMANDS\n)/;
 
 /** A stream that writes to `stream`, and wraps each line with a hanging indent. */
 export function wrapping(context: CliContext, stream: Stream): Stream {
   return {
     write(text) {
-      const lines = text.replace(/\n$/, "").split("\n");
+      // The section COMMANDS lists the commands too.
+      const short = text.replace(GROUP_USAGE, "USAGE\n  $1 COMMAND [ARGUMENTS] [FLAGS]\n");
+      const lines = short.replace(/\n$/, "").split("\n");
       stream.write(renderFor(context, stream, lines.map(blockOf)));
     },
   };
