@@ -30,6 +30,7 @@ const IPV6_GROUPS = 8;
 const MAPPED_PREFIX_BITS = 96n;
 /** The length of "ffff:...:255.255.255.255". Longer texts are rejected unread. */
 const MAX_ADDRESS_TEXT = 45;
+const DOTTED_QUAD = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/;
 
 /** Number of bits in an address of the family. */
 export function familyBits(family: IpFamily): bigint {
@@ -59,16 +60,15 @@ export function parseIpAddress(text: string): IpAddress {
 }
 
 function parseIpv4(text: string): bigint | undefined {
-  const parts = text.split(".");
-  if (parts.length !== 4) return undefined;
-  let value = 0n;
-  for (const part of parts) {
-    if (!/^(0|[1-9][0-9]{0,2})$/.test(part)) return undefined;
-    const octet = Number(part);
+  const octets = DOTTED_QUAD.exec(text);
+  if (octets === null) return undefined;
+  let value = 0;
+  for (let index = 1; index <= 4; index++) {
+    const octet = Number(octets[index]);
     if (octet > 255) return undefined;
-    value = (value << 8n) | BigInt(octet);
+    value = value * 256 + octet;
   }
-  return value;
+  return BigInt(value);
 }
 
 function parseIpv6(text: string): bigint | undefined {
@@ -156,8 +156,10 @@ export function ipAddressFromBytes(bytes: Uint8Array): IpAddress {
   if (bytes.length !== 4 && bytes.length !== 16) {
     throw new AddressError(`an IP address has 4 or 16 bytes, not ${bytes.length}`);
   }
-  const value = bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-  return { family: bytes.length === 4 ? "IPv4" : "IPv6", value };
+  if (bytes.length === 4) {
+    return { family: "IPv4", value: BigInt(bytes.reduce((sum, byte) => sum * 256 + byte, 0)) };
+  }
+  return { family: "IPv6", value: bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n) };
 }
 
 /**

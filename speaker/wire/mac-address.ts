@@ -46,7 +46,11 @@ export function macAddressFromBytes(bytes: Uint8Array): MacAddress {
 
 /** The 6 bytes of an address, in the order of transmission. */
 export function macAddressToBytes(mac: MacAddress): Uint8Array {
-  return Uint8Array.from(mac.split(":"), (octet) => Number.parseInt(octet, 16));
+  const bytes = new Uint8Array(MAC_LENGTH);
+  for (let index = 0; index < MAC_LENGTH; index++) {
+    bytes[index] = Number.parseInt(mac.slice(3 * index, 3 * index + 2), 16);
+  }
+  return bytes;
 }
 
 /** The broadcast address. */

@@ -97,11 +97,12 @@ export function networkOf(cidr: string): string {
 }
 
 function isInSubnet({ addresses }: PeerInterface, address: string): boolean {
-  return ownAddressFor(addresses.map(parseSubnet), parseIpAddress(address)) !== undefined;
+  const sameFamily = addresses.filter((cidr) => cidr.includes(":") === address.includes(":"));
+  return ownAddressFor(sameFamily.map(parseSubnet), parseIpAddress(address)) !== undefined;
 }
 
 function parseSubnet(cidr: string): Subnet {
-  return subnetOf(parseIpAddress(addressOf(cidr)), Number(cidr.split("/")[1]));
+  return subnetOf(parseIpAddress(addressOf(cidr)), Number(cidr.slice(cidr.indexOf("/") + 1)));
 }
 
 function addressOf(cidr: string): string {

@@ -18,6 +18,7 @@ import { NetworkWatch, type OutgoingFrame } from "../../layer2/network-watch.ts"
 import type { InterfaceMonitor } from "../../linux/network/interfaces.ts";
 import type { Poller } from "../../linux/poll.ts";
 import type { PacketSocket } from "../../linux/sockets/packet-socket.ts";
+import { familyOf } from "../../linux/sockets/socket-address.ts";
 import { SysError } from "../../linux/sys-error.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";
@@ -154,10 +155,11 @@ export class InterfaceSockets implements LoopPart {
   probe(address: string, interfaces: readonly NetworkInterface[], to?: string): void {
     this.layer2.probed(address);
     for (const { index, mac, addresses = [] } of interfaces) {
+      const sameFamily = addresses.filter((own) => familyOf(own.address) === familyOf(address));
       const bytes = encodeNeighborRequest({
         target: parseIpAddress(address),
         mac: parseMacAddress(mac),
-        subnets: subnetsOf(addresses),
+        subnets: subnetsOf(sameFamily),
         to: to === undefined ? undefined : parseMacAddress(to),
         token: this.#system.probeToken,
       });
