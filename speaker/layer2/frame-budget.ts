@@ -35,8 +35,12 @@ export class FrameBudget {
     return true;
   }
 
-  /** When the next frame can be sent, after the latest `take`. */
+  /**
+   * When to send again, after the latest `take`. Once the budget is used up, that's when half a
+   * burst can be sent, because waking up for each frame costs more than sending it.
+   */
   readyAt(): Instant {
-    return this.#filledAt + Math.max(0, 1 - this.#left) / this.#perMs;
+    if (this.#left >= ONE_FRAME) return this.#filledAt;
+    return this.#filledAt + (Math.ceil(this.#burst / 2) - this.#left) / this.#perMs;
   }
 }
