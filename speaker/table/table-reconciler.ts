@@ -1,7 +1,7 @@
 /**
  * The reconciler for the packet thread's table: which VIPs exist, and which nodes can lead them. It
- * batches changes. A change of a Service or its endpoints reconciles only that Service. A change of
- * a Node or the configuration reconciles all Services.
+ * batches changes. A change of a Service or its endpoints reconciles at most that Service. A change
+ * of a Node or the configuration reconciles all Services.
  */
 import type { Config } from "../../lib/config/config.ts";
 import { type Change, type Informer } from "../../lib/kube/informer.ts";
@@ -31,6 +31,7 @@ import {
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { ClusterView } from "../io/bgp/bgp-announcer.ts";
+import type { ServedService } from "../io/bgp/route-timing.ts";
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
 
 /**
@@ -109,20 +110,29 @@ export class TableReconciler {
     this.#invalidateAll();
   }
 
-  serviceChanged(change: Change<Service>): void {
-    this.#dirty.add(keyOf(change.object));
-    this.#schedule();
+  serviceChanged({ kind, object, previous }: Change<Service>): void {
+    if (!isLoadBalancer(object) && !isLoadBalancer(previous)) return;
+    if (kind === "updated" && isSameService(object, previous)) return;
+    this.#invalidate(keyOf(object));
   }
 
   /** MetalLB may have chosen another node for the Service ("namespace/name"). */
   metalLbChanged(service: string): void {
-    this.#dirty.add(service);
-    this.#schedule();
+    if (this.#metalLbNodes.size > 0) this.#invalidate(service);
   }
 
   endpointsChanged(change: Change<EndpointSlice>): void {
-    for (const service of this.#slices.apply(change)) this.#dirty.add(service);
-    this.#schedule();
+    for (const key of this.#slices.apply(change)) {
+      if (this.#mayEndpointsMatter(key)) this.#invalidate(key);
+    }
+  }
+
+  /** With the policy Cluster, only the first ready endpoint and the last one change anything. */
+  #mayEndpointsMatter(key: string): boolean {
+    const service = this.#options.services.get(key);
+    if (!isLoadBalancer(service)) return false;
+    if (service.spec.externalTrafficPolicy === "Local") return true;
+    return this.#outcomes.get(key) === "noEndpoints" || !this.#serving(key).any;
   }
 
   /**
@@ -169,18 +179,14 @@ export class TableReconciler {
     const node = this.#nodes.get(options.node);
     const config = this.#config;
     if (config === undefined || node === undefined) return undefined;
-    const balancers = this.#options.services
+    return { config, node, options, services: () => this.#loadBalancers() };
+  }
+
+  #loadBalancers(): ServedService[] {
+    return this.#options.services
       .list()
-      .filter(({ spec }) => spec.type === "LoadBalancer");
-    return {
-      config,
-      node,
-      options,
-      services: balancers.map((service) => ({
-        info: serviceInfo(service),
-        serving: this.#serving(keyOf(service)),
-      })),
-    };
+      .filter(isLoadBalancer)
+      .map((service) => ({ info: serviceInfo(service), serving: this.#serving(keyOf(service)) }));
   }
 
   /**
@@ -196,11 +202,16 @@ export class TableReconciler {
 
   #isOutside(key: string, config: Config): boolean {
     const service = this.#options.services.get(key);
-    if (service === undefined || service.spec.type !== "LoadBalancer") return false;
+    if (!isLoadBalancer(service)) return false;
     const info = serviceInfo(service);
     const addresses = parseIngress(info.ingress);
     if (addresses === undefined || addresses.length === 0) return false;
     return poolOf(config, info, addresses) === undefined;
+  }
+
+  #invalidate(key: string): void {
+    this.#dirty.add(key);
+    this.#schedule();
   }
 
   #invalidateAll(): void {
@@ -309,10 +320,10 @@ export class TableReconciler {
     this.#outcomes.set(key, outcome);
     if (eligibility.kind === "announce") {
       log.info("serviceEligible", {
-        msg: "These nodes can announce this Service",
+        msg: "This Service can be announced",
         key,
         ips: eligibility.addresses,
-        nodes: eligibility.candidates.map((candidate) => candidate.node),
+        candidates: eligibility.candidates.length,
       });
     } else if (before === "announce") {
       log.info("serviceWithdrawn", { msg: WITHDRAWN[eligibility.reason], key, reason: outcome });
@@ -346,6 +357,17 @@ const WITHDRAWN: Readonly<Record<WithdrawReason, string>> = {
     "No node can announce this Service. " +
     "Check the node selectors of the L2Advertisement and the conditions of the nodes",
 };
+
+function isLoadBalancer(service: Service | undefined): service is Service {
+  return service?.spec.type === "LoadBalancer";
+}
+
+/** Whether two versions of a Service differ only in what speakers drop, such as conditions. */
+function isSameService(a: Service, b: Service): boolean {
+  const content = ({ metadata: { labels, annotations }, spec, status }: Service): string =>
+    JSON.stringify([labels, annotations, spec, status]);
+  return content(a) === content(b);
+}
 
 /** Whether two versions of a Node are the same for eligibility. */
 function isSameNode(a: NodeInfo, b: NodeInfo): boolean {

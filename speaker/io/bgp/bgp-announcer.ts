@@ -52,7 +52,8 @@ import { type PeerReport, registerBgpMetrics } from "./session-metrics.ts";
 
 /** What the speaker knows of the cluster. */
 export interface ClusterView extends Omit<BgpContext, "bgp"> {
-  readonly services: readonly ServedService[];
+  /** Its cost grows with the number of Services, so it's only called if there is a peer. */
+  services(): readonly ServedService[];
 }
 
 interface AnnouncedAddress {
@@ -287,7 +288,7 @@ export class BgpAnnouncer {
       matchesAny(nodeSelectors, labels),
     );
     const before = new Set(this.#announcements.map(({ service }) => service));
-    const services = peers.length === 0 ? [] : view.services;
+    const services = peers.length === 0 ? [] : view.services();
     this.#announcements = this.#timing.choose(services, { ...view, bgp });
     this.#passwords.replace(peers);
     this.#options.onProblems([...errors, ...this.#passwords.errors(peers)].map(describeFieldError));
