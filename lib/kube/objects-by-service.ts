@@ -3,11 +3,11 @@
  * cache, not copies.
  */
 import { type Change } from "./informer.ts";
-import { keyOf, type KubeObject } from "./objects.ts";
+import type { KubeObject } from "./objects.ts";
 
 export class ObjectsByService<T extends KubeObject> {
   readonly #serviceOf: (object: T) => string | undefined;
-  readonly #objects = new Map<string, Map<string, T>>();
+  readonly #objects = new Map<string, readonly T[]>();
 
   /** @param serviceOf "namespace/name" of the Service that an object belongs to */
   constructor(serviceOf: (object: T) => string | undefined) {
@@ -24,25 +24,23 @@ export class ObjectsByService<T extends KubeObject> {
   }
 
   of(service: string): readonly T[] {
-    return [...(this.#objects.get(service)?.values() ?? [])];
+    return this.#objects.get(service) ?? [];
   }
 
   /** Takes a change of the informer. Returns the Services that it concerns. */
   apply({ kind, object, previous }: Change<T>): string[] {
     const before = previous === undefined ? undefined : this.#serviceOf(previous);
     const after = kind === "deleted" ? undefined : this.#serviceOf(object);
-    const key = keyOf(object);
-    if (before !== undefined && before !== after) this.#drop(before, key);
-    if (after !== undefined) {
-      const own = this.#objects.get(after) ?? new Map<string, T>();
-      this.#objects.set(after, own.set(key, object));
-    }
-    return [...new Set([before, after])].filter((service) => service !== undefined);
+    if (before !== undefined) this.#drop(before, object);
+    if (after !== undefined) this.#objects.set(after, this.of(after).concat(object));
+    const services = before === after ? [after] : [before, after];
+    return services.filter((service) => service !== undefined);
   }
 
-  #drop(service: string, key: string): void {
-    const own = this.#objects.get(service);
-    own?.delete(key);
-    if (own?.size === 0) this.#objects.delete(service);
+  /** The objects of one Service are in one namespace, so their names differ. */
+  #drop(service: string, { metadata: { name } }: T): void {
+    const others = this.of(service).filter(({ metadata }) => metadata.name !== name);
+    if (others.length === 0) this.#objects.delete(service);
+    else this.#objects.set(service, others);
   }
 }

@@ -43,6 +43,11 @@ const bodies: Readonly<Record<string, (object: AnyObject) => object>> = {
 
 const IDENTITY = ["name", "namespace", "uid", "resourceVersion"] as const;
 
+/** What an informer needs of every object. */
+export function identityOf(metadata: ObjectMeta): ObjectMeta {
+  return defined(metadata, IDENTITY);
+}
+
 /**
  * Without managed fields, owners, finalizers, and all annotations that Herald doesn't read, except
  * for one that is probably misspelled.
@@ -109,19 +114,20 @@ function conditionsOf(
   return { conditions: wanted.map(({ type, status }) => ({ type, status })) };
 }
 
+const NO_ADDRESSES = { addresses: [] };
+
 /** Without the addresses of the endpoints. A cluster can have hundreds of thousands. */
 function stripEndpointSlice(object: KubeObject): object {
   const { metadata, addressType, endpoints, ports } = object as EndpointSlice;
   return {
     metadata: {
-      ...defined(metadata, IDENTITY),
+      ...identityOf(metadata),
       labels: defined(metadata.labels ?? {}, [SERVICE_NAME_LABEL]),
     },
     addressType,
-    endpoints: (endpoints ?? []).map((endpoint) => ({
-      ...defined(endpoint, ["nodeName", "conditions"]),
-      addresses: [],
-    })),
+    endpoints: (endpoints ?? []).map((endpoint) => {
+      return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES);
+    }),
     ...(ports === null || ports?.length === 0 ? { ports: [] } : {}),
   };
 }
@@ -138,7 +144,7 @@ export function isApiService({ namespace, name }: Service["metadata"]): boolean 
 export function stripServiceForSpeaker({ metadata, spec, status }: Service): Service {
   if (spec.type !== "LoadBalancer") {
     const kept = defined(spec, isApiService(metadata) ? ["type", "clusterIP", "ports"] : ["type"]);
-    return { metadata: defined(metadata, IDENTITY), spec: kept };
+    return { metadata: identityOf(metadata), spec: kept };
   }
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
   return {

@@ -3,10 +3,16 @@
  * node and the subject, such as a Service, so a restarted speaker finds it again. Kubernetes
  * deletes the objects together with their owner.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import type { CustomResource, OwnerReference, ResourceType } from "../../lib/kube/objects.ts";
+import type {
+  CustomResource,
+  ObjectMeta,
+  OwnerReference,
+  ResourceType,
+} from "../../lib/kube/objects.ts";
+import { identityOf } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkQueueOptions } from "../../lib/kube/work-queue.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
@@ -75,6 +81,9 @@ export class StatusObjects {
       namespace,
       type,
       labelSelector: `${NODE_LABEL}=${nodeLabelValue(node)}`,
+      transform: ({ metadata }) => ({
+        metadata: { ...identityOf(metadata), ...ownersOf(metadata) },
+      }),
       onChange: ({ kind, object }) => {
         const { name } = object.metadata;
         const exists = kind !== "deleted";
@@ -137,15 +146,16 @@ export class StatusObjects {
       return "done";
     }
     const reference = owner();
-    const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
-    await client.patch(
-      this.#type,
-      { namespace, name },
-      {
-        metadata: { labels, ...(reference === undefined ? {} : { ownerReferences: [reference] }) },
-      },
-      { type: "apply", fieldManager: FIELD_MANAGER, force: true },
-    );
+    if (!this.#exists(name, reference)) {
+      const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
+      const owners = reference === undefined ? {} : { ownerReferences: [reference] };
+      await client.patch(
+        this.#type,
+        { namespace, name },
+        { metadata: { labels, ...owners } },
+        { type: "apply", fieldManager: FIELD_MANAGER, force: true },
+      );
+    }
     // The API server refuses to apply fields that it doesn't know, and MetalLB's definitions lack
     // some.
     await client.patch(
@@ -156,11 +166,21 @@ export class StatusObjects {
     );
     return "done";
   }
+
+  /** Whether only the status needs a write. The name determines the labels. */
+  #exists(name: string, owner: OwnerReference | undefined): boolean {
+    const found = this.#found.get(`${this.#options.namespace}/${name}`);
+    return found !== undefined && found.metadata.ownerReferences?.[0]?.uid === owner?.uid;
+  }
+}
+
+function ownersOf({ ownerReferences }: ObjectMeta): Pick<ObjectMeta, "ownerReferences"> {
+  return ownerReferences === undefined ? {} : { ownerReferences };
 }
 
 /** The name of a status object. It's a hash, because node and subject can be too long together. */
 export function objectName(prefix: "bgp" | "l2", node: string, subject: string): string {
-  const digest = createHash("sha256").update(`${node} ${subject}`).digest("hex");
+  const digest = hash("sha256", `${node} ${subject}`);
   return `${prefix}-${digest.slice(0, 16)}`;
 }
 
