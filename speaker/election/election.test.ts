@@ -93,7 +93,7 @@ describe("a speaker that stops", () => {
     const cluster = FakeCluster.settled("ab").tell("a", stop).runUntil(22_000);
     expect(cluster.outputs("member")).toMatchObject([{ at: 3_000, node: "a", state: "away" }]);
     expect(hasQuorum(cluster, "b")).toBe(true);
-    expect(cluster.runUntil(24_000).moves()).toEqual(["23125 b leads LeaderDead"]);
+    expect(cluster.runUntil(24_000).moves()).toEqual(["23105 b leads LeaderDead"]);
   });
 });
 
@@ -121,9 +121,9 @@ describe("a failure", () => {
 
   test("of only the speaker moves the VIP after 4 s, and is reported 5 s later", () => {
     const cluster = FakeCluster.settled("ab").crash("a").runUntil(13_000);
-    expect(cluster.moves()).toEqual(["7125 b leads LeaderDead"]);
+    expect(cluster.moves()).toEqual(["7105 b leads LeaderDead"]);
     expect(cluster.outputs("nodeDead")).toEqual([]);
-    expect(cluster.outputs("unreachable")).toMatchObject([{ at: 12_300, isUnreachable: true }]);
+    expect(cluster.outputs("unreachable")).toMatchObject([{ at: 12_000, isUnreachable: true }]);
     cluster.forgetOutputs().tell("b", listOf("b"));
     expect(cluster.outputs("unreachable")).toMatchObject([{ isUnreachable: false }]);
   });
@@ -131,7 +131,7 @@ describe("a failure", () => {
   test("of the only other speaker is noticed without a gateway, by its kernel's answers", () => {
     const cluster = FakeCluster.settled("ab").crash("a");
     cluster.hasGateway = false;
-    expect(cluster.runUntil(8_000).moves()).toEqual(["7125 b leads LeaderDead"]);
+    expect(cluster.runUntil(8_000).moves()).toEqual(["7105 b leads LeaderDead"]);
   });
 
   test("of this node's own link cuts it off, and it takes the VIP when it receives again", () => {
@@ -222,7 +222,7 @@ describe("a stall of the process", () => {
 
   test("beyond the hold loses the VIP, and accuses nobody", () => {
     const cluster = stalledUntil(8_000).runUntil(10_000);
-    expect(cluster.moves()).toEqual(["7125 b leads LeaderDead", "8000 a lost BetterClaim"]);
+    expect(cluster.moves()).toEqual(["7105 b leads LeaderDead", "8000 a lost BetterClaim"]);
     expect(cluster.outputs("member").filter(({ on }) => on === "a")).toEqual([]);
   });
 });

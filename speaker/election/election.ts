@@ -23,7 +23,7 @@ import type {
 import { Gossip } from "./gossip.ts";
 import { FailureDetector } from "./membership/failure-detector.ts";
 import { MemberReports } from "./membership/member-reports.ts";
-import { type Member, Membership } from "./membership/membership.ts";
+import { isRunning, type Member, Membership } from "./membership/membership.ts";
 import { reachesMajority } from "./membership/quorum.ts";
 import { Envelopes } from "./messages/envelope.ts";
 import type { MemberState, Message } from "./messages/message.ts";
@@ -76,6 +76,7 @@ export class Election implements Elector {
         this.#vips.memberChanged(name);
         emit({ kind: "memberMacs", node: name, macs });
       },
+      quorumChanged: (name) => this.#vips.quorumChanged(name),
     });
     const gossip = new Gossip({
       membership,
@@ -258,9 +259,11 @@ export class Election implements Elector {
     const wasRunning = before === "alive" || before === "suspect";
     this.#haveMembersChanged = true;
     this.#reports.changed(member, wasRunning, this.#now);
-    // Only the observers know of a suspicion, and the accused member itself.
-    if (state !== "suspect" && !(state === "alive" && wasRunning)) this.#gossip.spread(node);
     if (state === "alive") this.#detector.clear(node);
+    if (state === "suspect") this.#vips.memberSuspected(node);
+    // Only the observers know of a suspicion. Busy machines cause many, so they must cost little.
+    if (wasRunning && isRunning(member)) return;
+    this.#gossip.spread(node);
     if (state === "dead") {
       if (this.#detector.observed.has(node)) this.#gossip.broadcast(node);
       this.#peers.empty(node);

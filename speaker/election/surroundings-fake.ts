@@ -8,6 +8,7 @@ import { Membership, type MembershipEvents } from "./membership/membership.ts";
 import type { Claim, MemberState, NodeInfo } from "./messages/message.ts";
 import { FitCache } from "./vip/fit-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
+import { VipTable } from "./vip/vip-table.ts";
 import type { Surroundings } from "./vip/vip-view.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
@@ -90,7 +91,11 @@ export function surroundingsOf(situation: Situation = {}): Surroundings {
   const own = new OwnClaims(node);
   own.setInfo({ ...infoOf(node), ...situation.info });
   for (const claim of situation.claims ?? []) own.set(claim);
-  const peers = new PeerClaims({ claimChanged: () => {}, infoChanged: () => {} });
+  const peers = new PeerClaims({
+    claimChanged: () => {},
+    quorumChanged: () => {},
+    infoChanged: () => {},
+  });
   for (const [publisher, { state, info: change, claims = [] }] of members) {
     if (state === "unseen" || change === "unpublished") continue;
     const info = { ...infoOf(publisher), ...change };
@@ -100,6 +105,7 @@ export function surroundingsOf(situation: Situation = {}): Surroundings {
     membership: membershipOf(node, Object.fromEntries(states)),
     own,
     peers,
+    table: new VipTable(),
     fits: new FitCache(),
     random: { next: () => 0 },
     failback,

@@ -22,6 +22,7 @@ function copy(): { peers: PeerClaims; events: string[] } {
   const peers = new PeerClaims({
     claimChanged: (address, claim) => events.push(`${address} ${claim?.state ?? "gone"}`),
     infoChanged: (node) => events.push(`info of ${node}`),
+    quorumChanged: (node) => events.push(`quorum of ${node}`),
   });
   peers.apply(whole);
   events.length = 0;
@@ -31,10 +32,17 @@ function copy(): { peers: PeerClaims; events: string[] } {
 describe("an update", () => {
   test("with a whole list replaces the copy", () => {
     const { peers, events } = copy();
-    expect(peers.apply({ ...whole, version: 9, claims: [second] })).toBe(true);
+    const info = { ...infoOf("a"), isSynced: false };
+    expect(peers.apply({ ...whole, version: 9, info, claims: [second] })).toBe(true);
     expect(events).toEqual([`${VIP} gone`, `${SECOND_VIP} pending`, "info of a"]);
     expect(peers.on(VIP)).toBeUndefined();
     expect(peers.on(SECOND_VIP)).toEqual(new Map([["a", second]]));
+  });
+
+  test("that changes only the quorum says so", () => {
+    const { peers, events } = copy();
+    peers.apply({ ...changes, claims: [], info: { ...infoOf("a"), hasQuorum: false } });
+    expect(events).toEqual(["quorum of a"]);
   });
 
   test("with changes keeps the rest", () => {

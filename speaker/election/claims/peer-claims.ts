@@ -12,6 +12,8 @@ export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
   infoChanged(node: string, info: NodeInfo): void;
+  /** Of the node's info, at most `hasQuorum` has changed. */
+  quorumChanged(node: string): void;
 }
 
 interface Copy {
@@ -78,10 +80,11 @@ export class PeerClaims {
     const gone = base === 0 ? [...copy.claims.keys()].filter((each) => !kept.has(each)) : removed;
     for (const address of gone) this.#remove(publisher, copy, address);
     for (const claim of claims) this.#set(publisher, copy, claim);
-    if (info !== undefined) {
-      for (const mac of info.macs) this.#rememberMac(mac, publisher);
-      this.#events.infoChanged(publisher, info);
-    }
+    if (info === undefined) return true;
+    for (const mac of info.macs) this.#rememberMac(mac, publisher);
+    const expected = { ...before?.info, hasQuorum: info.hasQuorum };
+    if (JSON.stringify(expected) === JSON.stringify(info)) this.#events.quorumChanged(publisher);
+    else this.#events.infoChanged(publisher, info);
     return true;
   }
 

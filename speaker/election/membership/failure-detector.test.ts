@@ -98,8 +98,8 @@ function many(count: number, state: Condition): Record<string, Condition> {
 }
 
 describe.each([
-  { name: "fast", intervalMs: 100, rounds: [20, 50, 80], downAt: 190, deadAt: 3_920 },
-  { name: "default", intervalMs: 300, rounds: [20, 120, 220], downAt: 940, deadAt: 3_720 },
+  { name: "fast", intervalMs: 100, rounds: [20, 50, 80], downAt: 190, deadAt: 3_900 },
+  { name: "default", intervalMs: 300, rounds: [20, 120, 220], downAt: 940, deadAt: 3_700 },
   { name: "calm", intervalMs: 1_000, rounds: [100, 600, 1_100], downAt: 6_200, deadAt: 9_100 },
 ] as const)("with the profile $name", ({ name, intervalMs, rounds, downAt, deadAt }) => {
   test(`a member that answers gets one probe every ${intervalMs} ms`, () => {
@@ -108,7 +108,7 @@ describe.each([
   });
 
   test(`a silent member gets retries at ${rounds.join(", ")} ms, also at its kernel`, () => {
-    const network = new Network({ a: "alive" }, name).crash("a").runUntil(rounds[2]);
+    const network = new Network({ a: "alive" }, name).powerOff("a").runUntil(rounds[2]);
     expect(network.timesOf("ping", "a")).toEqual([0, ...rounds]);
     expect(network.timesOf("kernel", "a")).toEqual(rounds);
   });
@@ -139,14 +139,27 @@ describe("a silent member", () => {
     expect(network.verdicts).toEqual([]);
   });
 
-  test("is probed through three other live members, chosen at random", () => {
+  test("is probed through another live member in each round, chosen at random", () => {
     const alive = many(6, "alive");
     const network = new Network({ a: "alive", b: "dead", ...alive }).crash("a");
     const first = network.runUntil(20).receiversOf("pingReq", 20);
     network.random = 0.99;
     const second = network.runUntil(120).receiversOf("pingReq", 120);
-    expect(first).toHaveLength(3);
-    expect([...first, ...second].toSorted()).toEqual(Object.keys(alive));
+    expect([first.length, second.length]).toEqual([1, 1]);
+    expect(first).not.toEqual(second);
+    expect(Object.keys(alive)).toEqual(expect.arrayContaining([...first, ...second]));
+  });
+
+  test("gets no more probes than a live one while its kernel answers", () => {
+    const network = new Network({ a: "alive" }).crash("a").runUntil(1_100);
+    expect(network.timesOf("ping", "a")).toEqual([0, 20, 120, 420, 720, 1_020]);
+  });
+
+  test("is down within the detection time if its node fails after its speaker", () => {
+    const network = new Network({ a: "alive" }).crash("a").runUntil(420).powerOff("a");
+    const [verdict] = network.runUntil(3_000).verdicts;
+    expect(verdict?.isDown).toBe(true);
+    expect(verdict?.at).toBeLessThanOrEqual(420 + detectionTimeMs(PROFILES.default));
   });
 
   test("is down although another member's kernel answers", () => {
@@ -174,7 +187,7 @@ describe("a silent member", () => {
   });
 
   test("gets a new sequence number in each round, which a message can carry", () => {
-    const network = new Network({ a: "alive" }, "default", 0.999).crash("a").runUntil(220);
+    const network = new Network({ a: "alive" }, "default", 0.999).powerOff("a").runUntil(220);
     const pings = network.sent.filter(({ kind }) => kind === "ping");
     const sequences = pings.map(({ sequence = 0 }) => sequence);
     expect(new Set(sequences).size).toBe(4);
@@ -220,7 +233,7 @@ describe("a member that has left", () => {
     const network = new Network({ a: "left" });
     arrange(network);
     expect(network.runUntil(19_000).member("a").state).toBe("left");
-    expect(network.runUntil(21_000).verdicts).toMatchObject([{ at: 19_720, isDown: false }]);
+    expect(network.runUntil(21_000).verdicts).toMatchObject([{ at: 19_700, isDown: false }]);
   });
 
   test("is down as soon as any other if its node loses power", () => {

@@ -4,7 +4,7 @@
  *
  * Only an acknowledgement of a new sequence number proves life. So a member that sends but doesn't
  * receive is dead, and a replayed datagram proves nothing. When a probe fails, the detector retries
- * in rounds: directly, through other members, and at the kernel. The member is
+ * in rounds: directly, through another member, and at the kernel. The member is
  *
  * - suspect after one round;
  * - dead and down when its kernel has missed the rounds of the profile's `outageMs`;
@@ -20,8 +20,6 @@ import type { Rumor } from "../messages/message.ts";
 import { type Profile, RESTART_HOLD_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
 
-/** Number of members that relay an indirect probe. SWIM's k. */
-const RELAYS = 3;
 /** Most dead members that are probed in one interval. The others follow in turn. */
 const MAX_DEAD_PROBES = 32;
 /** Most rumors of a death that are verified at the same time. Push-pull repeats the others. */
@@ -45,6 +43,8 @@ export interface FailureDetectorOptions {
 /** A probe without an acknowledgement. */
 interface Probe {
   sentAt: Instant;
+  /** The time of the last round, and of the next one. */
+  roundAt: Instant;
   nextAt: Instant;
   /** Number of rounds without an answer of the speaker, and of the kernel. */
   speakerRounds: number;
@@ -114,8 +114,16 @@ export class FailureDetector {
   }
 
   kernelAnswered(address: string): void {
+    const { membership, profile } = this.#options;
     for (const [node, probe] of this.#probes) {
-      if (this.#options.membership.get(node)?.address === address) probe.kernelRounds = 0;
+      const member = membership.get(node);
+      if (member?.address !== address) continue;
+      probe.kernelRounds = 0;
+      if (member.state === "alive") continue;
+      // The speaker is slow or restarts. Fast rounds wouldn't change when its hold ends.
+      const holdEnd = probe.sentAt + this.#holdOf(member);
+      const slowAt = Math.min(probe.roundAt + profile.probeIntervalMs, holdEnd);
+      probe.nextAt = Math.max(probe.nextAt, slowAt);
     }
   }
 
@@ -200,7 +208,14 @@ export class FailureDetector {
   }
 
   #begin({ node }: Member, sentAt: Instant, nextAt: Instant): Probe {
-    const probe = { sentAt, nextAt, speakerRounds: 0, kernelRounds: 0, hasRestarted: false };
+    const probe = {
+      sentAt,
+      roundAt: sentAt,
+      nextAt,
+      speakerRounds: 0,
+      kernelRounds: 0,
+      hasRestarted: false,
+    };
     this.#probes.set(node, probe);
     return probe;
   }
@@ -217,6 +232,7 @@ export class FailureDetector {
     }
     if (member.state === "alive" && probe.speakerRounds > 0) membership.declare(member, "suspect");
     this.#sendRound(member);
+    probe.roundAt = now;
     probe.speakerRounds += 1;
     probe.kernelRounds += 1;
     probe.nextAt =
@@ -233,10 +249,10 @@ export class FailureDetector {
     const relays = [...this.#observed]
       .flatMap((node) => membership.get(node) ?? [])
       .filter((member) => member.state === "alive" && member.node !== target.node);
-    for (let count = 0; count < RELAYS; count++) {
-      const [relay] = relays.splice(Math.floor(random.next() * relays.length), 1);
-      if (relay !== undefined) pingReq(relay, target, this.#sequence);
-    }
+    // SWIM asks several relays once. Here each round asks one, because late acknowledgements of
+    // busy speakers would otherwise multiply their work.
+    const relay = relays[Math.floor(random.next() * relays.length)];
+    if (relay !== undefined) pingReq(relay, target, this.#sequence);
   }
 
   /**

@@ -12,6 +12,9 @@ interface Candidates {
   readonly differs: WeakMap<Candidates, boolean>;
 }
 
+/** Most lists of candidates that are remembered for sharing. */
+const MAX_LISTS = 64;
+
 const NOBODY: Candidates = { list: [], scores: new Map(), differs: new WeakMap() };
 
 /** One VIP, or several that must be on the same node, such as those of a dual-stack Service. */
@@ -73,8 +76,14 @@ export class Vip {
 export class VipTable {
   readonly #byName = new Map<string, Vip>();
   readonly #byAddress = new Map<string, Vip>();
-  /** With a thousand nodes, a map for each row would need a gigabyte. */
-  readonly #candidates = new WeakMap<readonly Candidate[], Candidates>();
+  /** By content. With a thousand nodes, a list for each row would need a gigabyte. */
+  readonly #candidates = new Map<string, Candidates>();
+  /** The rows of one message of the main thread share their lists. */
+  readonly #received = new WeakMap<readonly Candidate[], Candidates>();
+
+  get size(): number {
+    return this.#byName.size;
+  }
 
   all(): MapIterator<Vip> {
     return this.#byName.values();
@@ -95,7 +104,9 @@ export class VipTable {
     const vip = this.#byName.get(row.group) ?? new Vip(row.group);
     this.#byName.set(vip.name, vip);
     this.#byAddress.set(row.address, vip);
-    vip.setRow(row, this.#indexed(row.candidates));
+    const candidates = this.#received.get(row.candidates) ?? this.#indexed(row.candidates);
+    this.#received.set(row.candidates, candidates);
+    vip.setRow({ ...row, candidates: candidates.list }, candidates);
     return before === undefined ? [vip] : [before, vip];
   }
 
@@ -109,12 +120,14 @@ export class VipTable {
   }
 
   #indexed(list: readonly Candidate[]): Candidates {
-    const indexed = this.#candidates.get(list) ?? {
+    const content = JSON.stringify(list);
+    const indexed = this.#candidates.get(content) ?? {
       list,
       scores: new Map(list.map(({ node, score }) => [node, score])),
       differs: new WeakMap(),
     };
-    this.#candidates.set(list, indexed);
+    if (this.#candidates.size >= MAX_LISTS) this.#candidates.clear();
+    this.#candidates.set(content, indexed);
     return indexed;
   }
 }

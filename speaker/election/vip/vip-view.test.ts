@@ -11,21 +11,27 @@ import {
   type Situation,
   surroundingsOf,
 } from "../surroundings-fake.ts";
-import { VipTable } from "./vip-table.ts";
 import { VipView } from "./vip-view.ts";
 
 interface Case extends Situation {
   /** Rows of one group, in the order of their arrival. */
   readonly rows?: readonly AddressRow[];
   readonly lastLeader?: string;
+  /** Number of all VIPs. */
+  readonly vips?: number;
 }
 
-function viewOf({ rows = [rowOf()], lastLeader, ...situation }: Case = {}): VipView {
-  const table = new VipTable();
+function viewOf({ rows = [rowOf()], lastLeader, vips = 1, ...situation }: Case = {}): VipView {
+  const around = surroundingsOf(situation);
+  const { table } = around;
+  for (let index = 1; index < vips; index++) {
+    const address = `10.1.${index >> 8}.${index & 255}`;
+    table.upsert(rowOf("abcde", { address, group: address }));
+  }
   const [vip] = rows.flatMap((row) => table.upsert(row));
   if (vip === undefined) throw new Error("The case has no rows.");
   vip.lastLeader = lastLeader;
-  return new VipView(vip, surroundingsOf(situation), 0.5);
+  return new VipView(vip, around, 0.5);
 }
 
 const leads = { claims: [claimOf("leader")] };
@@ -181,7 +187,17 @@ test.each<[number, string, Case]>([
   [1_500, "after the first unseen speaker, without a quorum", isolated],
   [0, "after unseen speakers, for a failover", { ...isolated, lastLeader: "b" }],
   [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
-  [4_500, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
+  [6_000, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
+  [
+    4_500,
+    "after four starting speakers",
+    { node: "e", peers: { a: starting, b: starting, c: starting, d: starting } },
+  ],
+  [20_000, "among 1,000 VIPs", { peers: { a: {} }, vips: 1_000 }],
+  [20_000, "among 1,000 VIPs, after a starting speaker", { peers: { a: starting }, vips: 1_000 }],
+  [30_000, "among 5,000 VIPs", { peers: { a: {} }, vips: 5_000 }],
+  [1_500, "among 1,000 VIPs, after an old table", { peers: { a: unsynced }, vips: 1_000 }],
+  [1_500, "among 1,000 VIPs, after an unseen speaker", { ...isolated, vips: 1_000 }],
   [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],
   [0, "if that node is down", { rows: nextHop, peers: { b: { state: "down" } } }],
   [0, "for a next hop's failover", { rows: nextHop, peers: { b: starting }, lastLeader: "a" }],

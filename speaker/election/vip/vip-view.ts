@@ -10,12 +10,12 @@ import { beats, type NodeClaim } from "../claims/tie-break.ts";
 import type { LeadReason } from "../election-protocol.ts";
 import { isRunning, type Membership } from "../membership/membership.ts";
 import type { Claim, NodeInfo } from "../messages/message.ts";
-import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
+import { NEXT_HOP_WAIT_MS, skewMs } from "../timing.ts";
 import type { FitCache } from "./fit-cache.ts";
-import type { Vip } from "./vip-table.ts";
+import type { Vip, VipTable } from "./vip-table.ts";
 
-/** A backup waits for this number of better candidates at most. */
-const MAX_SKEWS = 3;
+/** A backup waits for this number of better candidates at most, among those that don't run yet. */
+const MAX_STARTING_SKEWS = 3;
 /**
  * The weights of a node's fitness, summed over the addresses of a group. An address in one of its
  * subnets outweighs all routed ones, and a routed one outweighs that the Node is Ready.
@@ -27,6 +27,7 @@ export interface Surroundings {
   readonly membership: Membership;
   readonly own: OwnClaims;
   readonly peers: PeerClaims;
+  readonly table: VipTable;
   readonly fits: FitCache;
   readonly random: Random;
   readonly failback: "sticky" | "rank";
@@ -46,6 +47,8 @@ export class VipView {
   /** All claims of other nodes on the VIP's addresses. */
   readonly #claims: readonly (Claim & NodeClaim)[];
   #ownFitness: number | undefined;
+  /** The candidates that rank before this node. */
+  #ranksBefore: ReadonlySet<string> | undefined;
 
   constructor(vip: Vip, around: Surroundings, now: Instant) {
     this.#vip = vip;
@@ -171,15 +174,28 @@ export class VipView {
 
   /**
    * How long this node leaves a vacancy to better candidates. Every node computes the same order,
-   * so the first one takes the VIP at once, and the others don't race for it.
+   * so the first one takes the VIP at once, and the others don't race for it. No two running
+   * speakers have the same delay, or else all of them would act at once when the first ones are
+   * slow.
    */
   takeoverDelayMs(): number {
     const { order, isNextHop } = this.#vip;
     const first =
       isNextHop && this.isInitial ? this.#around.membership.get(order[0] ?? "") : undefined;
     const waitMs = first?.isDown === false ? NEXT_HOP_WAIT_MS : 0;
-    const ahead = order.values().filter((node) => this.#isAhead(node));
-    return waitMs + ahead.take(MAX_SKEWS).toArray().length * SKEW_MS;
+    const ahead = order.filter((node) => this.#isAhead(node));
+    const running = ahead.filter((node) => isRunning(this.#around.membership.get(node)));
+    const starting = ahead.filter((node) => !isRunning(this.#around.membership.get(node)));
+    const awaited = [...running, ...starting.slice(0, MAX_STARTING_SKEWS)];
+    return awaited.reduce((sum, node) => sum + this.#skewFor(node), waitMs);
+  }
+
+  /** A speaker that has the table, or is loading it, may only be busy with other VIPs. */
+  #skewFor(node: string): number {
+    const { membership, peers, table } = this.#around;
+    const mayBeBusy =
+      membership.get(node)?.state !== "dead" && peers.infoOf(node)?.isSynced !== false;
+    return mayBeBusy ? skewMs(table.size) : skewMs(0);
   }
 
   /** The first in rank among the speakers that run or will start, if it hasn't started yet. */
@@ -226,7 +242,9 @@ export class VipView {
     if (!this.isCandidate(node) && !mayTake) return false;
     const fitness = mayTake ? this.#fitness : this.#fitnessOf(node);
     if (fitness !== this.#fitness) return fitness > this.#fitness;
-    return this.#vip.order.indexOf(node) < this.#vip.order.indexOf(this.#node);
+    const { order } = this.#vip;
+    this.#ranksBefore ??= new Set(order.slice(0, Math.max(0, order.indexOf(this.#node))));
+    return this.#ranksBefore.has(node);
   }
 
   /**

@@ -13,6 +13,7 @@ import { describeInterfaces } from "./interfaces.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 import { PROBES, type VipEvent } from "./vip-machine.ts";
 import { VipScheduler } from "./vip-scheduler.ts";
+import { VipTable } from "./vip-table.ts";
 import type { Surroundings } from "./vip-view.ts";
 
 type VipInput = Extract<
@@ -38,8 +39,11 @@ export class Vips {
   readonly #scheduler: VipScheduler;
   readonly #conflicts: ConflictDetector;
 
-  constructor(around: Omit<Surroundings, "fits" | "notReady">, emit: (output: VipOutput) => void) {
-    this.#around = { ...around, fits: new FitCache(), notReady: new Set() };
+  constructor(
+    around: Omit<Surroundings, "table" | "fits" | "notReady">,
+    emit: (output: VipOutput) => void,
+  ) {
+    this.#around = { ...around, table: new VipTable(), fits: new FitCache(), notReady: new Set() };
     this.#emit = emit;
     this.#announcements = new Announcements(around.own, emit);
     this.#scheduler = new VipScheduler(this.#around, this.#announcements, emit);
@@ -52,12 +56,12 @@ export class Vips {
   }
 
   leaderOf(address: string): string | undefined {
-    return this.#scheduler.table.of(address)?.lastLeader;
+    return this.#around.table.of(address)?.lastLeader;
   }
 
   /** See `proxy-responder.ts`. */
   proxyMac(address: string, interfaceIndex: number): string | undefined {
-    const vip = this.#scheduler.table.of(address);
+    const vip = this.#around.table.of(address);
     const row = vip?.rows.get(address);
     const leader = vip?.lastLeader ?? "";
     const claim = this.#around.peers.on(address)?.get(leader);
@@ -96,7 +100,7 @@ export class Vips {
   /** Begins to serve, with the claims of the previous speaker on this node. */
   start(former: readonly Claim[]): void {
     for (const claim of former) {
-      if (this.#scheduler.table.of(claim.address) !== undefined) this.#around.own.set(claim);
+      if (this.#around.table.of(claim.address) !== undefined) this.#around.own.set(claim);
     }
   }
 
@@ -136,8 +140,22 @@ export class Vips {
   memberChanged(node: string): void {
     const { peers, fits } = this.#around;
     fits.prepare(peers.infoOf(node)?.interfaces ?? []);
-    for (const address of peers.addressesOf(node)) this.#scheduler.touch(address);
+    this.#touchClaimsOf(node);
     this.#scheduler.touchOpen();
+  }
+
+  /** The member can't hand VIPs over now, so fitter nodes take them. */
+  memberSuspected(node: string): void {
+    this.#touchClaimsOf(node);
+  }
+
+  /** A member has gained or lost the quorum, which only decides between two claims. */
+  quorumChanged(node: string): void {
+    const { peers, own } = this.#around;
+    for (const address of peers.addressesOf(node)) {
+      const isContested = own.get(address) !== undefined || peers.on(address)?.size !== 1;
+      if (isContested) this.#scheduler.touch(address);
+    }
   }
 
   /** A member that was dead is back. */
@@ -150,9 +168,13 @@ export class Vips {
     this.#scheduler.touchAll();
   }
 
+  #touchClaimsOf(node: string): void {
+    for (const address of this.#around.peers.addressesOf(node)) this.#scheduler.touch(address);
+  }
+
   #reply(reply: AddressReply, now: Instant): void {
     const { address, mac, interfaceIndex, leader } = reply;
-    const vip = this.#scheduler.table.of(address);
+    const vip = this.#around.table.of(address);
     const responder = vip === undefined ? undefined : this.#conflicts.identify(reply, vip);
     if (vip === undefined || responder === undefined) return;
     const state = this.#scheduler.stateOf(vip);
@@ -190,7 +212,7 @@ export class Vips {
   }
 
   #announcement(address: string, mac: string, now: Instant): void {
-    const vip = this.#scheduler.table.of(address);
+    const vip = this.#around.table.of(address);
     const node = this.#conflicts.nodeOf(mac);
     if (vip === undefined || node === this.#around.membership.node) return;
     if (this.#scheduler.stateOf(vip).kind !== "leader") return;
@@ -202,7 +224,7 @@ export class Vips {
   }
 
   #hostAlive(address: string, now: Instant): void {
-    const vip = this.#scheduler.table.of(address);
+    const vip = this.#around.table.of(address);
     const state = vip === undefined ? undefined : this.#scheduler.stateOf(vip);
     const hosts = state?.kind === "probing" ? state.hosts : undefined;
     const mac = hosts?.findLast((host) => host.address === address)?.mac;
