@@ -56,6 +56,8 @@ export interface LabOptions {
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
   readonly podNetwork?: PodNetwork;
+  /** Without kube-proxy, nodes answer for VIPs, but forward nothing. The default is true. */
+  readonly kubeProxy?: boolean;
 }
 
 /** Why no lab can run on this machine, as a sentence; undefined when one can. */
@@ -92,6 +94,7 @@ export class Lab {
         stays: options.stays ?? false,
         nodeGraceSeconds: options.nodeGraceSeconds,
         podNetwork: options.podNetwork,
+        kubeProxy: options.kubeProxy,
       }),
     );
     try {
@@ -254,31 +257,40 @@ export class Lab {
     return host.mac;
   }
 
-  /** Applies Herald's CRDs and workloads, and waits until every pod of them is Ready. */
-  async startHerald(
-    options: HeraldOptions = {},
-    say: (line: string) => void = () => undefined,
-  ): Promise<void> {
+  /** Applies Herald's CRDs and workloads, and doesn't wait for their pods. */
+  async applyHerald(options: HeraldOptions = {}): Promise<void> {
     checkHeraldBuilt();
     await this.apply(JSON.stringify(heraldNamespace()));
     await this.kubectl(["apply", "--server-side", "--force-conflicts", "-f", CRD_FOLDER]);
     await this.kubectl(["wait", "--for=condition=Established", "--timeout=90s", "-f", CRD_FOLDER], {
       timeoutMs: 95_000,
     });
-    // Two controllers on one node would use the same ports.
-    const { controllers = Math.min(2, this.nodes.length) } = options;
+    const controllers = this.#controllerCount(options);
     const excluded = writeExcludedInterfaces(this.cluster.folder.path);
     const env = { HERALD_EXCLUDEL2: excluded, ...options.env };
     const items = heraldWorkloads({ ...options, controllers, env });
     await this.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  }
+
+  /** Applies Herald's CRDs and workloads, and waits until every pod of them is Ready. */
+  async startHerald(
+    options: HeraldOptions = {},
+    say: (line: string) => void = () => undefined,
+  ): Promise<void> {
+    await this.applyHerald(options);
     try {
-      await this.#waitForHerald(controllers, say);
+      await this.#waitForHerald(this.#controllerCount(options), say);
     } catch (error) {
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}\n${this.#lastLogLines()}`,
         { cause: error },
       );
     }
+  }
+
+  #controllerCount({ controllers }: HeraldOptions): number {
+    // Two controllers on one node would use the same ports.
+    return controllers ?? Math.min(2, this.nodes.length);
   }
 
   async #waitForHerald(controllers: number, say: (line: string) => void): Promise<void> {

@@ -5,6 +5,7 @@ import { checkCniPlugins } from "../kubelet/cni-pods.ts";
 import type { KubeletCommand } from "../kubelet/main.ts";
 import { pause, poll } from "../poll.ts";
 import { LabUnavailable, NODE, checkLabPossible } from "../programs.ts";
+import { removeCgroups } from "./cgroups.ts";
 import {
   startApiServer,
   startControlPlane,
@@ -69,13 +70,17 @@ export class Cluster {
   static async create(
     name: string,
     nodeCount: number,
-    options: { readonly stays: boolean } & Pick<LabState, "nodeGraceSeconds" | "podNetwork">,
+    options: { readonly stays: boolean } & Pick<
+      LabState,
+      "nodeGraceSeconds" | "podNetwork" | "kubeProxy"
+    >,
   ): Promise<Cluster> {
-    const { nodeGraceSeconds, podNetwork } = options;
+    const { stays, ...settings } = options;
+    const { podNetwork } = settings;
     if (podNetwork === "overlay") checkCniPlugins();
     const folder = await Cluster.makeWay(name, nodeCount);
     const owner = ownIdentity();
-    const cluster = new Cluster(folder, { name, nodeCount, nodeGraceSeconds, podNetwork, owner });
+    const cluster = new Cluster(folder, { name, nodeCount, ...settings, owner });
     writeState(folder, cluster.state);
     try {
       await buildNetwork(name, cluster.#routedHosts());
@@ -102,9 +107,8 @@ export class Cluster {
     writeState(folder, {
       name,
       nodeCount,
-      nodeGraceSeconds,
-      podNetwork,
-      ...(options.stays ? {} : { owner }),
+      ...settings,
+      ...(stays ? {} : { owner }),
       readyAt: new Date().toISOString(),
     });
     return cluster;
@@ -174,6 +178,7 @@ export class Cluster {
     );
     for (const record of records) this.processes.forget(record.name);
     await removeNetwork(this.state.name);
+    removeCgroups(this.state.name);
   }
 
   async stopApiServer(): Promise<void> {

@@ -89,13 +89,14 @@ export async function stopApiServer(processes: ProcessTable): Promise<void> {
   await processes.stop("apiserver", STOP_GRACE_MS);
 }
 
-/** Starts the kube-proxy of a node. */
+/** Starts the kube-proxy of a node, unless the lab has none. */
 export function startKubeProxy(
   folder: LabFolder,
   state: LabState,
   processes: ProcessTable,
   node: string,
 ): void {
+  if (state.kubeProxy === false) return;
   processes.start({
     name: `kube-proxy-${node}`,
     namespace: namespaceOf(state.name, node),

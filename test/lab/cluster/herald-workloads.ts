@@ -9,6 +9,7 @@ import {
   type ProgramOverride,
 } from "../kubelet/pods.ts";
 import { CHECKOUT, LabUnavailable } from "../programs.ts";
+import type { Resources } from "./cgroups.ts";
 import { BACKEND_HOST } from "./hosts.ts";
 
 /** Changes to how Herald is started in a lab. */
@@ -27,6 +28,12 @@ export interface HeraldOptions {
   readonly speakerOverrides?: Readonly<Record<string, ProgramOverride>>;
   /** The same for the controllers. */
   readonly controllerOverrides?: Readonly<Record<string, ProgramOverride>>;
+  /** With false, `applyHerald` leaves out the DaemonSet. */
+  readonly speakers?: boolean;
+  /** Requests and limits of every speaker. They need cgroups: see `whyNoCgroups`. */
+  readonly speakerResources?: Resources;
+  /** The same for the controllers. */
+  readonly controllerResources?: Resources;
   /** More environment for both. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -87,12 +94,11 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
     "--mark-dead-node-pods=true",
     ...(options.controllerArgs ?? []),
   ];
-  return [
-    workload("Deployment", "controller", controllerArgs, options, {
-      replicas: options.controllers ?? 2,
-    }),
-    workload("DaemonSet", "speaker", [...(options.speakerArgs ?? [])], options, {}),
-  ];
+  const controller = workload("Deployment", "controller", controllerArgs, options, {
+    replicas: options.controllers ?? 2,
+  });
+  const speaker = workload("DaemonSet", "speaker", options.speakerArgs ?? [], options, {});
+  return options.speakers === false ? [controller] : [controller, speaker];
 }
 
 function workload(
@@ -111,6 +117,7 @@ function workload(
   }));
   if (takesPart) env.push(...membershipEnvironment(labels));
   const overrides = isSpeaker ? options.speakerOverrides : options.controllerOverrides;
+  const resources = isSpeaker ? options.speakerResources : options.controllerResources;
   const annotations =
     overrides === undefined ? {} : { [OVERRIDES_ANNOTATION]: JSON.stringify(overrides) };
   const mounts = takesPart
@@ -134,7 +141,7 @@ function workload(
           // and a half.
           terminationGracePeriodSeconds: isSpeaker ? 4 : 10,
           ...placement(isSpeaker, options),
-          containers: [{ name: component, image: "herald:lab", args, env, ...mounts }],
+          containers: [{ name: component, image: "herald:lab", args, env, resources, ...mounts }],
           ...volumes,
         },
       },

@@ -36,8 +36,10 @@ export const API_SERVER_ADDRESS = "10.96.0.1";
 export const POD_RANGES = "10.244.0.0/16,fd00:244::/32";
 export const POD_PREFIX_LENGTH = { ipv4: 24, ipv6: 64 } as const;
 
-/** Nodes get the addresses from 172.20.0.11 up to that of the client. */
-export const MAX_NODES = 80;
+/** A node's number is part of its pods' range, and 250 is that of the host `backend`. */
+export const MAX_NODES = 249;
+/** These nodes get the addresses from 172.20.0.11. Later ones, such as node81, get 172.20.1.81. */
+const FIRST_NODES = 80;
 
 /**
  * Maximum length of a lab's name. It keeps the names of namespaces readable, and the paths of unix
@@ -49,7 +51,8 @@ export const MAX_LAB_NAME_LENGTH = 24;
 export function hostsOf(nodeCount: number): Host[] {
   const hosts = [host(CONTROL_HOST, 2)];
   for (let number = 1; number <= nodeCount; number += 1) {
-    hosts.push({ ...host(`node${number}`, 10 + number), pods: links(number) });
+    const suffix = number <= FIRST_NODES ? 10 + number : 256 + number;
+    hosts.push({ ...host(`node${number}`, suffix), pods: links(number) });
   }
   hosts.push(host(UPSTREAM_HOST, 100), { ...host(BACKEND_HOST, 200), pods: links(250) });
   return hosts;
@@ -70,13 +73,15 @@ export function isLabName(text: string): boolean {
   return /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/.test(text) && text.length <= MAX_LAB_NAME_LENGTH;
 }
 
+/** @param suffix the last 16 bits of the IPv4 address */
 function host(name: string, suffix: number): Host {
+  const bytes = [suffix >> 8, suffix & 0xff];
   return {
     name,
-    ipv4: `172.20.0.${suffix}`,
+    ipv4: `172.20.${bytes.join(".")}`,
     ipv6: `fd00:20::${suffix}`,
     // A locally administered MAC address whose last bytes identify the host.
-    mac: `02:00:ac:14:00:${suffix.toString(16).padStart(2, "0")}`,
+    mac: `02:00:ac:14:${bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(":")}`,
   };
 }
 

@@ -20,6 +20,8 @@ export interface LabState {
   readonly podNetwork?: PodNetwork | undefined;
   /** More flags for the API server. */
   readonly apiServerArgs?: readonly string[];
+  /** Whether the nodes run kube-proxy. The default is true. */
+  readonly kubeProxy?: boolean | undefined;
   /**
    * The process that the lab belongs to: first the one that starts it, and then the test. Missing
    * if the lab stays until a user stops it.

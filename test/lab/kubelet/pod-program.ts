@@ -1,16 +1,15 @@
-import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
-import { promisify } from "node:util";
+import { Cgroup } from "../cluster/cgroups.ts";
 import { API_SERVER_ADDRESS, type Host, namespaceOf } from "../cluster/hosts.ts";
 import {
   type ProcessRecord,
   type ProcessTable,
   endProcess,
-  nsenterArgv,
   signalProcess,
 } from "../cluster/processes.ts";
-import { NODE, programPath } from "../programs.ts";
+import { NODE } from "../programs.ts";
+import { type HttpProbe, httpProbeSucceeds } from "./http-probe.ts";
 import {
   HERALD_NAMESPACE,
   type Pod,
@@ -18,8 +17,6 @@ import {
   componentOf,
   overrideOf,
 } from "./pods.ts";
-
-const run = promisify(execFile);
 
 const FAST_PROBE_MS = 250;
 const SLOW_PROBE_MS = 3000;
@@ -103,7 +100,7 @@ export class PodProgram {
       const record: ProcessRecord = processes.start({
         name: this.#name,
         namespace: namespaceOf(lab, host.name),
-        argv: [...(this.#override.command ?? [NODE, this.#options.program]), ...this.#args],
+        argv: this.#argv(),
         env: this.#environment(),
         onExit: () => this.#ended(record),
       });
@@ -115,6 +112,17 @@ export class PodProgram {
       return;
     }
     this.#scheduleProbe(FAST_PROBE_MS);
+  }
+
+  /** Only Herald's pods get the requests and limits that they ask for. */
+  #argv(): readonly string[] {
+    const { lab, pod, program } = this.#options;
+    const argv = [...(this.#override.command ?? [NODE, program]), ...this.#args];
+    const resources = pod.spec.containers[0]?.resources ?? {};
+    if (componentOf(pod) === undefined || Object.keys(resources).length === 0) return argv;
+    const cgroup = new Cgroup(lab, this.#name);
+    cgroup.configure(resources);
+    return cgroup.argvInside(argv);
   }
 
   #ended(record: ProcessRecord): void {
@@ -141,15 +149,8 @@ export class PodProgram {
 
   async #probeOnce(): Promise<void> {
     const record = this.#record;
-    const url = this.#readinessUrl();
-    const curl = [programPath("curl"), "-sf", "-o", "/dev/null", "--max-time", "2", url];
-    const ready = await run(
-      "nsenter",
-      nsenterArgv(namespaceOf(this.#options.lab, this.#options.host.name), curl),
-    ).then(
-      () => true,
-      () => false,
-    );
+    const namespace = namespaceOf(this.#options.lab, this.#options.host.name);
+    const ready = await httpProbeSucceeds(namespace, this.#readinessProbe());
     if (record === undefined || this.#record !== record) return;
     this.#setReady(ready);
     this.#scheduleProbe(ready ? SLOW_PROBE_MS : FAST_PROBE_MS);
@@ -161,10 +162,12 @@ export class PodProgram {
     this.#options.changed();
   }
 
-  #readinessUrl(): string {
+  #readinessProbe(): HttpProbe {
     const probe = this.#options.pod.spec.containers[0]?.readinessProbe?.httpGet;
-    if (probe === undefined) return `http://127.0.0.1:${this.#healthPort()}/readyz`;
-    return `http://${this.#options.host.ipv4}:${probe.port}${probe.path}`;
+    if (probe === undefined) {
+      return { host: "127.0.0.1", port: this.#healthPort(), path: "/readyz" };
+    }
+    return { host: this.#options.host.ipv4, port: probe.port, path: probe.path };
   }
 
   #healthPort(): number {

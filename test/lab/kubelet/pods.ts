@@ -1,3 +1,4 @@
+import type { Resources } from "../cluster/cgroups.ts";
 import type { Host } from "../cluster/hosts.ts";
 import type { ApiObject } from "./api.ts";
 
@@ -50,6 +51,7 @@ export interface PodContainer {
     readonly value?: string;
     readonly valueFrom?: { readonly fieldRef?: { readonly fieldPath: string } };
   }[];
+  readonly resources?: Resources;
   readonly ports?: readonly { readonly containerPort: number; readonly protocol?: string }[];
   /** How long the container continues to run after its pod was deleted. */
   readonly lifecycle?: { readonly preStop?: { readonly sleep?: { readonly seconds: number } } };
