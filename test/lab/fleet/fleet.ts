@@ -1,0 +1,224 @@
+import type { HeraldOptions } from "../cluster/herald-workloads.ts";
+import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { ProcessTable, isSameProcess } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import { batch } from "../cluster/topology.ts";
+import { grantCpuRequest } from "../kubelet/pod-program.ts";
+import { HERALD_NAMESPACE, READY_ANNOTATION } from "../kubelet/pods.ts";
+import type { Lab } from "../lab.ts";
+import { poll } from "../poll.ts";
+import { outputOf } from "../situations/client/wire.ts";
+import { deployment } from "../walkthrough/manifests.ts";
+import { ArpClient, type Move } from "./arp-client.ts";
+
+const POOL = { cidr: "172.20.32.0/19", pattern: /^172\.20\.(3[2-9]|[45]\d|6[0-3])\./ } as const;
+/** In a real cluster, these programs don't share their cores with all speakers. */
+const CONTROL_PLANE = ["etcd", "apiserver", "controller-manager", "player"];
+const APP = "fleet";
+/** kubectl creates one object at a time. */
+const PARALLEL_KUBECTLS = 4;
+const PATIENCE_MS = 300_000;
+
+/** The status of the speakers' DaemonSet. Counts of 0 are missing. */
+interface DaemonSetStatus {
+  readonly numberReady?: number;
+  readonly updatedNumberScheduled?: number;
+}
+
+/**
+ * Herald with many nodes or many Services, in a lab without kube-proxy, and a client that sees
+ * which node has each VIP. The controller and the Services' pods run on the host `backend`.
+ */
+export class Fleet implements Disposable {
+  readonly lab: Lab;
+  readonly client: ArpClient;
+  readonly #herald: HeraldOptions;
+  readonly #processes: ProcessTable;
+  /** When each dead node lost power, in milliseconds since the epoch. */
+  readonly #deaths = new Map<string, number>();
+  #serviceCount = 0;
+
+  private constructor(lab: Lab, client: ArpClient, herald: HeraldOptions) {
+    this.lab = lab;
+    this.client = client;
+    this.#herald = { controllers: 1, controllersOnBackend: true, ...herald };
+    this.#processes = new ProcessTable(labFolder(lab.name).path);
+  }
+
+  /** Starts everything except for the speakers. */
+  static async prepare(lab: Lab, herald: HeraldOptions): Promise<Fleet> {
+    const client = await ArpClient.start(lab, (address) => POOL.pattern.test(address));
+    const fleet = new Fleet(lab, client, herald);
+    for (const program of CONTROL_PLANE) {
+      const pid = fleet.pidOf(program);
+      if (pid !== undefined) grantCpuRequest(pid);
+    }
+    await lab.applyHerald({ ...fleet.#herald, speakers: false });
+    await lab.apply(deployment({ name: APP, nodeName: BACKEND_HOST }));
+    const common = {
+      apiVersion: "metallb.io/v1beta1",
+      metadata: { name: APP, namespace: HERALD_NAMESPACE },
+    };
+    const pool = { ...common, kind: "IPAddressPool", spec: { addresses: [POOL.cidr] } };
+    await lab.apply(listOf([pool, { ...common, kind: "L2Advertisement" }]));
+    await fleet.#forwardVips();
+    return fleet;
+  }
+
+  /** Returns when the DaemonSet exists. */
+  startSpeakers(): Promise<void> {
+    return this.lab.applyHerald(this.#herald);
+  }
+
+  async speakerStatus(): Promise<DaemonSetStatus> {
+    const daemonSet = await this.lab.get("daemonset", HERALD_NAMESPACE, "speaker");
+    return (daemonSet as { status: DaemonSetStatus }).status;
+  }
+
+  async untilSpeakersReady(): Promise<void> {
+    const count = this.lab.nodes.length;
+    await until("all speakers", async () => (await this.speakerStatus()).numberReady === count);
+  }
+
+  /** The pid of a running program, such as `speaker-node1`. */
+  pidOf(program: string): number | undefined {
+    const record = this.#processes.find(program);
+    return record !== undefined && isSameProcess(record) ? record.pid : undefined;
+  }
+
+  /** Returns when the Services exist. */
+  async addServices(count: number): Promise<void> {
+    const services = Array.from({ length: count }, () => service(this.#serviceCount++));
+    const parts = Map.groupBy(services, (_, index) => index % PARALLEL_KUBECTLS);
+    const create = (part: object[]): Promise<string> =>
+      this.lab.kubectl(["create", "--validate=false", "-f", "-"], { input: listOf(part) });
+    await Promise.all(parts.values().map(create));
+  }
+
+  /** Waits until every Service has an IP address and two ready endpoints. */
+  async untilServicesReady(): Promise<void> {
+    await this.#untilAll("services", "{.status.loadBalancer.ingress[0].ip}", POOL.pattern);
+    await this.#untilEndpoints(/^true true$/);
+  }
+
+  /** Changes the readiness of one of the two pods, and so one endpoint of every Service. */
+  async setPodReady(isReady: boolean): Promise<void> {
+    const pods = await this.lab.kubectl(["get", "pods", "-l", `app=${APP}`, "-o", "name"]);
+    const [pod = ""] = pods.split("\n");
+    await this.lab.kubectl(["annotate", "--overwrite", pod, `${READY_ANNOTATION}=${isReady}`]);
+    await this.#untilEndpoints(isReady ? /^true true$/ : /false/);
+  }
+
+  /** These nodes lose power together. Returns that time, in milliseconds since the epoch. */
+  async powerOff(nodes: readonly string[]): Promise<number> {
+    const atMs = Date.now();
+    for (const node of nodes) this.#deaths.set(node, atMs);
+    const pullCables = nodes.map((node) => `link set ${node} down`);
+    await batch(this.lab.namespace("switch"), pullCables);
+    // Kills at once what `lab.powerOff` kills slowly, so that it takes no CPU time from the others.
+    await Promise.all(nodes.map((node) => this.#processes.stop(`speaker-${node}`, 0)));
+    await Promise.all(nodes.map((node) => this.lab.powerOff(node)));
+    return atMs;
+  }
+
+  liveNodes(): string[] {
+    return this.lab.nodes.filter((node) => !this.#deaths.has(node));
+  }
+
+  /** The VIPs for which the client has this node. */
+  vipsOf(node: string): string[] {
+    return [...this.client.cache].filter(([, leader]) => leader === node).map(([vip]) => vip);
+  }
+
+  /**
+   * Waits until the client has a live node for every VIP, and only that node answers its request.
+   *
+   * @returns when the last VIP moved, in milliseconds since the epoch
+   */
+  async untilOneLeaderEach(): Promise<number> {
+    const { cache, moves } = this.client;
+    const isAnnounced = (): boolean =>
+      cache.size === this.#serviceCount && !cache.values().some((node) => this.#deaths.has(node));
+    await until("a gratuitous ARP for every VIP", isAnnounced);
+    const unconfirmed = new Set(cache.keys());
+    await until("one answer for every VIP", async () => {
+      const movesBefore = moves.length;
+      for (const [vip, nodes] of await this.client.resolve([...unconfirmed])) {
+        if (nodes.size === 1) unconfirmed.delete(vip);
+      }
+      for (const { vip } of moves.slice(movesBefore)) unconfirmed.add(vip);
+      return unconfirmed.size === 0;
+    });
+    return moves.at(-1)?.atMs ?? Number.NaN;
+  }
+
+  /** The moves since that time, in milliseconds since the epoch, of VIPs whose node was alive. */
+  falseFailovers(sinceMs = 0): Move[] {
+    return this.client.moves.filter(({ atMs, from }) => {
+      if (from === undefined || atMs < sinceMs) return false;
+      return atMs < (this.#deaths.get(from) ?? Infinity);
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.client[Symbol.dispose]();
+  }
+
+  /** One rule on each node stands in for kube-proxy, so that connection tests pass. */
+  async #forwardVips(): Promise<void> {
+    const getPodIp = ["get", "pods", "--output=jsonpath={.items[*].status.podIP}"];
+    const podIp = await poll(async () => /\S+/.exec(await this.lab.kubectl(getPodIp))?.[0], {
+      timeoutMs: PATIENCE_MS,
+      what: "a pod with an IP address",
+    });
+    const rules = `table ip vips {
+      chain prerouting {
+        type nat hook prerouting priority dstnat
+        ip daddr ${POOL.cidr} tcp dport 80 dnat to ${podIp}
+      }
+      chain postrouting {
+        type nat hook postrouting priority srcnat
+        ct status dnat masquerade
+      }
+    }`;
+    for (const node of this.lab.nodes) await outputOf(this.lab, node, ["nft", rules]);
+  }
+
+  #untilEndpoints(readiness: RegExp): Promise<void> {
+    return this.#untilAll("endpointslices", "{.endpoints[*].conditions.ready}", readiness);
+  }
+
+  /** Waits until a field matches in all objects of this kind that belong to the Services. */
+  async #untilAll(kind: string, field: string, pattern: RegExp): Promise<void> {
+    const output = `--output=jsonpath={range .items[*]}${field}{"\\n"}{end}`;
+    const areAllMatching = async (): Promise<boolean> => {
+      const text = await this.lab.kubectl(["get", kind, "-l", `app=${APP}`, output]);
+      return text.split("\n").filter((line) => pattern.test(line)).length >= this.#serviceCount;
+    };
+    await poll(areAllMatching, { timeoutMs: PATIENCE_MS, intervalMs: 3000, what: `all ${kind}` });
+  }
+}
+
+async function until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<void> {
+  await poll(isTrue, { timeoutMs: PATIENCE_MS, intervalMs: 1000, what });
+}
+
+function service(number: number): object {
+  const labels = { app: APP };
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: `${APP}-${number}`, labels },
+    spec: {
+      type: "LoadBalancer",
+      selector: labels,
+      ports: [{ port: 80 }],
+      // There are fewer than 2,800 node ports.
+      allocateLoadBalancerNodePorts: false,
+    },
+  };
+}
+
+function listOf(items: readonly object[]): string {
+  return JSON.stringify({ apiVersion: "v1", kind: "List", items });
+}
