@@ -72,6 +72,7 @@ export class Testbed {
   async start(): Promise<void> {
     await startControlPlane(this.folder, this.#state, this.processes);
     await this.processes.stop("controller-manager", 0);
+    this.#raisePriority();
     this.kubectl("create", "namespace", HERALD_NAMESPACE);
     this.kubectl(
       "create",
@@ -109,8 +110,12 @@ export class Testbed {
     this.audit.clear();
     startEtcd(this.folder, this.#state, this.processes);
     await startApiServer(this.folder, this.#state, this.processes);
-    // At a lower priority, the control plane would starve while the load balancer is busy.
-    for (const { pid } of this.processes.list()) grantCpuRequest(pid);
+    this.#raisePriority();
+  }
+
+  /** Below the load balancer's priority, the control plane and its clients would starve. */
+  #raisePriority(): void {
+    for (const { pid } of [process, ...this.processes.list()]) grantCpuRequest(pid);
   }
 
   async #stopControlPlane(): Promise<void> {
