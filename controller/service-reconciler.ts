@@ -14,7 +14,7 @@ import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { STATUS_CONTESTED } from "../lib/placement/contested-services.ts";
 import { warningOf } from "../lib/placement/network-faults.ts";
-import { type Clock, rfc3339Seconds, sleep } from "../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { Allocator } from "./allocator/allocator.ts";
@@ -27,18 +27,13 @@ import {
   type ServiceStatusPatch,
   statusAddresses,
 } from "./reconcile/service-status.ts";
+import { Turns } from "./turns.ts";
 
 /** Maximum backoff per Service (milliseconds). A longer one would delay recovery from an outage. */
 const MAX_BACKOFF_MS = 10_000;
 
 /** Concurrent patches. The API server accepts about 750 per second, and more don't help. */
 const MAX_IN_FLIGHT = 32;
-
-/**
- * How long Services may be planned before the rest of the program gets a turn, for example to renew
- * its Lease (milliseconds).
- */
-const MAX_TURN_MS = 20;
 
 /**
  * Outdated messages of waiting Services are corrected only while fewer Services than this are
@@ -101,10 +96,7 @@ export class ServiceReconciler {
   /** Waiting Services for which an address may have become free, in serving order. */
   readonly #unserved = new Set<string>();
   #isServing = false;
-  /** Set while the rest of the program has its turn. */
-  #pause: Promise<void> | undefined;
-  /** Time spent on plans since the last pause (milliseconds). */
-  #busyMs = 0;
+  readonly #turns: Turns;
   readonly #writes = new Map<string, Writes>();
   /** When each Service's grace period started (monotonic milliseconds). */
   readonly #gracePeriods = new Map<string, number>();
@@ -119,6 +111,7 @@ export class ServiceReconciler {
   constructor(options: ServiceReconcilerOptions) {
     this.#options = options;
     const { clock, random, log, onResult } = options;
+    this.#turns = new Turns(clock);
     this.#queue = new WorkQueue({
       name: "services",
       clock,
@@ -264,7 +257,7 @@ export class ServiceReconciler {
 
   async #process(key: string): Promise<WorkResult> {
     const { clock, namespaceLabels } = this.#options;
-    while (this.#pause !== undefined) await this.#pause;
+    while (this.#turns.pause !== undefined) await this.#turns.pause;
     const service = this.#options.services.get(key);
     const labels = namespaceLabels(service?.metadata.namespace ?? "");
     // The cache may lag behind the last write, or behind the creation of the namespace. The next
@@ -277,7 +270,7 @@ export class ServiceReconciler {
     if (!isIntruder && now < this.#quietUntil && statusAddresses(service).length > 0) {
       return { kind: "retryAfter", ms: this.#quietUntil - now };
     }
-    const plan = this.#timed(() => this.#plan(service, labels, now));
+    const plan = this.#turns.run(() => this.#plan(service, labels, now));
     if (plan.patch === undefined) {
       this.#changedAt.delete(key);
       this.#settle(key, service);
@@ -445,11 +438,11 @@ export class ServiceReconciler {
     if (this.#isServing) return;
     this.#isServing = true;
     for (const key of this.#unserved) {
-      while (this.#pause !== undefined) await this.#pause;
+      while (this.#turns.pause !== undefined) await this.#turns.pause;
       this.#unserved.delete(key);
       const entry = this.#waiting.get(key);
       if (entry === undefined) continue;
-      const result = this.#timed(() => allocator.allocate(entry.request));
+      const result = this.#turns.run(() => allocator.allocate(entry.request));
       if (result.kind === "assigned") {
         onPoolUse(result.pool);
         this.#queue.add(key);
@@ -459,21 +452,6 @@ export class ServiceReconciler {
       if (isMessageOutdated && this.#queue.depth < MAX_QUEUED_CORRECTIONS) this.#queue.add(key);
     }
     this.#isServing = false;
-  }
-
-  /** Runs `work`, and yields to the event loop after MAX_TURN_MS of it. */
-  #timed<T>(work: () => T): T {
-    const { clock } = this.#options;
-    const start = clock.now();
-    const result = work();
-    this.#busyMs += clock.now() - start;
-    if (this.#busyMs >= MAX_TURN_MS) {
-      this.#busyMs = 0;
-      this.#pause ??= sleep(clock, 0).then(() => {
-        this.#pause = undefined;
-      });
-    }
-    return result;
   }
 }
 

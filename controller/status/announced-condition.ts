@@ -29,6 +29,11 @@ export const TRANSIENT_MS = 30_000;
  * second, so the condition gives the cause after at most 10 seconds.
  */
 export const LEADERLESS_MS = 8_000;
+/**
+ * Longest debounce time for a new VIP without a leader. After many Services were created at once,
+ * the speakers need some time to report all leaders. Warnings would be wrong, and slow them down.
+ */
+export const BACKLOG_MS = 120_000;
 /** Debounce time for a state that the next connection test can end. */
 const TEST_MS = 10_000;
 
@@ -80,18 +85,26 @@ export function isLeaderless(reachability: Reachability | undefined): boolean {
   return LEADERLESS_REASONS.includes(reachability.reason);
 }
 
-/**
- * How long the state must last before it's written (milliseconds).
- *
- * @param isProxied the leader's speaker is away, and a proxy responder may answer for it
- */
+/** What the speakers are doing while a state lasts. */
+export interface SpeakerActivity {
+  /** The leader's speaker is away, and a proxy responder may answer for it. */
+  readonly isProxied: boolean;
+  /** When a speaker last reported a leader for any VIP, from the state's start (milliseconds). */
+  readonly lastNewLeaderMs: number;
+}
+
+/** How long the state must last before it's written (milliseconds). */
 export function settleMs(
   reachability: Reachability | undefined,
   { status }: Service,
-  isProxied: boolean,
+  { isProxied, lastNewLeaderMs }: SpeakerActivity,
 ): number {
-  if (isLeaderless(reachability)) return isProxied ? TRANSIENT_MS : LEADERLESS_MS;
   const known = conditionOf(status?.conditions, ANNOUNCED);
+  if (isLeaderless(reachability)) {
+    if (isProxied) return TRANSIENT_MS;
+    if (!isStillNew(reachability, known)) return LEADERLESS_MS;
+    return Math.min(Math.max(0, lastNewLeaderMs) + LEADERLESS_MS, BACKLOG_MS);
+  }
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced } = reachability;
     // A rolling update or the death of a node can fail some connections for a few seconds.
@@ -104,6 +117,12 @@ export function settleMs(
   }
   if (reachability?.proof === "untested") return TEST_MS;
   return known?.status === "True" && reachability?.protocol === "bgp" ? TRANSIENT_MS : SETTLE_MS;
+}
+
+/** The condition says that no node has announced the VIP yet, and no cause is known. */
+function isStillNew(reachability: Reachability | undefined, known: Condition | undefined): boolean {
+  const reason = reachability?.kind === "unreachable" ? reachability.reason : undefined;
+  return reason === "NotAnnouncedYet" && known?.reason === reason;
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   session,
   bgpStatus,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { fieldsOf } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
@@ -33,7 +34,7 @@ import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
-import { TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
+import { BACKLOG_MS, TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
 import { AnnouncedReporter } from "./announced-reporter.ts";
 
 const namespace = "metallb-system";
@@ -126,10 +127,22 @@ describe("the condition metallb.io/Announced", () => {
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toBe(
       "True Reachable: node1 announces 10.0.0.1 over layer 2. " +
-        "node2 connected to port 80 in 32 of 32 attempts.",
+        "Another node connected to port 80 in 32 of 32 attempts.",
     );
     await scene.pass(10 * TRANSIENT_MS);
     expect(scene.patches).toBe(1);
+  });
+
+  it("stays the same when another node takes over the tests", async () => {
+    const { client } = await begin();
+    const leader = l2Status("web", "node1");
+    client.put(serviceL2Statuses, leader);
+    await scene.pass(2 * SETTLE_MS);
+    const status = fieldsOf(leader.status);
+    const test = { ...fieldsOf(status["test"]), from: "node3" };
+    client.put(serviceL2Statuses, { ...leader, status: { ...status, test } });
+    await scene.pass(2 * TRANSIENT_MS);
+    expect([scene.condition, scene.patches]).toEqual([expect.stringMatching(/^True/), 1]);
   });
 
   it("reports that some connections fail, unless the next test finds them working", async () => {
@@ -342,6 +355,39 @@ describe("a VIP without a leader", () => {
     client.remove(pods, { namespace, name: "speaker-node3" });
     await scene.pass(4_000);
     expect(scene.condition).toMatch(/^False NotAnnouncedYet: .* receive traffic /);
+  });
+
+  /** The VIP is new, and the speakers report a leader for another one every 5 seconds. */
+  async function passWithBacklog(ms: number): Promise<void> {
+    await begin(({ client }) => {
+      const web = service("web", "10.0.0.1");
+      const isNew = { type: ANNOUNCED, status: "False", reason: "NotAnnouncedYet" } as const;
+      const conditions = [{ ...isNew, message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }];
+      client.put(services, { ...web, status: { ...web.status, conditions } });
+    });
+    for (let passed = 0; passed < ms; passed += 5_000) {
+      scene.client.put(serviceL2Statuses, l2Status(`other-${passed}`, "node1"));
+      await scene.pass(5_000);
+    }
+  }
+
+  it("gets no warning while it's new and the speakers still report other leaders", async () => {
+    await passWithBacklog(60_000);
+    expect([scene.patches, scene.events]).toEqual([0, []]);
+    await scene.pass(5_000);
+    expect(scene.condition).toMatch(/^False NotAnnouncedYet: .* receive traffic /);
+  });
+
+  it("gets a warning in the end, even if the speakers never stop reporting", async () => {
+    await passWithBacklog(BACKLOG_MS + 5_000);
+    expect(scene.events).toEqual([expect.stringMatching(/^Warning NotAnnounced: /)]);
+  });
+
+  it("names the cause for a new VIP within 10 seconds, despite other reports", async () => {
+    await passWithBacklog(10_000);
+    report({ addressesWithoutInterface: ["10.0.0.1"] });
+    await scene.pass(2_000);
+    expect(scene.condition).toMatch(/^False NoUsableInterface: /);
   });
 
   it("names a missing interface", async () => {

@@ -55,6 +55,7 @@ import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { ANNOUNCED, conditionOf } from "../reconcile/conditions.ts";
+import { Turns } from "../turns.ts";
 import {
   announcedEvent,
   announcedPatch,
@@ -63,6 +64,7 @@ import {
   isLeaderless,
   settleMs,
 } from "./announced-condition.ts";
+import { stripLeader } from "./strip-leader.ts";
 
 /** Poll interval while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
@@ -101,6 +103,7 @@ interface Pending {
 export class AnnouncedReporter {
   readonly #options: AnnouncedReporterOptions;
   readonly #queue: WorkQueue;
+  readonly #turns: Turns;
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
   readonly #leaders = new ObjectsByService<CustomResource>(
     (object) => leaderStatus(object).service,
@@ -120,6 +123,8 @@ export class AnnouncedReporter {
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
   #reports: SpeakerReports | undefined;
+  /** When a speaker last created a ServiceL2Status. */
+  #lastNewLeaderAt = -Infinity;
   #isStopped = false;
 
   constructor(options: AnnouncedReporterOptions) {
@@ -127,6 +132,7 @@ export class AnnouncedReporter {
     const { client, clock, random, log, namespace } = options;
     const common = { client, clock, random, log };
     this.#queue = new WorkQueue({ name: "announced", clock, random, log });
+    this.#turns = new Turns(clock);
     const own = { ...common, namespace };
     this.#nodes = new Informer({
       ...common,
@@ -169,12 +175,15 @@ export class AnnouncedReporter {
       new Informer({
         ...common,
         type: endpointSlices,
+        // A LoadBalancer Service is never headless.
+        labelSelector: "!service.kubernetes.io/headless",
         onChange: (change) => this.#enqueue(this.#slices.apply(change)),
       }),
       new Informer({
         ...own,
         type: serviceL2Statuses,
-        onChange: (change) => this.#enqueue(this.#leaders.apply(change)),
+        transform: stripLeader,
+        onChange: (change) => this.#leaderChanged(change),
       }),
     ];
     options.pools.listen({
@@ -215,8 +224,13 @@ export class AnnouncedReporter {
   #enqueue(keys: readonly string[]): void {
     for (const key of keys) {
       if (isNextHop(key)) this.#queue.addAfter(CLUSTER, GATHER_MS);
-      else this.#queue.add(key);
+      else if (this.#options.services.get(key)?.spec.type === "LoadBalancer") this.#queue.add(key);
     }
+  }
+
+  #leaderChanged(change: Change<CustomResource>): void {
+    if (change.kind === "added") this.#lastNewLeaderAt = this.#options.clock.now();
+    this.#enqueue(this.#leaders.apply(change));
   }
 
   /** A handler that ignores updates unless the selected fields change. Nodes change often. */
@@ -245,9 +259,8 @@ export class AnnouncedReporter {
 
   async #process(key: string): Promise<WorkResult> {
     const { client, clock, services: cache, isBusy, log, recorder } = this.#options;
-    // Thousands of Services may be queued. The rest of the program gets a turn between them.
-    await sleep(clock, 0);
     while (isBusy() && !this.#isStopped) await sleep(clock, BUSY_MS);
+    while (this.#turns.pause !== undefined) await this.#turns.pause;
     if (this.#isStopped) return "done";
     if (key === CLUSTER) {
       this.#readCluster();
@@ -259,7 +272,7 @@ export class AnnouncedReporter {
     if (service === undefined || versionOf(service) < (written?.version ?? 0n)) {
       return "done";
     }
-    const reachability = this.#reachabilityOf(key, service);
+    const reachability = this.#turns.run(() => this.#reachabilityOf(key, service));
     const condition = announcedCondition(reachability);
     const patch = announcedPatch(service, condition, {
       now: rfc3339Seconds(clock.wallMs()),
@@ -273,7 +286,10 @@ export class AnnouncedReporter {
     const now = clock.now();
     // A new cause doesn't restart the time for which the VIP has had no leader.
     const since = this.#pendingSince(key, isLeaderless(reachability) ? "leaderless" : text);
-    const settlesInMs = settleMs(reachability, service, this.#isProxied(key));
+    const settlesInMs = settleMs(reachability, service, {
+      isProxied: this.#isProxied(key),
+      lastNewLeaderMs: this.#lastNewLeaderAt - since,
+    });
     // Another program removed or changed what we wrote. Back off to avoid a write loop.
     const due = since + (written?.text === text ? 2 * TRANSIENT_MS : settlesInMs);
     if (now < due) return { kind: "retryAfter", ms: due - now };
