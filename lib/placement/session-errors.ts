@@ -8,4 +8,5 @@ export const OTHER_SPEAKER =
 export const SHARE_THE_ROUTER =
   "Give Herald a session of its own: set sourceAddress in the BGPPeer to another address of the " +
   "node, and add that address as a neighbor on the router. Or delete the BGPPeer, and let the " +
-  "other program advertise your pools.";
+  "other program advertise your pools. Otherwise, Herald takes the session when that program " +
+  "restarts, and the router loses its routes.";
