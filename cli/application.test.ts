@@ -163,6 +163,12 @@ describe("kubectl herald doctor", () => {
     );
   });
 
+  it("doesn't claim to have checked a kube-proxy that has no ConfigMap", async () => {
+    const { out } = await herald("doctor");
+    expect(out).toContain("Checked ");
+    expect(out).not.toContain("kube-proxy");
+  });
+
   it("says what the user may not read", async () => {
     const client = new FakeKubeClient();
     client.get = () =>
