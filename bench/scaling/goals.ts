@@ -25,6 +25,9 @@ const GOALS: readonly Goal[] = [
   { role: "speaker", quantity: "newAnswering", at: "smallest", goal: "<= 0.5" },
 ];
 
+/** Linux counts CPU time in steps of 10 ms, so a result of 0 means less than this. */
+const RESOLUTION = 0.01;
+
 /** One figure for each goal whose values were measured. */
 export function goalFigures(figures: readonly Figure[]): Figure[] {
   return GOALS.flatMap((goal) => {
@@ -39,7 +42,7 @@ export function goalFigures(figures: readonly Figure[]): Figure[] {
       bench: "scaling",
       case: `${goal.role}: ${title}${isGrowth ? " per additional Service" : ""}`,
       metric: "Herald / MetalLB",
-      value: Number((herald / metalLb).toPrecision(3)),
+      value: Number((herald / Math.max(metalLb, RESOLUTION)).toPrecision(3)),
       unit: "",
       goal: goal.goal,
       note: `${show(herald)} / ${show(metalLb)}`,

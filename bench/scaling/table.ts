@@ -1,6 +1,7 @@
 /** The results in Markdown. Pure. */
 import type { Figure } from "../figure.ts";
 import {
+  type Key,
   QUANTITIES,
   type Quantity,
   PRODUCTS,
@@ -37,16 +38,23 @@ function roleTable(figures: readonly Figure[], role: Role): string {
   const sizes = sizesOf(figures);
   const rows = (Object.keys(QUANTITIES) as Quantity[]).flatMap((quantity) => {
     const { title, unit } = QUANTITIES[quantity];
-    const cells = sizes.map((size) =>
-      PRODUCTS.flatMap((product) => valueOf(figures, { product, size, role, quantity }) ?? [])
-        .map((value) => Number(value.toPrecision(3)))
-        .join(" / "),
-    );
+    const cells = sizes.map((size) => cellOf(figures, { size, role, quantity }));
     const isMeasured = cells.some((cell) => cell !== "");
     return isMeasured ? [[unit === "" ? title : `${title} (${unit})`, ...cells]] : [];
   });
   const columns = sizes.map((size) => `${size.toLocaleString("en")} Services`);
   return markdown([HEADINGS[role], ...columns], rows);
+}
+
+/** Empty if nothing was measured. */
+function cellOf(figures: readonly Figure[], key: Omit<Key, "product">): string {
+  const values = PRODUCTS.map((product) => valueOf(figures, { ...key, product }));
+  if (values.every((value) => value === undefined)) return "";
+  return values.map((value) => (value === undefined ? "-" : round(value))).join(" / ");
+}
+
+function round(value: number): string {
+  return value.toLocaleString("en", { maximumFractionDigits: value < 10 ? 2 : 0 });
 }
 
 function markdown(header: readonly string[], rows: readonly (readonly string[])[]): string {
