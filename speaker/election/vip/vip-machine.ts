@@ -220,7 +220,7 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   if (!view.isEligible) return stepDown(view.isStopping ? "Stopping" : "NotEligible");
   // 14. Stale ARP caches heal, whatever caused them.
   if (now >= state.refreshAt) {
-    return { state: { ...state, refreshAt: now + REFRESH_MS }, action: "refresh" };
+    return { state: { ...state, refreshAt: wholeSecond(now + REFRESH_MS) }, action: "refresh" };
   }
   // 15. Without a quorum, there may be a second leader that only an ARP probe can find.
   if (view.hasQuorum) return { state: { ...state, probeAt: undefined } };
@@ -267,10 +267,15 @@ function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: nu
     // Waiting would prolong a failover. In a handover, the old leader usually still serves.
     waitsForDataPlane: isInitial || (reason === "HandedOver" && view.canRivalServe),
     // The refreshes of many VIPs are spread over the second half of the interval.
-    refreshAt: now + REFRESH_MS * (1 - view.random() / 2),
+    refreshAt: wholeSecond(now + REFRESH_MS * (1 - view.random() / 2)),
     defendedAt: -Infinity,
     awaits: awaited === undefined ? undefined : { node: awaited, until: now + INSTALLATION_MS },
   };
+}
+
+/** Refreshes that are sent together wake each speaker of the network only once. */
+function wholeSecond(instant: Instant): Instant {
+  return Math.floor(instant / 1000) * 1000;
 }
 
 /** The rechecks of many VIPs are spread over the last third of the interval. */

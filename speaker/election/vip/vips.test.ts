@@ -140,7 +140,7 @@ describe("a leader", () => {
 
   test("refreshes the caches after 60 s", () => {
     const cluster = FakeCluster.settled("a").runUntil(62_000);
-    expect(cluster.outputs("refresh")).toMatchObject([{ at: 61_105, address: VIP }]);
+    expect(cluster.outputs("refresh")).toMatchObject([{ at: 61_000, address: VIP }]);
   });
 
   test("identifies itself by its lowest MAC address", () => {
