@@ -83,7 +83,8 @@ export class PeerClaims {
     if (info === undefined) return true;
     for (const mac of info.macs) this.#rememberMac(mac, publisher);
     const expected = { ...before?.info, hasQuorum: info.hasQuorum };
-    if (JSON.stringify(expected) === JSON.stringify(info)) this.#events.quorumChanged(publisher);
+    const isKnown = before?.isVoid === false && JSON.stringify(expected) === JSON.stringify(info);
+    if (isKnown) this.#events.quorumChanged(publisher);
     else this.#events.infoChanged(publisher, info);
     return true;
   }
