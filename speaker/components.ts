@@ -131,8 +131,10 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const reporters = createReporters(context);
   const { announced, networkEvents, poolWarnings } = reporters;
   const bgp = createBgpAnnouncer(context, reporters);
-  const tester = createConnectionTester(context, reporters);
-  const reconcilers = createReconcilers(context, reporters, bgp, tester);
+  const tester = createConnectionTester(context, reporters, (service) =>
+    reconcilers.tableReconciler.endpointsOf(service),
+  );
+  const reconcilers: Reconcilers = createReconcilers(context, reporters, bgp, tester);
   const metalLbSpeakers = createMetalLbSpeakers(context, reconcilers);
   const counters = registerMetrics(context, announced, bgp);
 
@@ -278,12 +280,14 @@ function createBgpAnnouncer(context: Context, reporters: Reporters): BgpAnnounce
 function createConnectionTester(
   { options, table }: Context,
   { leaderStatuses }: Reporters,
+  podsOf: (service: string) => number,
 ): ConnectionTester {
   return new ConnectionTester({
     ...options,
     registry: options.metrics.registry,
     table,
     leads: (service) => leaderStatuses.leads(service),
+    podsOf,
   });
 }
 

@@ -76,6 +76,7 @@ class Scene {
         node,
         table,
         leads: () => this.leaders.includes(node),
+        podsOf: () => 2,
         registry: this.registries[index] ?? expect.unreachable(),
         defaultGateways: () => [],
         openTestSockets: () => {
@@ -220,6 +221,7 @@ it("tests a new Service soon, however many others fail", async () => {
     node: "node2",
     table,
     leads: () => false,
+    podsOf: () => 2,
     registry: createSharedMetrics().registry,
     defaultGateways: () => [],
     openTestSockets: (_index, target) => {

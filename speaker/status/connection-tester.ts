@@ -35,7 +35,11 @@ import { Deadlines } from "../deadlines.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { SysError } from "../linux/sys-error.ts";
-import type { TestOutcome, TestResult } from "../probes/connection-test/connection-test.ts";
+import {
+  MAX_ATTEMPTS,
+  type TestOutcome,
+  type TestResult,
+} from "../probes/connection-test/connection-test.ts";
 import { runTest, type TestSystem } from "../probes/connection-test/run-test.ts";
 import { serviceOf } from "./leader-statuses.ts";
 import { registerTestDurations, registerTestShares } from "./metrics.ts";
@@ -64,8 +68,8 @@ const STABLE: readonly TestResult[] = ["Connected", "NoRoute", "OtherNetwork"];
 const CONFIRM_MS = 1_000;
 /** Most tests in a row. If no two of them agree, the last one counts. */
 const MAX_ROUNDS = 4;
-/** Connections per test. If one of five pods fails, 97% of the tests notice. */
-const ATTEMPTS = 32;
+/** Connections for each pod in a short test. If one pod fails, 98% of these tests notice. */
+const ATTEMPTS_PER_POD = 4;
 /** Packets per test of a next hop, or of a routing loop. One answer is enough. */
 const PROBES = 3;
 /** Most tests of all speakers together. */
@@ -90,6 +94,8 @@ export interface ConnectionTesterOptions extends TestSystem {
   readonly table: Pick<AddressTable, "announcementOf">;
   /** Whether this node is the leader of the Service. The status objects can lag behind. */
   readonly leads: (service: string) => boolean;
+  /** Number of the Service's endpoints that get traffic. */
+  readonly podsOf: (service: string) => number;
 }
 
 /** The fields of a ServiceL2Status. Another program could have written any content. */
@@ -209,8 +215,9 @@ export class ConnectionTester {
   }
 
   #test(service: string, inMs: number): void {
+    const next = this.#due.next();
     this.#due.setEarlier(service, this.#options.clock.now() + inMs);
-    this.#schedule();
+    if (this.#due.next() !== next) this.#schedule();
   }
 
   #schedule(): void {
@@ -264,7 +271,10 @@ export class ConnectionTester {
     }
   }
 
-  /** Tests until the result is the expected one, or the same twice in a row. */
+  /**
+   * Tests until the result is the expected one, or the same twice in a row. For a Service that
+   * should work, the first test is a short one.
+   */
   async #confirmed(service: string, object: CustomResource): Promise<TestOutcome | undefined> {
     const status = statusOf(object);
     const expected = status.test?.result ?? "Connected";
@@ -273,10 +283,20 @@ export class ConnectionTester {
       if (round > 0) await sleep(this.#options.clock, CONFIRM_MS);
       if (!this.#isCurrent(service, object)) break;
       const previous = outcome?.result;
-      outcome = await this.#connect(service, status);
+      const isShort = round === 0 && expected === "Connected";
+      outcome = await this.#connect(
+        service,
+        status,
+        isShort ? this.#fewAttempts(service) : MAX_ATTEMPTS,
+      );
       if (outcome === undefined || [expected, previous].includes(outcome.result)) break;
     }
     return outcome;
+  }
+
+  #fewAttempts(service: string): number {
+    const pods = this.#options.podsOf(service);
+    return pods === 0 ? MAX_ATTEMPTS : Math.min(ATTEMPTS_PER_POD * pods, MAX_ATTEMPTS);
   }
 
   /** Records the duration of a test, and schedules an early retest if the result can change. */
@@ -302,6 +322,7 @@ export class ConnectionTester {
   async #connect(
     service: string,
     { mac, interfaces = [] }: LeaderStatus,
+    attempts: number,
   ): Promise<TestOutcome | undefined> {
     const { addresses = [], sample } = this.#options.table.announcementOf(service) ?? {};
     // The status has the MAC address of one interface, on which the leader answers for the first
@@ -318,7 +339,7 @@ export class ConnectionTester {
         target: parseIpAddress(address),
         port: sample.port,
         leader: leaderOf(index),
-        attempts: ATTEMPTS,
+        attempts,
       };
       outcome = (await runTest(tested, this.#interfaces, this.#options)) ?? outcome;
       if (outcome !== undefined && outcome.result !== "Connected") return outcome;

@@ -78,6 +78,15 @@ const writes = (): number =>
   api.calls.filter(({ verb }) => verb !== "list" && verb !== "watch").length;
 
 describe("LeaderStatuses", () => {
+  it("changes an object that exists with one request", async () => {
+    const speaker = start("node1", SERVICE);
+    await clock.advance(5_000);
+    const before = writes();
+    speaker.lead(SERVICE, true);
+    await clock.advance(5_000);
+    expect(writes() - before).toBe(1);
+  });
+
   it("writes labels, owner, and status, with interfaces only if they're restricted", async () => {
     const speaker = start("node1");
     speaker.lead(SERVICE, true);

@@ -135,6 +135,12 @@ export class TableReconciler {
     return this.#outcomes.get(key) === "noEndpoints" || !this.#serving(key).any;
   }
 
+  /** Number of the Service's usable endpoints, on all nodes and outside of the cluster. */
+  endpointsOf(service: string): number {
+    const endpoints = this.#slices.of(service).flatMap(endpointInfo);
+    return endpoints.filter(({ ready, serving }) => ready !== false || serving === true).length;
+  }
+
   /**
    * Only changes of the labels and of the used conditions count, because Nodes are updated every
    * few seconds.

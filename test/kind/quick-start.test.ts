@@ -36,7 +36,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
       async () => {
         const opened = await tutorial.run("Open the application");
         assert.match(opened, /Welcome to nginx/);
-        assert.match(opened, /^Reachable: .* connected to port 80 in 3[012] of 32 attempts\.$/m);
+        assert.match(opened, /^Reachable: .* connected to port 80 in \d+ of \d+ attempts\.$/m);
       },
       { ...WITHIN, what: "an answer from the application, and a test from another node" },
     );

@@ -25,3 +25,13 @@ test("a group ends with its last address", () => {
   table.remove(SECOND_VIP);
   expect(table.named(VIP)).toBeUndefined();
 });
+
+test("rows with equal candidates share one list, also if they arrive one by one", () => {
+  const table = new VipTable();
+  const lists = [VIP, SECOND_VIP].map((address) => {
+    table.upsert(rowOf("abcde", { address, group: address }));
+    return table.of(address)?.rows.get(address)?.candidates;
+  });
+  expect(lists[0]).toHaveLength(5);
+  expect(lists[0]).toBe(lists[1]);
+});

@@ -46,6 +46,7 @@ const ETHER_TYPE_IPV6 = 0x86dd;
 
 /** Offset of the packet type, which says whether the frame is for this host. */
 const PACKET_TYPE = 0xfffff000 + 4;
+const PACKET_HOST = 0;
 const PACKET_OTHERHOST = 3;
 /** Offset of the index of the interface that the kernel has assigned the frame to. */
 const INTERFACE_INDEX = 0xfffff000 + 8;
@@ -170,6 +171,36 @@ export function openReplySocket(
       { code: RETURN, jt: 0, jf: 0, k: WHOLE_FRAME },
       { code: RETURN, jt: 0, jf: 0, k: 0 },
     ],
+  });
+}
+
+/**
+ * Opens a packet socket for the ARP or NDP frames that are sent to this host alone, as replies are.
+ * Needs CAP_NET_RAW.
+ *
+ * @throws SysError as `openArpSocket`
+ */
+export function openNeighborReplySocket(interfaceIndex: number, family: IpFamily): PacketSocket {
+  const [open, filter] =
+    family === "IPv4" ? [openArpSocket, arpFilter] : [openNdpSocket, neighborFilter];
+  return open(interfaceIndex, [
+    { code: LOAD_BYTE, jt: 0, jf: 0, k: PACKET_TYPE },
+    { code: JUMP_IF_EQUAL, jt: 1, jf: 0, k: PACKET_HOST },
+    { code: RETURN, jt: 0, jf: 0, k: 0 },
+    ...onlyOn(interfaceIndex, filter),
+  ]);
+}
+
+/**
+ * Opens a packet socket that sends IP packets, and receives nothing. Needs CAP_NET_RAW.
+ *
+ * @throws SysError as `openArpSocket`
+ */
+export function openSendSocket(interfaceIndex: number, family: IpFamily): PacketSocket {
+  return openPacketSocket({
+    interfaceIndex,
+    etherType: family === "IPv4" ? ETHER_TYPE_IPV4 : ETHER_TYPE_IPV6,
+    filter: [{ code: RETURN, jt: 0, jf: 0, k: 0 }],
   });
 }
 

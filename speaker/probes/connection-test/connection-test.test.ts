@@ -55,6 +55,7 @@ function run(
   hosts: readonly Host[],
   { target, own, ipHeader, source, ...icmpTypes }: typeof IPV4 | typeof IPV6 = IPV4,
   router?: string,
+  attempts = 32,
 ): { readonly result: unknown; readonly ms: number; readonly resets: number } {
   const isIpv6 = target.includes(":");
   const via = {
@@ -68,7 +69,7 @@ function run(
       port: 80,
       router: router === undefined || router === "none" ? router : parseIpAddress(router),
       leader: LEADER,
-      attempts: 32,
+      attempts,
     },
     via,
     seededRandom(1),
@@ -134,6 +135,14 @@ function run(
   }
   return { result: test.outcome, ms: now, resets };
 }
+
+it.each([
+  [0, "Connected"],
+  [1, "Partial"],
+])("a short test that loses %i connections is %s", (loses, result) => {
+  const outcome = run([{ mac: LEADER, says: SYN_ACK, loses }], IPV4, undefined, 8).result;
+  expect(outcome).toMatchObject({ result, connections: { attempts: 8 } });
+});
 
 describe.each([
   ["IPv4", IPV4],

@@ -44,7 +44,7 @@ export interface TestedAddress {
    * leader's token is right too, because a bond or a Wi-Fi bridge can rewrite MAC addresses.
    */
   readonly leader: string | undefined;
-  /** How many connections to try, at most 32. */
+  /** How many connections to try, at most `MAX_ATTEMPTS`. */
   readonly attempts: number;
   /** See `Attempt`. By default, as many as clients allow. */
   readonly hops?: number;
@@ -104,7 +104,12 @@ const NO_HOST_AFTER_MS = 1_000;
 const BURST = { size: 4, everyMs: 40 } as const;
 /** How long to wait for the remaining answers. After this time, a client retransmits its SYN. */
 const LOST_AFTER_MS = 1_000;
-/** Every network loses packets. With 1% on each link, about 4% of the connections need a retry. */
+/** Connections of a full test. If one of five pods fails, 97% of the tests notice. */
+export const MAX_ATTEMPTS = 32;
+/**
+ * Every network loses packets. With 1% on each link, about 4% of the connections need a retry. A
+ * shorter test tolerates no loss, so confirm its failure with a full one.
+ */
 const TOLERATED_LOSSES = 2;
 /**
  * A node without a rule for the Service looks for its address on the network for 3 seconds, and
@@ -189,6 +194,11 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     }
     if (now >= this.#endsAt()) this.outcome ??= this.#conclude();
     return frames;
+  }
+
+  /** Whether a connection has an answer. The time of later answers doesn't matter. */
+  get hasAnswer(): boolean {
+    return this.#sent.values().some(({ connection }) => connection.answer !== undefined);
   }
 
   nextTimeout(): Instant | undefined {
@@ -311,7 +321,8 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     };
     const [first] = connected;
     if (first?.answer === undefined) return { result: this.#failureOf(host), connections };
-    const isWhole = connections.attempts - connections.connected <= TOLERATED_LOSSES;
+    const tolerated = connections.attempts < MAX_ATTEMPTS ? 0 : TOLERATED_LOSSES;
+    const isWhole = connections.attempts - connections.connected <= tolerated;
     const durationMs = first.answer.at - first.sentAt;
     return { result: isWhole ? "Connected" : "Partial", durationMs, connections };
   }

@@ -14,13 +14,15 @@ import {
   type TestingInterface,
   type TestOutcome,
 } from "./connection-test.ts";
+import { isArpFrame } from "./tcp-frame.ts";
 
 export interface TestSystem {
   readonly clock: Clock;
   readonly random: Random;
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
   /**
-   * One socket for ARP or NDP, one for TCP, and any others that receive the target's replies.
+   * One socket that sends ARP, and one that sends IP packets. These and any others receive the
+   * replies.
    *
    * @throws SysError
    */
@@ -31,10 +33,11 @@ export interface TestSystem {
 }
 
 /** First and longest polling interval. A reply usually arrives within a millisecond. */
-const POLL_MS = { first: 1, longest: 25 } as const;
+const POLL_MS = { first: 1, longest: 100 } as const;
 /** Most frames to read at a time. */
 const MAX_FRAMES = 64;
-const FRAME_BYTES = 2048;
+/** Enough for the headers that a test reads, also those in an ICMP error. */
+const FRAME_BYTES = 256;
 
 /** An interface that can send a test. */
 type Candidate = TestingInterface & Pick<NetworkInterface, "index" | "name">;
@@ -75,12 +78,13 @@ export async function runTest(
         .flatMap((bytes) => test.handle({ kind: "frame", bytes }, clock.now()));
       frames.push(...test.handle({ kind: "timeout" }, clock.now()));
       for (const frame of frames) {
-        const socket = isIpv4(frame) ? tcp : neighbors;
+        const socket = isArpFrame(frame) ? neighbors : tcp;
         socket.send(frame);
       }
       if (test.outcome !== undefined) return test.outcome;
-      if (frames.length > 0) pollMs = POLL_MS.first;
-      await sleep(clock, pollMs);
+      if (test.hasAnswer) pollMs = POLL_MS.longest;
+      else if (frames.length > 0) pollMs = POLL_MS.first;
+      await sleep(clock, Math.min(pollMs, Math.ceil((test.nextTimeout() ?? 0) - clock.now())));
     }
   } finally {
     for (const socket of sockets) socket.close();
@@ -115,11 +119,6 @@ function interfacesOf(interfaces: readonly NetworkInterface[], family: IpFamily)
       )?.own;
       return own === undefined ? [] : [{ index, name, mac: parseMacAddress(mac), subnets, own }];
     });
-}
-
-/** A socket sends only frames of its own EtherType. For IPv6, both sockets have the same one. */
-function isIpv4(frame: Uint8Array): boolean {
-  return frame[12] === 0x08 && frame[13] === 0x00;
 }
 
 function readAll(socket: PacketSocket, buffer: Uint8Array): Uint8Array[] {

@@ -159,6 +159,7 @@ export function decodeTcpAnswer(
   frame: Uint8Array,
   attempts: ReadonlyMap<number, Attempt>,
 ): TcpAnswer | undefined {
+  if (isArpFrame(frame)) return undefined;
   try {
     const packet = decodeIpFrame(frame);
     return packet.protocol === PROTOCOL.tcp
@@ -168,6 +169,11 @@ export function decodeTcpAnswer(
     if (error instanceof DecodeError) return undefined;
     throw error;
   }
+}
+
+/** Whether the frame has the EtherType of ARP. */
+export function isArpFrame(frame: Uint8Array): boolean {
+  return frame[12] === 0x08 && frame[13] === 0x06;
 }
 
 interface IpPacket {
