@@ -34,7 +34,7 @@ import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
 import { DeadNodes } from "./status/dead-nodes.ts";
 import { EventLog } from "./status/event-log.ts";
-import { LeaderStatuses, serviceOf } from "./status/leader-statuses.ts";
+import { LeaderStatuses, serviceOf, stripLeaderStatus } from "./status/leader-statuses.ts";
 import { registerSpeakerMetrics } from "./status/metrics.ts";
 import { NetworkEvents } from "./status/network-events.ts";
 import { nodeLabelValue } from "./status/node-label.ts";
@@ -188,7 +188,7 @@ function createContext(
       pools: new Informer({ ...namespaced, type: ipAddressPools }),
       advertisements: new Informer({ ...namespaced, type: l2Advertisements }),
     },
-    leaders: new Informer({ ...namespaced, type: serviceL2Statuses }),
+    leaders: new Informer({ ...namespaced, type: serviceL2Statuses, transform: stripLeaderStatus }),
     table: new AddressTable(),
     speakerPods,
     statusOptions: { ...namespaced, node, owner, onResult: countResults(metrics) },

@@ -46,11 +46,11 @@ const maxMessageLength = 1_024;
 /** Time between two attempts while the API server is overloaded or unreachable (milliseconds). */
 const retryMs = 1_000;
 
-type CountedEvent = CoreEvent & { count: number };
-
+/** What is remembered of an event, to count its repeats. */
 interface Entry {
-  /** As the API server should have it. */
-  readonly event: CountedEvent;
+  readonly name: string;
+  readonly firstTimestamp: string;
+  count: number;
   repeatedMs: number;
   isCreated: boolean;
 }
@@ -60,7 +60,8 @@ export class EventRecorder {
   readonly #options: EventRecorderOptions;
   /** By object, type, reason and message. The entry with the oldest repeat comes first. */
   readonly #entries = new Map<string, Entry>();
-  readonly #queue = new Set<Entry>();
+  /** The events to write, as the API server should have them. */
+  readonly #queue = new Map<Entry, CoreEvent>();
   /** By object and reason: when its token bucket is full again. The oldest entry is first. */
   readonly #fullAt = new Map<string, number>();
   #writing: Promise<void> | undefined;
@@ -84,16 +85,17 @@ export class EventRecorder {
     const key = `${subject} ${type} ${body.message}`;
     let entry = this.#entries.get(key);
     if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) {
-      entry = { event: this.#newEvent(reference, body), repeatedMs: 0, isCreated: false };
+      entry = this.#newEntry(reference);
     }
-    entry.event.count += 1;
-    entry.event.lastTimestamp = rfc3339Seconds(clock.wallMs());
+    entry.count += 1;
     entry.repeatedMs = clock.now();
     this.#entries.delete(key);
     this.#entries.set(key, entry);
     const [oldest = ""] = this.#entries.keys();
     if (this.#entries.size > maxRememberedEvents) this.#entries.delete(oldest);
-    if (this.#queue.size < maxQueuedEvents) this.#queue.add(entry);
+    if (this.#queue.size < maxQueuedEvents || this.#queue.has(entry)) {
+      this.#queue.set(entry, this.#eventOf(entry, reference, body));
+    }
     this.#writing ??= this.#writeAll();
   }
 
@@ -114,25 +116,36 @@ export class EventRecorder {
     return true;
   }
 
-  #newEvent(reference: ObjectReference, body: EventBody): CountedEvent {
-    const { clock, random, component, host } = this.#options;
+  #newEntry({ name }: ObjectReference): Entry {
+    const { clock, random } = this.#options;
     const suffix = Math.floor(random.next() * 2 ** 48)
       .toString(16)
       .padStart(12, "0");
-    const now = rfc3339Seconds(clock.wallMs());
+    return {
+      name: `${name.slice(0, 200)}.${suffix}`,
+      firstTimestamp: rfc3339Seconds(clock.wallMs()),
+      count: 0,
+      repeatedMs: 0,
+      isCreated: false,
+    };
+  }
+
+  #eventOf(
+    { name, firstTimestamp, count }: Entry,
+    reference: ObjectReference,
+    body: EventBody,
+  ): CoreEvent {
+    const { clock, component, host } = this.#options;
     return {
       apiVersion: "v1",
       kind: "Event",
-      metadata: {
-        namespace: reference.namespace ?? "default",
-        name: `${reference.name.slice(0, 200)}.${suffix}`,
-      },
+      metadata: { namespace: reference.namespace ?? "default", name },
       involvedObject: reference,
       ...body,
       source: { component, ...(host === undefined ? {} : { host }) },
-      firstTimestamp: now,
-      lastTimestamp: now,
-      count: 0,
+      firstTimestamp,
+      lastTimestamp: rfc3339Seconds(clock.wallMs()),
+      count,
       reportingComponent: component,
       ...(host === undefined ? {} : { reportingInstance: host }),
     };
@@ -141,17 +154,16 @@ export class EventRecorder {
   async #writeAll(): Promise<void> {
     // Repeats within one turn of the event loop result in one write.
     await Promise.resolve();
-    for (const entry of this.#queue) {
+    for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
-      while (!(await this.#write(entry))) await sleep(this.#options.clock, retryMs);
+      while (!(await this.#write(entry, event))) await sleep(this.#options.clock, retryMs);
     }
     this.#writing = undefined;
   }
 
   /** Writes one event, or drops it if the API server rejects it. False: retry later. */
-  async #write(entry: Entry): Promise<boolean> {
+  async #write(entry: Entry, event: CoreEvent): Promise<boolean> {
     const { client, log } = this.#options;
-    const { event } = entry;
     const { metadata, count, lastTimestamp } = event;
     try {
       if (entry.isCreated) await client.patch(events, metadata, { count, lastTimestamp });
@@ -169,7 +181,7 @@ export class EventRecorder {
       // The API server deletes events after an hour; then a repeat creates the event again.
       if (code === 404 && entry.isCreated) {
         entry.isCreated = false;
-        return this.#write(entry);
+        return this.#write(entry, event);
       }
       log.debug("eventDropped", {
         msg: "Couldn't record a Kubernetes event",

@@ -149,13 +149,15 @@ export function stripServiceForSpeaker({ metadata, spec, status }: Service): Ser
   const ingress = status?.loadBalancer?.ingress?.map((entry) => defined(entry, ["ip"])) ?? [];
   return {
     metadata: stripMetadata(metadata),
-    spec: defined(spec, [
-      "type",
-      "loadBalancerClass",
-      "externalTrafficPolicy",
-      "ports",
-      "loadBalancerSourceRanges",
-    ]),
+    spec: {
+      ...defined(spec, [
+        "type",
+        "loadBalancerClass",
+        "externalTrafficPolicy",
+        "loadBalancerSourceRanges",
+      ]),
+      ...portsOf(spec),
+    },
     status: { loadBalancer: { ingress } },
   };
 }
@@ -180,10 +182,14 @@ function stripService(object: KubeObject): object {
   if ((kept.loadBalancerIP?.length ?? 0) > MAX_ADDRESS_LENGTH) {
     kept.loadBalancerIP = "(a text that is too long for an address)";
   }
-  if (isLoadBalancer && spec.ports !== undefined) {
-    kept.ports = spec.ports.map((port) => defined(port, ["protocol", "port"]));
-  }
+  if (isLoadBalancer) Object.assign(kept, portsOf(spec));
   return { spec: kept, ...(status === undefined ? {} : { status }) };
+}
+
+function portsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
+  return ports === undefined
+    ? {}
+    : { ports: ports.map((port) => defined(port, ["protocol", "port"])) };
 }
 
 /** A copy with the named fields, those that are undefined left out. */

@@ -68,7 +68,7 @@ export class AnnouncedServices {
         this.#led.set(message.address, {
           sinceUnixMs: message.sinceUnixMs,
           reason: before?.reason ?? message.reason,
-          interfaces: message.interfaces,
+          interfaces: message.interfaces.map(({ name, mac }) => ({ name, mac })),
         });
         if (this.#withoutInterface.delete(message.address)) this.#publish();
         const change = before === undefined ? this.#changeOf(message) : undefined;

@@ -6,12 +6,14 @@ import { compareText } from "../../lib/compare-text.ts";
 import type { Change } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
+import { identityOf } from "../../lib/kube/strip.ts";
 import { rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { LeadReason } from "../election/election-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import {
   GATHER_MS,
   isObjectName,
+  NODE_LABEL,
   objectName,
   SERVICE_NAME_LABEL,
   SERVICE_NAMESPACE_LABEL,
@@ -24,7 +26,7 @@ export interface LedAddress {
   readonly sinceUnixMs: number;
   /** Why this node got the address. */
   readonly reason: LeadReason;
-  readonly interfaces: readonly NetworkInterface[];
+  readonly interfaces: readonly Pick<NetworkInterface, "name" | "mac">[];
 }
 
 /** How this node announces a Service. */
@@ -106,6 +108,16 @@ function statusOf(
     reason: address.reason,
     mac: interfaces[0]?.mac ?? null,
   });
+}
+
+/** What a speaker keeps of a ServiceL2Status. Every node has those of all nodes. */
+export function stripLeaderStatus({ metadata, status }: CustomResource): CustomResource {
+  const { node, since, mac, interfaces, test } = (status ?? {}) as Record<string, unknown>;
+  const { [NODE_LABEL]: _, ...labels } = metadata.labels ?? {};
+  return {
+    metadata: { ...identityOf(metadata), labels },
+    status: { node, since, mac, interfaces, test },
+  };
 }
 
 /** "namespace/name", from the object's labels. */

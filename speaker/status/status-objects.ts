@@ -40,7 +40,7 @@ export interface StatusObjectsOptions {
 
 export const SERVICE_NAME_LABEL = "metallb.io/service-name";
 export const SERVICE_NAMESPACE_LABEL = "metallb.io/service-namespace";
-const NODE_LABEL = "metallb.io/node";
+export const NODE_LABEL = "metallb.io/node";
 const FIELD_MANAGER = "herald-speaker";
 /** Changes of an object within this time become one write (milliseconds). */
 export const GATHER_MS = 1_000;

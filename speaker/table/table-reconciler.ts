@@ -132,7 +132,8 @@ export class TableReconciler {
     const service = this.#options.services.get(key);
     if (!isLoadBalancer(service)) return false;
     if (service.spec.externalTrafficPolicy === "Local") return true;
-    return this.#outcomes.get(key) === "noEndpoints" || !this.#serving(key).any;
+    const hadNone = this.#outcomes.get(key) === "noEndpoints";
+    return hadNone || !this.#slices.of(key).some((slice) => servingOf(endpointInfo(slice)).any);
   }
 
   /** Number of the Service's usable endpoints, on all nodes and outside of the cluster. */
