@@ -1,9 +1,10 @@
+import { getEventListeners } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
 import { systemClock, type Clock } from "../runtime/clock.ts";
 import type { KubeClient } from "./client.ts";
@@ -57,6 +58,16 @@ function answer(
 const node = { metadata: { name: "n" } };
 
 describe("HTTP client", () => {
+  test("a watch leaves no listener that keeps its response in memory", async () => {
+    const any = vi.spyOn(AbortSignal, "any");
+    cleanups.push(() => any.mockRestore());
+    const client = await connect((_request, response) => answer(response, 200, ""));
+    const { signal } = new AbortController();
+    await client.watch(nodes, { resourceVersion: "1", signal })[Symbol.asyncIterator]().next();
+    const combined = any.mock.results[0]?.value as AbortSignal;
+    await expect.poll(() => getEventListeners(combined, "abort"), { timeout: 10_000 }).toEqual([]);
+  });
+
   test("connects again after closeIdleConnections", async () => {
     const ports: (number | undefined)[] = [];
     const client = await connect((request, response) => {
