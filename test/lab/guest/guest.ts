@@ -48,11 +48,15 @@ export const HERALD_WITH_GUEST: HeraldOptions = {
   },
 };
 
-/** The options of each mode of bond. */
+/** The options of each mode of bond, and whether the switch needs a bond too. */
 const BONDS = {
-  "active-backup": "fail_over_mac active",
-  "balance-alb": "",
-  "802.3ad": "lacp_rate fast",
+  "active-backup": { options: "fail_over_mac active", isOnSwitch: false },
+  "balance-alb": { options: "", isOnSwitch: false },
+  "balance-tlb": { options: "", isOnSwitch: false },
+  "balance-rr": { options: "", isOnSwitch: true },
+  "balance-xor": { options: "", isOnSwitch: true },
+  broadcast: { options: "", isOnSwitch: true },
+  "802.3ad": { options: "lacp_rate fast", isOnSwitch: true },
 } as const;
 export type BondMode = keyof typeof BONDS;
 
@@ -150,7 +154,8 @@ export class Guest {
 
   /** Replaces the node's network with two new cards in bond0, which gets the node's addresses. */
   async bond(mode: BondMode): Promise<void> {
-    const type = `type bond miimon 100 mode ${mode} ${BONDS[mode]}`;
+    const { options, isOnSwitch } = BONDS[mode];
+    const type = `type bond miimon 100 mode ${mode} ${options}`;
     await this.replaceCards(2);
     await this.ip(
       `link add bond0 ${type}`,
@@ -158,7 +163,7 @@ export class Guest {
       "link set eth1 master bond0",
     );
     await this.setAddressesOn("bond0");
-    if (mode !== "802.3ad") return;
+    if (!isOnSwitch) return;
     await this.ipOnSwitch(
       `link add lag ${type}`,
       ...["port0", "port1"].flatMap((port) => [

@@ -25,6 +25,8 @@ const VIPS = {
 type Name = keyof typeof VIPS;
 
 const ONLY_GUEST = { nodeSelectors: [nodeNamed(GUEST)] };
+/** In the events of a node that takes its own second card for another host. */
+const CONFLICT = /Conflict|ClearAssignment|Another machine/;
 const CLIENT_ADDRESSES = ["172.20.0.100", "fd00:20::100"];
 
 function poolAndService(name: Name, options: Partial<AppOptions> = {}): string {
@@ -94,6 +96,15 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
     }
   }
 
+  async function expectFailover(): Promise<void> {
+    await moveWebTo(GUEST);
+    await pullCable();
+    onTestFinished(() => guest().ipOnSwitch("link set port0 up"));
+    const leader = await answererOtherThan(lab(), "web", VIPS.web[0], [GUEST]);
+    await untilCached("web", await lab().nodeMac(leader));
+    await untilConnects("web");
+  }
+
   /** A client in VLAN 50 connects. */
   async function untilConnectsInVlan(): Promise<void> {
     await guest().ipOnSwitch("neighbor flush dev vlan50");
@@ -148,6 +159,8 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
         assert.doesNotMatch(stdout, /Another machine/);
       });
     });
+
+    test("takes over a VIP, and loses it with its cable", expectFailover);
   });
 
   describe("with kube-proxy in IPVS mode, with strictARP,", () => {
@@ -159,14 +172,7 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
       await moveWebTo("node2");
     });
 
-    test("takes over a VIP, and loses it with its cable", async () => {
-      await moveWebTo(GUEST);
-      await pullCable();
-      onTestFinished(() => guest().ipOnSwitch("link set port0 up"));
-      const leader = await answererOtherThan(lab(), "web", VIPS.web[0], [GUEST]);
-      await untilCached("web", await lab().nodeMac(leader));
-      await untilConnects("web");
-    });
+    test("takes over a VIP, and loses it with its cable", expectFailover);
 
     test("keeps the client's address with the policy Local", async () => {
       await advertise("local");
@@ -182,6 +188,14 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
       await untilServes(GUEST, "pinned");
       const log = readFileSync(join(lab().logFolder, `speaker-${GUEST}.log`), "utf8");
       assert.deepEqual(log.match(/.*notForwarded.*/g), null);
+    });
+
+    test("gets no complaint from doctor", async () => {
+      await until("doctor to report no wrong reply", async () => {
+        const { stdout } = await lab().herald(["doctor"]);
+        assert.match(stdout, /Checked \d+ Services/);
+        assert.doesNotMatch(stdout, /UnexpectedARPReply|AddressConflict|NotForwarded/);
+      });
     });
   });
 
@@ -238,11 +252,20 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
       await untilConnects("alb");
       await pullCable();
       await untilConnects("alb");
-      assert.doesNotMatch(
-        (await eventsOf(lab(), "alb")).join("\n"),
-        /Conflict|ClearAssignment|Another machine/,
-      );
+      assert.doesNotMatch((await eventsOf(lab(), "alb")).join("\n"), CONFLICT);
     });
+
+    test.each(["balance-tlb", "balance-rr", "balance-xor", "broadcast"] as const)(
+      "in the mode %s, serves a VIP with two cables and with one",
+      async (mode) => {
+        await guest().bond(mode);
+        await untilConnects("pinned");
+        await pullCable();
+        await lab().exec(CLIENT, ["ip", "neighbor", "flush", "dev", "eth0"]);
+        await untilConnects("pinned");
+        assert.doesNotMatch((await eventsOf(lab(), "pinned")).join("\n"), CONFLICT);
+      },
+    );
 
     test("in the mode 802.3ad, also serves a bridge on a VLAN on the bond", async () => {
       await guest().bond("802.3ad");
