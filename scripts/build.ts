@@ -31,7 +31,7 @@ import { build, type Metafile, type Plugin } from "esbuild";
 import { heraldVersion } from "../lib/runtime/version.ts";
 import { buildPlugin } from "./build-plugin.ts";
 import { clientNodeSlim } from "./client-node-slim.ts";
-import { slimHttp } from "./slim-http.ts";
+import { lazyBuiltins } from "./lazy-builtins.ts";
 
 const root = resolve(import.meta.dirname, "..");
 
@@ -118,7 +118,7 @@ async function bundle(outdir: string): Promise<void> {
         'import { createRequire as __createRequire } from "node:module"; ' +
         "const require = __createRequire(import.meta.url);",
     },
-    plugins: [koffiBesideTheBundle, clientNodeSlim, slimHttp],
+    plugins: [koffiBesideTheBundle, clientNodeSlim, lazyBuiltins],
     logLevel: "warning",
     metafile: true,
   });
