@@ -23,7 +23,8 @@ export interface CertificateRequest {
   readonly key?: "ecdsa" | "rsa";
 }
 
-const makeTimeoutMs = 30_000;
+/** It needs half a second of CPU time, which a starting container with a CPU limit gets slowly. */
+const makeTimeoutMs = 300_000;
 
 /**
  * Creates a key and its certificate.

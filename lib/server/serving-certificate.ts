@@ -52,8 +52,9 @@ export async function followCertificate({
       if (reason !== problem) {
         const effect =
           served === undefined ? "Its port stays closed" : "Herald keeps using the last one";
+        const until = folder === "" ? "Herald has created another one" : "you replace it";
         log.error("servingCertificateUnusable", {
-          msg: `The certificate can't be used: ${reason}. ${effect} until you replace it`,
+          msg: `The certificate can't be used: ${reason}. ${effect} until ${until}`,
           folder,
           reason,
         });
