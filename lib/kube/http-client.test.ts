@@ -68,6 +68,19 @@ describe("HTTP client", () => {
     await expect.poll(() => getEventListeners(combined, "abort"), { timeout: 10_000 }).toEqual([]);
   });
 
+  test("a list waits longer after a timeout", async () => {
+    const clock = new FakeClock();
+    const waiting: ServerResponse[] = [];
+    const client = await connect((_request, response) => void waiting.push(response), { clock });
+    const listed = client.list(nodes);
+    await expect.poll(() => waiting.length, { timeout: 10_000 }).toBe(1);
+    await clock.advance(10_000);
+    await expect.poll(() => waiting.length, { timeout: 10_000 }).toBe(2);
+    await clock.advance(59_000);
+    answer(waiting[1] ?? expect.unreachable(), 200, { items: [node] });
+    expect((await listed).items).toEqual([node]);
+  });
+
   test("connects again after closeIdleConnections", async () => {
     const ports: (number | undefined)[] = [];
     const client = await connect((request, response) => {

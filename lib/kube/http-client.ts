@@ -51,6 +51,11 @@ export interface KubeClientOptions {
 
 /** Maximum number of objects in one page of a list. */
 const pageSize = 500;
+/**
+ * Timeout for the pages of a list after one has failed, as a multiple of the normal timeout. If all
+ * speakers gave up early on an overloaded API server, it would never complete a list.
+ */
+const patience = 6;
 
 /**
  * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
@@ -127,20 +132,20 @@ class HttpKubeClient implements KubeClient {
     const items: T[] = [];
     const { transform = unchanged } = options;
     let limit = pageSize;
+    let timeoutMs = this.#requestTimeoutMs;
     let next: string | undefined;
     for (;;) {
       const query = { ...selection(options), limit: String(limit), continue: next };
       let text: string;
       try {
-        text = await this.#text({
-          method: "GET",
-          path: collectionPath(type, options.namespace) + queryOf(query),
-        });
+        const path = collectionPath(type, options.namespace) + queryOf(query);
+        text = await this.#text({ method: "GET", path }, timeoutMs);
       } catch (error) {
         // The page was too long, or took too long. A single object always fits.
         const hasNoResponse = error instanceof KubeError && error.code === 0;
         if (limit === 1 || !hasNoResponse) throw error;
         limit = 1;
+        timeoutMs = patience * this.#requestTimeoutMs;
         continue;
       }
       const page = this.#parse<ListResponse>(text);
@@ -284,10 +289,11 @@ class HttpKubeClient implements KubeClient {
     return this.#parse<R>(await this.#text(request));
   }
 
-  #text(request: Omit<HttpRequest, "timeoutMs">): Promise<string> {
-    return this.#limiter.run(() =>
-      this.#connection.text({ ...request, timeoutMs: this.#requestTimeoutMs }),
-    );
+  #text(
+    request: Omit<HttpRequest, "timeoutMs">,
+    timeoutMs = this.#requestTimeoutMs,
+  ): Promise<string> {
+    return this.#limiter.run(() => this.#connection.text({ ...request, timeoutMs }));
   }
 
   #parse<R>(text: string): R {
