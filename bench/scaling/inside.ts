@@ -34,6 +34,7 @@ await createBasics(testbed);
 await createPool(testbed, NEW_SERVICES);
 for (const [index, size] of sizes.entries()) {
   const services = existingServices(size);
+  console.log(`creating ${size} Services`);
   // The backup grows from size to size. No load balancer has ever changed its objects.
   if (index > 0) await testbed.restore();
   await createServices(testbed, services, sizes[index - 1]);
@@ -45,6 +46,7 @@ for (const figure of goalFigures(figures)) printFigure(figure);
 
 async function measure(product: Product, services: Group): Promise<void> {
   const size = services.count;
+  console.log(`starting ${product}`);
   await testbed.restore();
   await createPool(testbed, services);
   const trial = new Trial(testbed, product, services, (role, quantity, value) =>
