@@ -16,6 +16,7 @@ import {
   l2Advertisements,
   type Node,
   nodes,
+  NOT_HEADLESS,
   type OwnerReference,
   type Service,
   serviceL2Statuses,
@@ -183,7 +184,7 @@ function createContext(
     thread,
     informers: {
       services: new Informer({ ...clusterWide, type: services, transform: stripServiceForSpeaker }),
-      slices: new Informer({ ...clusterWide, type: endpointSlices }),
+      slices: new Informer({ ...clusterWide, type: endpointSlices, labelSelector: NOT_HEADLESS }),
       nodes: new Informer({ ...clusterWide, type: nodes }),
       pools: new Informer({ ...namespaced, type: ipAddressPools }),
       advertisements: new Informer({ ...namespaced, type: l2Advertisements }),

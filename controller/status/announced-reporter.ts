@@ -39,6 +39,7 @@ import {
   l2Advertisements,
   type Node,
   nodes,
+  NOT_HEADLESS,
   type Pod,
   pods,
   type Service,
@@ -175,8 +176,7 @@ export class AnnouncedReporter {
       new Informer({
         ...common,
         type: endpointSlices,
-        // A LoadBalancer Service is never headless.
-        labelSelector: "!service.kubernetes.io/headless",
+        labelSelector: NOT_HEADLESS,
         onChange: (change) => this.#enqueue(this.#slices.apply(change)),
       }),
       new Informer({

@@ -127,6 +127,9 @@ export interface Secret extends KubeObject, Fields<k8s.V1Secret, "type" | "data"
 /** The label of an EndpointSlice that names its Service. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
+/** Leaves out the EndpointSlices of headless Services, which are never of type LoadBalancer. */
+export const NOT_HEADLESS = "!service.kubernetes.io/headless";
+
 /** The API server sends `null` for an empty list, which the official model doesn't declare. */
 export interface EndpointSlice extends KubeObject {
   addressType: "IPv4" | "IPv6" | "FQDN";
