@@ -25,8 +25,8 @@ export interface Resources {
   readonly limits?: { readonly cpu?: string; readonly memory?: string };
 }
 
-/** The request of a lab's cgroups together. It's the weight of four processes with nice -10. */
-const CORES_OF_LAB = 37;
+/** The request of a lab's cgroups together. It's the weight of one process with nice -10. */
+const CORES_OF_LAB = 9;
 
 /**
  * The cgroup of a program. Those of a lab have one parent, so that many speakers leave CPU time for
@@ -65,6 +65,12 @@ export class Cgroup {
   throttledPeriods(): number {
     const statistics = readFileSync(join(this.#cpu, "cpu.stat"), "utf8");
     return Number(/^nr_throttled (\d+)/m.exec(statistics)?.[1]);
+  }
+
+  /** The number of processes that the kernel has killed at the memory limit. */
+  oomKills(): number {
+    const path = join(this.#memory, IS_V2 ? "memory.events" : "memory.oom_control");
+    return Number(/^oom_kill (\d+)/m.exec(readFileSync(path, "utf8"))?.[1]);
   }
 
   #limitCpu(cores: number): void {

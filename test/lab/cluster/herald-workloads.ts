@@ -31,9 +31,9 @@ export interface HeraldOptions {
   /** With false, `applyHerald` leaves out the DaemonSet. */
   readonly speakers?: boolean;
   /** Requests and limits of every speaker. They need cgroups: see `whyNoCgroups`. */
-  readonly speakerResources?: Resources;
+  readonly speakerResources?: Resources | undefined;
   /** The same for the controllers. */
-  readonly controllerResources?: Resources;
+  readonly controllerResources?: Resources | undefined;
   /** More environment for both. */
   readonly env?: Readonly<Record<string, string>>;
 }

@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import type { HeraldOptions } from "../cluster/herald-workloads.ts";
 import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { ProcessTable, isSameProcess } from "../cluster/processes.ts";
@@ -17,13 +18,7 @@ const CONTROL_PLANE = ["etcd", "apiserver", "controller-manager", "player"];
 const APP = "fleet";
 /** kubectl creates one object at a time. */
 const PARALLEL_KUBECTLS = 4;
-const PATIENCE_MS = 300_000;
-
-/** The status of the speakers' DaemonSet. Counts of 0 are missing. */
-interface DaemonSetStatus {
-  readonly numberReady?: number;
-  readonly updatedNumberScheduled?: number;
-}
+const PATIENCE_MS = 600_000;
 
 /**
  * Herald with many nodes or many Services, in a lab without kube-proxy, and a client that sees
@@ -51,7 +46,7 @@ export class Fleet implements Disposable {
     const fleet = new Fleet(lab, client, herald);
     for (const program of CONTROL_PLANE) {
       const pid = fleet.pidOf(program);
-      if (pid !== undefined) grantCpuRequest(pid);
+      if (pid !== undefined) grantCpuRequest(pid, constants.priority.PRIORITY_HIGHEST);
     }
     await lab.applyHerald({ ...fleet.#herald, speakers: false });
     await lab.apply(deployment({ name: APP, nodeName: BACKEND_HOST }));
@@ -70,14 +65,19 @@ export class Fleet implements Disposable {
     return this.lab.applyHerald(this.#herald);
   }
 
-  async speakerStatus(): Promise<DaemonSetStatus> {
-    const daemonSet = await this.lab.get("daemonset", HERALD_NAMESPACE, "speaker");
-    return (daemonSet as { status: DaemonSetStatus }).status;
+  /** Stops the controller and all speakers, and starts them with these changes. Doesn't wait. */
+  async restart(changes: HeraldOptions): Promise<void> {
+    await this.lab.stopHerald();
+    await this.lab.applyHerald({ ...this.#herald, ...changes });
   }
 
   async untilSpeakersReady(): Promise<void> {
-    const count = this.lab.nodes.length;
-    await until("all speakers", async () => (await this.speakerStatus()).numberReady === count);
+    const getReady = ["get", "daemonset/speaker", "--output=jsonpath={.status.numberReady}"];
+    await until("all speakers", async () => {
+      // While many speakers start, the API server can be too busy to answer.
+      const ready = await this.lab.kubectl([...getReady, "-n", HERALD_NAMESPACE]).catch(() => "");
+      return Number(ready) === this.lab.nodes.length;
+    });
   }
 
   /** The pid of a running program, such as `speaker-node1`. */

@@ -224,8 +224,7 @@ export class PodProgram {
  * same cores needs longer than its hold. With autogroups, only the second setting counts
  * (sched(7)).
  */
-export function grantCpuRequest(pid: number): void {
-  const nice = -10;
+export function grantCpuRequest(pid: number, nice = -10): void {
   try {
     setPriority(pid, nice);
     writeFileSync(`/proc/${pid}/autogroup`, String(nice));
