@@ -1,0 +1,125 @@
+/**
+ * Herald under the CPU limit and the memory limit of a container.
+ *
+ * Options: `--only=cpu` or `--only=memory`, `--new-services=1000` for the first, and
+ * `--services=3000` for the second.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Cgroup, whyNoCgroups } from "../test/lab/cluster/cgroups.ts";
+import type { HeraldOptions } from "../test/lab/cluster/herald-workloads.ts";
+import { Fleet } from "../test/lab/fleet/fleet.ts";
+import { HERALD_NAMESPACE } from "../test/lab/kubelet/pods.ts";
+import { Lab, poll } from "../test/lab/lab.ts";
+import { type Figure, printFigure } from "./figure.ts";
+import { listOption, numberOption } from "./options.ts";
+import { IMAGE_ENVIRONMENT, memoryOf } from "./process-memory.ts";
+
+const CPU_LIMIT = "100m";
+const FIRST_SERVICES = 100;
+/** A memory limit is this much above the size at rest. */
+const HEADROOM = 0.25;
+/** Until V8 and glibc have returned the memory of a start. */
+const REST_MS = 30_000;
+/** The lab's logs can be in memory, and would count towards the limit. */
+const QUIET = ["--log-level=error"];
+const PROGRAMS = { speaker: "speaker-node1", controller: "controller-backend" } as const;
+
+const reason = whyNoCgroups();
+if (reason !== undefined) throw new Error(reason);
+const parts = listOption("only") ?? ["cpu", "memory"];
+if (parts.includes("cpu")) {
+  await onFleet(5, { speakerResources: { limits: { cpu: CPU_LIMIT } } }, underCpuLimit);
+}
+if (parts.includes("memory")) {
+  const generous = { limits: { memory: "512Mi" } };
+  const resources = { speakerResources: generous, controllerResources: generous };
+  await onFleet(1, { ...resources, speakerArgs: QUIET, controllerArgs: QUIET }, underMemoryLimit);
+}
+
+async function underCpuLimit(fleet: Fleet): Promise<void> {
+  const { lab } = fleet;
+  const cgroup = new Cgroup(lab.name, PROGRAMS.speaker);
+  const step = async (name: string, run: () => Promise<void>): Promise<void> => {
+    const beginMs = Date.now();
+    await run();
+    await fleet.untilOneLeaderEach();
+    const value = fleet.falseFailovers(beginMs).length;
+    print({ case: `${CPU_LIMIT}: ${name}`, metric: "false failovers", value, unit: "", goal: "0" });
+  };
+  await fleet.addServices(FIRST_SERVICES);
+  await fleet.untilServicesReady();
+  await step(`start with ${FIRST_SERVICES} Services`, async () => {
+    await fleet.startSpeakers();
+    await fleet.untilSpeakersReady();
+  });
+  const count = numberOption("new-services", 1000);
+  await step(`${count} Services appear`, () => fleet.addServices(count));
+  await fleet.untilServicesReady();
+  await step("endpoints change", () => changeEndpoints(fleet));
+  await step("a speaker is replaced", async () => {
+    const pod = ["--namespace", HERALD_NAMESPACE, "--field-selector=spec.nodeName=node1"];
+    const before = fleet.pidOf(PROGRAMS.speaker);
+    await lab.kubectl(["delete", "pods", ...pod]);
+    await poll(() => (fleet.pidOf(PROGRAMS.speaker) ?? before) !== before, {
+      timeoutMs: 60_000,
+      what: "a new speaker",
+    });
+    await fleet.untilSpeakersReady();
+  });
+  const pauses = cgroup.throttledPeriods();
+  print({ case: CPU_LIMIT, metric: "times that a speaker was throttled", value: pauses, unit: "" });
+}
+
+/** Measures the programs at rest. Then they restart with a limit a little above that. */
+async function underMemoryLimit(fleet: Fleet): Promise<void> {
+  const count = numberOption("services", 3000);
+  await fleet.addServices(count);
+  await fleet.untilServicesReady();
+  await fleet.startSpeakers();
+  await fleet.untilOneLeaderEach();
+  await sleep(REST_MS);
+  const cgroups = Object.entries(PROGRAMS).map(([program, name]) => {
+    const pid = fleet.pidOf(name);
+    if (pid === undefined) throw new Error(`${name} doesn't run`);
+    const { anonymous, rss } = memoryOf(pid);
+    const label = `${program}, ${count} Services`;
+    print({ case: label, metric: "memory at rest", value: rss, unit: "MB" });
+    // The pages of Node.js's binary are in another cgroup, because other processes have read them.
+    const limit = `${Math.ceil((anonymous * (1 + HEADROOM) * 1e6) / 2 ** 20)}Mi`;
+    return { label: `${label}, ${limit}`, limit, cgroup: new Cgroup(fleet.lab.name, name) };
+  });
+  const [speakerResources, controllerResources] = cgroups.map(({ limit }) => ({
+    limits: { memory: limit },
+  }));
+  await fleet.restart({ speakerResources, controllerResources });
+  await changeEndpoints(fleet);
+  for (const { label, cgroup } of cgroups) {
+    print({ case: label, metric: "OOM kills", value: cgroup.oomKills(), unit: "", goal: "0" });
+  }
+}
+
+/** An endpoint of every Service fails, and recovers. */
+async function changeEndpoints(fleet: Fleet): Promise<void> {
+  await fleet.setPodReady(false);
+  await fleet.setPodReady(true);
+}
+
+async function onFleet(
+  nodes: number,
+  options: HeraldOptions,
+  measure: (fleet: Fleet) => Promise<void>,
+): Promise<void> {
+  const lab = await Lab.up({ name: "bench-limits", nodes, kubeProxy: false });
+  let failed = true;
+  try {
+    using fleet = await Fleet.prepare(lab, { ...options, env: IMAGE_ENVIRONMENT });
+    await measure(fleet);
+    failed = fleet.falseFailovers().length > 0;
+  } finally {
+    await lab.down({ failed });
+  }
+}
+
+function print(figure: Omit<Figure, "bench">): void {
+  printFigure({ bench: "limits", ...figure });
+}
