@@ -61,7 +61,7 @@ export const CATCH_UP_MS = 1_000;
 export const SKEW_MS = 1_500;
 /** It grows with the number of VIPs, which a speaker with little CPU time takes one by one. */
 const SKEW_MS_PER_VIP = 20;
-const MAX_SKEW_MS = 30_000;
+export const MAX_SKEW_MS = 30_000;
 
 /** The skew time in a cluster with this number of VIPs. */
 export function skewMs(vips: number): number {

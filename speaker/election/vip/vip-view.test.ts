@@ -44,6 +44,7 @@ const isolated: Case = {
   info: { hasQuorum: false },
   peers: { a: { state: "unseen" }, b: { state: "unseen" } },
 };
+const failover = { lastLeader: "f" };
 const twoRows = [rowOf(), rowOf("abcde", { address: SECOND_VIP })];
 const withoutA = [rowOf("bcde")];
 const nextHop = [rowOf("abcde", { order: ["b", "a", "c"] })];
@@ -179,23 +180,28 @@ test.each<[number, string, Case]>([
   [0, "after nodes that don't run", { peers: { a: { state: "unseen" }, b: { state: "left" } } }],
   [0, "after a node whose info hasn't arrived", { peers: { a: { info: "unpublished" } } }],
   [0, "after less fit nodes", { peers: { a: routed, b: {} }, notReady: ["b"] }],
-  [1_500, "after a suspect", { peers: { a: { state: "suspect" } } }],
-  [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} } }],
+  [30_000, "for a new VIP", { peers: { a: {} } }],
+  [1_500, "after a suspect", { peers: { a: { state: "suspect" } }, ...failover }],
+  [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} }, ...failover }],
   [1_500, "after a starting speaker, for a new VIP", { peers: { a: starting } }],
   [0, "after a starting speaker, for a failover", { peers: { a: starting }, lastLeader: "b" }],
   [0, "after an unseen speaker", { peers: { a: { state: "unseen" } } }],
   [1_500, "after the first unseen speaker, without a quorum", isolated],
   [0, "after unseen speakers, for a failover", { ...isolated, lastLeader: "b" }],
-  [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
-  [6_000, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
+  [3_000, "after two candidates", { peers: { a: {}, b: {} }, ...failover }],
+  [
+    6_000,
+    "after four candidates",
+    { node: "e", peers: { a: {}, b: {}, c: {}, d: {} }, ...failover },
+  ],
   [
     4_500,
     "after four starting speakers",
     { node: "e", peers: { a: starting, b: starting, c: starting, d: starting } },
   ],
-  [20_000, "among 1,000 VIPs", { peers: { a: {} }, vips: 1_000 }],
+  [20_000, "among 1,000 VIPs", { peers: { a: {} }, vips: 1_000, ...failover }],
   [20_000, "among 1,000 VIPs, after a starting speaker", { peers: { a: starting }, vips: 1_000 }],
-  [30_000, "among 5,000 VIPs", { peers: { a: {} }, vips: 5_000 }],
+  [30_000, "among 5,000 VIPs", { peers: { a: {} }, vips: 5_000, ...failover }],
   [1_500, "among 1,000 VIPs, after an old table", { peers: { a: unsynced }, vips: 1_000 }],
   [1_500, "among 1,000 VIPs, after an unseen speaker", { ...isolated, vips: 1_000 }],
   [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],

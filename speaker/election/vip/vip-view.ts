@@ -10,7 +10,7 @@ import { beats, type NodeClaim } from "../claims/tie-break.ts";
 import type { LeadReason } from "../election-protocol.ts";
 import { isRunning, type Membership } from "../membership/membership.ts";
 import type { Claim, NodeInfo } from "../messages/message.ts";
-import { NEXT_HOP_WAIT_MS, skewMs } from "../timing.ts";
+import { MAX_SKEW_MS, NEXT_HOP_WAIT_MS, SKEW_MS, skewMs } from "../timing.ts";
 import type { FitCache } from "./fit-cache.ts";
 import type { Vip, VipTable } from "./vip-table.ts";
 
@@ -190,12 +190,13 @@ export class VipView {
     return awaited.reduce((sum, node) => sum + this.#skewFor(node), waitMs);
   }
 
-  /** A speaker that has the table, or is loading it, may only be busy with other VIPs. */
+  /** A speaker that has the table, or is loading it, may only be busy. */
   #skewFor(node: string): number {
     const { membership, peers, table } = this.#around;
-    const mayBeBusy =
-      membership.get(node)?.state !== "dead" && peers.infoOf(node)?.isSynced !== false;
-    return mayBeBusy ? skewMs(table.size) : skewMs(0);
+    const member = membership.get(node);
+    if (member?.state === "dead" || peers.infoOf(node)?.isSynced === false) return SKEW_MS;
+    // A busy speaker learns of a new Service seconds after the others.
+    return this.isInitial && isRunning(member) ? MAX_SKEW_MS : skewMs(table.size);
   }
 
   /** The first in rank among the speakers that run or will start, if it hasn't started yet. */
