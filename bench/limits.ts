@@ -18,6 +18,8 @@ const CPU_LIMIT = "100m";
 const FIRST_SERVICES = 100;
 /** A memory limit is this much above the size at rest. */
 const HEADROOM = 0.25;
+/** The chart refuses less. A start needs it, for the process that creates a certificate. */
+const LEAST_MEBIBYTES = 64;
 /** Until V8 and glibc have returned the memory of a start. */
 const REST_MS = 30_000;
 /** The lab's logs can be in memory, and would count towards the limit. */
@@ -85,7 +87,8 @@ async function underMemoryLimit(fleet: Fleet): Promise<void> {
     const label = `${program}, ${count} Services`;
     print({ case: label, metric: "memory at rest", value: rss, unit: "MB" });
     // The pages of Node.js's binary are in another cgroup, because other processes have read them.
-    const limit = `${Math.ceil((anonymous * (1 + HEADROOM) * 1e6) / 2 ** 20)}Mi`;
+    const mebibytes = Math.ceil((anonymous * (1 + HEADROOM) * 1e6) / 2 ** 20);
+    const limit = `${Math.max(mebibytes, LEAST_MEBIBYTES)}Mi`;
     return { label: `${label}, ${limit}`, limit, cgroup: new Cgroup(fleet.lab.name, name) };
   });
   const [speakerResources, controllerResources] = cgroups.map(({ limit }) => ({
