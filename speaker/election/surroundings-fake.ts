@@ -6,9 +6,9 @@ import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
 import type { Claim, MemberState, NodeInfo } from "./messages/message.ts";
+import { Backlog } from "./vip/backlog.ts";
 import { FitCache } from "./vip/fit-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
-import { VipTable } from "./vip/vip-table.ts";
 import type { Surroundings } from "./vip/vip-view.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
@@ -105,7 +105,7 @@ export function surroundingsOf(situation: Situation = {}): Surroundings {
     membership: membershipOf(node, Object.fromEntries(states)),
     own,
     peers,
-    table: new VipTable(),
+    backlog: new Backlog(),
     fits: new FitCache(),
     random: { next: () => 0 },
     failback,

@@ -59,15 +59,8 @@ export const RESTART_HOLD_MS = 20_000;
 export const CATCH_UP_MS = 1_000;
 /** How long a backup waits for each candidate that ranks before it. VRRP's skew time. */
 export const SKEW_MS = 1_500;
-/** It grows with the number of VIPs, which a speaker with little CPU time takes one by one. */
-const SKEW_MS_PER_VIP = 20;
-export const MAX_SKEW_MS = 30_000;
-
-/** The skew time in a cluster with this number of VIPs. */
-export function skewMs(vips: number): number {
-  return Math.min(Math.max(SKEW_MS, vips * SKEW_MS_PER_VIP), MAX_SKEW_MS);
-}
-
+/** The longest time for which a backup waits for a candidate that may be busy with other VIPs. */
+export const MAX_BACKLOG_MS = 30_000;
 /** How long a next hop waits for the starting speaker that routers probably remember. */
 export const NEXT_HOP_WAIT_MS = 5_000;
 /** Time between two ARP probes, and from the last one to the announcement (RFC 5227 §2.1.1). */

@@ -21,6 +21,7 @@ const HEALTHY: View = {
   isEligible: true,
   canTake: true,
   inheritedTerm: undefined,
+  isVacant: true,
   isSuccessor: false,
   canRivalServe: true,
   isRivalPending: false,

@@ -171,7 +171,7 @@ function seek(
 
 function awaitTurn({ vacantSince }: Backup, view: VipView, now: Instant): VipState {
   const since = vacantSince ?? now;
-  const deadline = since + view.takeoverDelayMs();
+  const deadline = since + view.takeoverDelayMs(since);
   if (now < deadline) return { kind: "backup", vacantSince: since, deadline };
   // 5. The leader is overruled or down. 6. Otherwise, ARP probes check that nobody has the VIP.
   if (!view.needsProbe) return becomeLeader(view, now, view.vacancyReason);

@@ -17,7 +17,7 @@ import {
   type VipEvent,
   type VipState,
 } from "./vip-machine.ts";
-import type { Vip } from "./vip-table.ts";
+import { type Vip, VipTable } from "./vip-table.ts";
 import { type Surroundings, VipView } from "./vip-view.ts";
 
 /** Most work in one step, in ranked candidates. Each VIP costs at least WORK_PER_VIP. */
@@ -25,6 +25,7 @@ const WORK_PER_STEP = 1000;
 const WORK_PER_VIP = 20;
 
 export class VipScheduler {
+  readonly table = new VipTable();
   readonly #around: Surroundings;
   readonly #announcements: Announcements;
   readonly #emit: (output: VipOutput) => void;
@@ -55,23 +56,23 @@ export class VipScheduler {
   }
 
   upsert(row: AddressRow): void {
-    for (const vip of this.#around.table.upsert(row)) this.#rowsChanged(vip);
+    for (const vip of this.table.upsert(row)) this.#rowsChanged(vip);
   }
 
   remove(address: string): void {
-    const vip = this.#around.table.remove(address);
+    const vip = this.table.remove(address);
     this.#announcements.remove(address);
     if (vip !== undefined) this.#rowsChanged(vip);
   }
 
   /** Evaluates the VIP with this address soon. With `isContested`, a rival has claimed it. */
   touch(address: string, isContested = false): void {
-    const vip = this.#around.table.of(address);
+    const vip = this.table.of(address);
     if (vip !== undefined) this.#enqueue(vip, isContested);
   }
 
   touchAll(): void {
-    for (const vip of this.#around.table.all()) this.#enqueue(vip, false);
+    for (const vip of this.table.all()) this.#enqueue(vip, false);
   }
 
   /** A member has changed. Several often do at once, so the open VIPs are listed only later. */
@@ -94,7 +95,7 @@ export class VipScheduler {
     this.#haveMembersChanged = false;
     let work = 0;
     while (work < WORK_PER_STEP) {
-      const due = this.#around.table.named(this.#deadlines.takeDue(now) ?? "");
+      const due = this.table.named(this.#deadlines.takeDue(now) ?? "");
       const vip = due ?? this.#queue.keys().next().value;
       if (vip === undefined) return;
       const kind = this.#queue.get(vip) ?? "evaluate";
@@ -110,6 +111,8 @@ export class VipScheduler {
   dispatch(vip: Vip, event: VipEvent, now: Instant): Transition["action"] {
     const before = this.stateOf(vip);
     const view = new VipView(vip, this.#around, now);
+    const isNewVacancy = !this.#open.has(vip) && view.isVacant;
+    if (isNewVacancy) this.#around.backlog.add(view.isInitial ? "newVip" : "failover", now);
     const { state, action } = transition(before, event, view, now);
     const isLeading = state.kind === "leader" || state.kind === "releasing";
     const { node } = this.#around.membership;

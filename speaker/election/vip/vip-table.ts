@@ -81,10 +81,6 @@ export class VipTable {
   /** The rows of one message of the main thread share their lists. */
   readonly #received = new WeakMap<readonly Candidate[], Candidates>();
 
-  get size(): number {
-    return this.#byName.size;
-  }
-
   all(): MapIterator<Vip> {
     return this.#byName.values();
   }

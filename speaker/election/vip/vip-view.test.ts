@@ -11,26 +11,29 @@ import {
   type Situation,
   surroundingsOf,
 } from "../surroundings-fake.ts";
+import { VipTable } from "./vip-table.ts";
 import { VipView } from "./vip-view.ts";
 
 interface Case extends Situation {
   /** Rows of one group, in the order of their arrival. */
   readonly rows?: readonly AddressRow[];
   readonly lastLeader?: string;
-  /** Number of all VIPs. */
-  readonly vips?: number;
+  /** Number of VIPs that have just appeared, or lost their leader. */
+  readonly burst?: readonly [count: number, kind: "newVip" | "failover"];
 }
 
-function viewOf({ rows = [rowOf()], lastLeader, vips = 1, ...situation }: Case = {}): VipView {
-  const around = surroundingsOf(situation);
-  const { table } = around;
-  for (let index = 1; index < vips; index++) {
-    const address = `10.1.${index >> 8}.${index & 255}`;
-    table.upsert(rowOf("abcde", { address, group: address }));
-  }
+function viewOf({
+  rows = [rowOf()],
+  lastLeader,
+  burst = [0, "newVip"],
+  ...situation
+}: Case = {}): VipView {
+  const table = new VipTable();
   const [vip] = rows.flatMap((row) => table.upsert(row));
   if (vip === undefined) throw new Error("The case has no rows.");
   vip.lastLeader = lastLeader;
+  const around = surroundingsOf(situation);
+  for (let count = 0; count < burst[0]; count++) around.backlog.add(burst[1], 0);
   return new VipView(vip, around, 0.5);
 }
 
@@ -44,7 +47,6 @@ const isolated: Case = {
   info: { hasQuorum: false },
   peers: { a: { state: "unseen" }, b: { state: "unseen" } },
 };
-const failover = { lastLeader: "f" };
 const twoRows = [rowOf(), rowOf("abcde", { address: SECOND_VIP })];
 const withoutA = [rowOf("bcde")];
 const nextHop = [rowOf("abcde", { order: ["b", "a", "c"] })];
@@ -180,35 +182,43 @@ test.each<[number, string, Case]>([
   [0, "after nodes that don't run", { peers: { a: { state: "unseen" }, b: { state: "left" } } }],
   [0, "after a node whose info hasn't arrived", { peers: { a: { info: "unpublished" } } }],
   [0, "after less fit nodes", { peers: { a: routed, b: {} }, notReady: ["b"] }],
-  [30_000, "for a new VIP", { peers: { a: {} } }],
-  [1_500, "after a suspect", { peers: { a: { state: "suspect" } }, ...failover }],
-  [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} }, ...failover }],
+  [1_500, "after a suspect", { peers: { a: { state: "suspect" } } }],
+  [1_500, "after a fitter node of lower rank", { ...routed, peers: { d: {} } }],
   [1_500, "after a starting speaker, for a new VIP", { peers: { a: starting } }],
   [0, "after a starting speaker, for a failover", { peers: { a: starting }, lastLeader: "b" }],
   [0, "after an unseen speaker", { peers: { a: { state: "unseen" } } }],
   [1_500, "after the first unseen speaker, without a quorum", isolated],
   [0, "after unseen speakers, for a failover", { ...isolated, lastLeader: "b" }],
-  [3_000, "after two candidates", { peers: { a: {}, b: {} }, ...failover }],
+  [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
+  [6_000, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
   [
-    6_000,
-    "after four candidates",
-    { node: "e", peers: { a: {}, b: {}, c: {}, d: {} }, ...failover },
+    7_500,
+    "after six candidates",
+    {
+      node: "g",
+      rows: [rowOf("abcdefg", { order: [..."abcdefg"] })],
+      lastLeader: "h",
+      peers: { a: {}, b: {}, c: {}, d: {}, e: {}, f: {} },
+    },
   ],
+  [1_500, "among 5 new VIPs", { peers: { a: {} }, burst: [5, "newVip"] }],
+  [20_000, "among 100 new VIPs", { peers: { a: {} }, burst: [100, "newVip"] }],
+  [21_500, "among them, after two candidates", { peers: { a: {}, b: {} }, burst: [100, "newVip"] }],
   [
-    4_500,
-    "after four starting speakers",
-    { node: "e", peers: { a: starting, b: starting, c: starting, d: starting } },
+    20_000,
+    "among them, after a starting speaker",
+    { peers: { a: starting }, burst: [100, "newVip"] },
   ],
-  [20_000, "among 1,000 VIPs", { peers: { a: {} }, vips: 1_000, ...failover }],
-  [20_000, "among 1,000 VIPs, after a starting speaker", { peers: { a: starting }, vips: 1_000 }],
-  [30_000, "among 5,000 VIPs", { peers: { a: {} }, vips: 5_000, ...failover }],
-  [1_500, "among 1,000 VIPs, after an old table", { peers: { a: unsynced }, vips: 1_000 }],
-  [1_500, "among 1,000 VIPs, after an unseen speaker", { ...isolated, vips: 1_000 }],
+  [1_500, "among them, after an old table", { peers: { a: unsynced }, burst: [100, "newVip"] }],
+  [1_500, "among them, after an unseen speaker", { ...isolated, burst: [100, "newVip"] }],
+  [0, "among them, as the first candidate", { burst: [100, "newVip"] }],
+  [30_000, "among 1,000 new VIPs", { peers: { a: {} }, burst: [1_000, "newVip"] }],
+  [4_000, "among 200 failovers", { peers: { a: {} }, burst: [200, "failover"] }],
   [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],
   [0, "if that node is down", { rows: nextHop, peers: { b: { state: "down" } } }],
   [0, "for a next hop's failover", { rows: nextHop, peers: { b: starting }, lastLeader: "a" }],
 ])("a backup waits %i ms %s", (delayMs, _, situation) => {
-  expect(viewOf(situation).takeoverDelayMs()).toBe(delayMs);
+  expect(viewOf(situation).takeoverDelayMs(0)).toBe(delayMs);
 });
 
 test.each<[string | undefined, string, Case["peers"]]>([

@@ -10,12 +10,13 @@ import { beats, type NodeClaim } from "../claims/tie-break.ts";
 import type { LeadReason } from "../election-protocol.ts";
 import { isRunning, type Membership } from "../membership/membership.ts";
 import type { Claim, NodeInfo } from "../messages/message.ts";
-import { MAX_SKEW_MS, NEXT_HOP_WAIT_MS, SKEW_MS, skewMs } from "../timing.ts";
+import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
+import type { Backlog } from "./backlog.ts";
 import type { FitCache } from "./fit-cache.ts";
-import type { Vip, VipTable } from "./vip-table.ts";
+import type { Vip } from "./vip-table.ts";
 
-/** A backup waits for this number of better candidates at most, among those that don't run yet. */
-const MAX_STARTING_SKEWS = 3;
+/** A backup waits a whole skew time for this number of better candidates, and less for others. */
+const WHOLE_SKEWS = 3;
 /**
  * The weights of a node's fitness, summed over the addresses of a group. An address in one of its
  * subnets outweighs all routed ones, and a routed one outweighs that the Node is Ready.
@@ -27,7 +28,7 @@ export interface Surroundings {
   readonly membership: Membership;
   readonly own: OwnClaims;
   readonly peers: PeerClaims;
-  readonly table: VipTable;
+  readonly backlog: Backlog;
   readonly fits: FitCache;
   readonly random: Random;
   readonly failback: "sticky" | "rank";
@@ -92,6 +93,11 @@ export class VipView {
     const claims = [...this.#vip.rows.keys()].flatMap((each) => this.#around.own.get(each) ?? []);
     const terms = claims.filter(({ state }) => state !== "conflict").map(({ term }) => term);
     return terms.length === 0 ? undefined : Math.max(...terms);
+  }
+
+  /** No node has a claim that holds, not even this one. */
+  get isVacant(): boolean {
+    return this.rival === undefined && this.inheritedTerm === undefined;
   }
 
   get isSuccessor(): boolean {
@@ -173,30 +179,25 @@ export class VipView {
   }
 
   /**
-   * How long this node leaves a vacancy to better candidates. Every node computes the same order,
-   * so the first one takes the VIP at once, and the others don't race for it. No two running
-   * speakers have the same delay, or else all of them would act at once when the first ones are
-   * slow.
+   * How long this node leaves a vacancy to better candidates. Nodes with the same data compute the
+   * same order, so the first one takes the VIP at once, and the others don't race for it.
    */
-  takeoverDelayMs(): number {
+  takeoverDelayMs(vacantSince: Instant): number {
     const { order, isNextHop } = this.#vip;
     const first =
       isNextHop && this.isInitial ? this.#around.membership.get(order[0] ?? "") : undefined;
     const waitMs = first?.isDown === false ? NEXT_HOP_WAIT_MS : 0;
     const ahead = order.filter((node) => this.#isAhead(node));
-    const running = ahead.filter((node) => isRunning(this.#around.membership.get(node)));
-    const starting = ahead.filter((node) => !isRunning(this.#around.membership.get(node)));
-    const awaited = [...running, ...starting.slice(0, MAX_STARTING_SKEWS)];
-    return awaited.reduce((sum, node) => sum + this.#skewFor(node), waitMs);
+    const backlogMs = ahead.some((node) => this.#mayBeBusy(node))
+      ? this.#around.backlog.durationFrom(vacantSince)
+      : 0;
+    return waitMs + Math.max(0, backlogMs - SKEW_MS) + skewsAfter(ahead.length) * SKEW_MS;
   }
 
-  /** A speaker that has the table, or is loading it, may only be busy. */
-  #skewFor(node: string): number {
-    const { membership, peers, table } = this.#around;
-    const member = membership.get(node);
-    if (member?.state === "dead" || peers.infoOf(node)?.isSynced === false) return SKEW_MS;
-    // A busy speaker learns of a new Service seconds after the others.
-    return this.isInitial && isRunning(member) ? MAX_SKEW_MS : skewMs(table.size);
+  /** A speaker that has the table, or is loading it. */
+  #mayBeBusy(node: string): boolean {
+    const { membership, peers } = this.#around;
+    return membership.get(node)?.state !== "dead" && peers.infoOf(node)?.isSynced !== false;
   }
 
   /** The first in rank among the speakers that run or will start, if it hasn't started yet. */
@@ -303,4 +304,13 @@ export class VipView {
     }
     return sum;
   }
+}
+
+/**
+ * Every node has its own turn, or else all would act at once when the first ones fail. But no turn
+ * is far away, because nodes with different data can wait for each other.
+ */
+function skewsAfter(candidates: number): number {
+  if (candidates <= WHOLE_SKEWS) return candidates;
+  return WHOLE_SKEWS + Math.log2(candidates - WHOLE_SKEWS + 1);
 }

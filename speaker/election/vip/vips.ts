@@ -7,13 +7,13 @@ import { yieldsTo } from "../claims/tie-break.ts";
 import type { AddressReply, ElectionInput, VipOutput } from "../election-protocol.ts";
 import type { Claim, NodeInfo } from "../messages/message.ts";
 import { Announcements } from "./announcements.ts";
+import { Backlog } from "./backlog.ts";
 import { ConflictDetector, type Responder } from "./conflict-detector.ts";
 import { FitCache } from "./fit-cache.ts";
 import { describeInterfaces } from "./interfaces.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 import { PROBES, type VipEvent } from "./vip-machine.ts";
 import { VipScheduler } from "./vip-scheduler.ts";
-import { VipTable } from "./vip-table.ts";
 import type { Surroundings } from "./vip-view.ts";
 
 type VipInput = Extract<
@@ -40,10 +40,10 @@ export class Vips {
   readonly #conflicts: ConflictDetector;
 
   constructor(
-    around: Omit<Surroundings, "table" | "fits" | "notReady">,
+    around: Omit<Surroundings, "backlog" | "fits" | "notReady">,
     emit: (output: VipOutput) => void,
   ) {
-    this.#around = { ...around, table: new VipTable(), fits: new FitCache(), notReady: new Set() };
+    this.#around = { ...around, backlog: new Backlog(), fits: new FitCache(), notReady: new Set() };
     this.#emit = emit;
     this.#announcements = new Announcements(around.own, emit);
     this.#scheduler = new VipScheduler(this.#around, this.#announcements, emit);
@@ -56,12 +56,12 @@ export class Vips {
   }
 
   leaderOf(address: string): string | undefined {
-    return this.#around.table.of(address)?.lastLeader;
+    return this.#scheduler.table.of(address)?.lastLeader;
   }
 
   /** See `proxy-responder.ts`. */
   proxyMac(address: string, interfaceIndex: number): string | undefined {
-    const vip = this.#around.table.of(address);
+    const vip = this.#scheduler.table.of(address);
     const row = vip?.rows.get(address);
     const leader = vip?.lastLeader ?? "";
     const claim = this.#around.peers.on(address)?.get(leader);
@@ -100,7 +100,7 @@ export class Vips {
   /** Begins to serve, with the claims of the previous speaker on this node. */
   start(former: readonly Claim[]): void {
     for (const claim of former) {
-      if (this.#around.table.of(claim.address) !== undefined) this.#around.own.set(claim);
+      if (this.#scheduler.table.of(claim.address) !== undefined) this.#around.own.set(claim);
     }
   }
 
@@ -174,7 +174,7 @@ export class Vips {
 
   #reply(reply: AddressReply, now: Instant): void {
     const { address, mac, interfaceIndex, leader } = reply;
-    const vip = this.#around.table.of(address);
+    const vip = this.#scheduler.table.of(address);
     const responder = vip === undefined ? undefined : this.#conflicts.identify(reply, vip);
     if (vip === undefined || responder === undefined) return;
     const state = this.#scheduler.stateOf(vip);
@@ -212,7 +212,7 @@ export class Vips {
   }
 
   #announcement(address: string, mac: string, now: Instant): void {
-    const vip = this.#around.table.of(address);
+    const vip = this.#scheduler.table.of(address);
     const node = this.#conflicts.nodeOf(mac);
     if (vip === undefined || node === this.#around.membership.node) return;
     if (this.#scheduler.stateOf(vip).kind !== "leader") return;
@@ -224,7 +224,7 @@ export class Vips {
   }
 
   #hostAlive(address: string, now: Instant): void {
-    const vip = this.#around.table.of(address);
+    const vip = this.#scheduler.table.of(address);
     const state = vip === undefined ? undefined : this.#scheduler.stateOf(vip);
     const hosts = state?.kind === "probing" ? state.hosts : undefined;
     const mac = hosts?.findLast((host) => host.address === address)?.mac;
