@@ -43,6 +43,8 @@ export interface ListOptions {
   readonly fieldSelector?: string;
   /** Called for each object as it arrives, so that the parts that it removes don't pile up. */
   readonly transform?: (object: KubeObject) => KubeObject;
+  /** Cancels the request, which frees its place among the requests in flight. */
+  readonly signal?: AbortSignal;
 }
 
 export interface WatchOptions extends ListOptions {

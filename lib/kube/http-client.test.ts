@@ -68,6 +68,17 @@ describe("HTTP client", () => {
     await expect.poll(() => getEventListeners(combined, "abort"), { timeout: 10_000 }).toEqual([]);
   });
 
+  test("a canceled list ends its request, and sends no other", async () => {
+    const waiting: ServerResponse[] = [];
+    const client = await connect((_request, response) => void waiting.push(response));
+    const abort = new AbortController();
+    const listed = client.list(nodes, { signal: abort.signal });
+    await expect.poll(() => waiting.length, { timeout: 10_000 }).toBe(1);
+    abort.abort();
+    await expect(listed).rejects.toMatchObject({ code: 0 });
+    expect(waiting).toHaveLength(1);
+  });
+
   test("a list waits longer after a timeout", async () => {
     const clock = new FakeClock();
     const waiting: ServerResponse[] = [];

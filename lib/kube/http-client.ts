@@ -130,7 +130,7 @@ class HttpKubeClient implements KubeClient {
     options: ListOptions = {},
   ): Promise<{ items: T[]; resourceVersion: string }> {
     const items: T[] = [];
-    const { transform = unchanged } = options;
+    const { transform = unchanged, signal } = options;
     let limit = pageSize;
     let timeoutMs = this.#requestTimeoutMs;
     let next: string | undefined;
@@ -139,11 +139,11 @@ class HttpKubeClient implements KubeClient {
       let text: string;
       try {
         const path = collectionPath(type, options.namespace) + queryOf(query);
-        text = await this.#text({ method: "GET", path }, timeoutMs);
+        text = await this.#text({ method: "GET", path, signal }, timeoutMs);
       } catch (error) {
         // The page was too long, or took too long. A single object always fits.
         const hasNoResponse = error instanceof KubeError && error.code === 0;
-        if (limit === 1 || !hasNoResponse) throw error;
+        if (limit === 1 || !hasNoResponse || signal?.aborted === true) throw error;
         limit = 1;
         timeoutMs = patience * this.#requestTimeoutMs;
         continue;

@@ -195,7 +195,7 @@ export class Informer<T extends KubeObject> {
   /** @throws Error when the signal is aborted first. The cache is then unchanged. */
   async #relist(signal: AbortSignal): Promise<string> {
     const { items, resourceVersion } = await unlessAborted(
-      this.#options.client.list(this.#options.type, this.#list),
+      this.#options.client.list(this.#options.type, { ...this.#list, signal }),
       signal,
     );
     signal.throwIfAborted();
