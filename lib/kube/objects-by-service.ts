@@ -7,7 +7,7 @@ import type { KubeObject } from "./objects.ts";
 
 export class ObjectsByService<T extends KubeObject> {
   readonly #serviceOf: (object: T) => string | undefined;
-  readonly #objects = new Map<string, readonly T[]>();
+  readonly #objects = new Map<string, T[]>();
 
   /** @param serviceOf "namespace/name" of the Service that an object belongs to */
   constructor(serviceOf: (object: T) => string | undefined) {
@@ -32,9 +32,15 @@ export class ObjectsByService<T extends KubeObject> {
     const before = previous === undefined ? undefined : this.#serviceOf(previous);
     const after = kind === "deleted" ? undefined : this.#serviceOf(object);
     if (before !== undefined) this.#drop(before, object);
-    if (after !== undefined) this.#objects.set(after, this.of(after).concat(object));
+    if (after !== undefined) this.#add(after, object);
     const services = before === after ? [after] : [before, after];
     return services.filter((service) => service !== undefined);
+  }
+
+  #add(service: string, object: T): void {
+    const objects = this.#objects.get(service);
+    if (objects === undefined) this.#objects.set(service, [object]);
+    else objects.push(object);
   }
 
   /** The objects of one Service are in one namespace, so their names differ. */

@@ -122,18 +122,20 @@ export class TableReconciler {
   }
 
   endpointsChanged(change: Change<EndpointSlice>): void {
-    for (const key of this.#slices.apply(change)) {
-      if (this.#mayEndpointsMatter(key)) this.#invalidate(key);
+    const keys = this.#slices.apply(change);
+    const hasEndpoint = change.kind !== "deleted" && servingOf(endpointInfo(change.object)).any;
+    for (const key of keys) {
+      const isServed = hasEndpoint && key === serviceKeyOfSlice(change.object);
+      if (this.#mayEndpointsMatter(key, isServed)) this.#invalidate(key);
     }
   }
 
-  /** With the policy Cluster, only the first ready endpoint and the last one change anything. */
-  #mayEndpointsMatter(key: string): boolean {
+  /** With the policy Cluster, nothing changes for a Service that had an endpoint and still has. */
+  #mayEndpointsMatter(key: string, isServed: boolean): boolean {
     const service = this.#options.services.get(key);
     if (!isLoadBalancer(service)) return false;
     if (service.spec.externalTrafficPolicy === "Local") return true;
-    const hadNone = this.#outcomes.get(key) === "noEndpoints";
-    return hadNone || !this.#slices.of(key).some((slice) => servingOf(endpointInfo(slice)).any);
+    return !isServed || this.#outcomes.get(key) === "noEndpoints";
   }
 
   /** Number of the Service's usable endpoints, on all nodes and outside of the cluster. */
