@@ -137,40 +137,56 @@ export class StatusObjects {
 
   /** @throws KubeError */
   async #write(name: string): Promise<"done"> {
-    const { client, namespace, node, owner } = this.#options;
+    const { client, namespace, owner } = this.#options;
     const object = this.#wanted.get(name);
     if (object === undefined) {
-      await client.delete(this.#type, { namespace, name }).catch((error: unknown) => {
-        if (!(error instanceof KubeError && error.code === 404)) throw error;
-      });
+      await isFound(client.delete(this.#type, { namespace, name }));
       return "done";
     }
-    const reference = owner();
-    if (!this.#exists(name, reference)) {
-      const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
-      const owners = reference === undefined ? {} : { ownerReferences: [reference] };
-      await client.patch(
-        this.#type,
-        { namespace, name },
-        { metadata: { labels, ...owners } },
-        { type: "apply", fieldManager: FIELD_MANAGER, force: true },
-      );
-    }
     // The API server refuses to apply fields that it doesn't know, and MetalLB's definitions lack
-    // some.
+    // some. So the status is a merge patch.
+    const patch = { status: object.status };
+    const writeStatus = (): Promise<unknown> =>
+      client.patch(this.#type, { namespace, name }, patch, { subresource: "status" });
+    if (this.#exists(name, owner()) && (await isFound(writeStatus()))) return "done";
+    await this.#create(name, object);
+    await writeStatus();
+    return "done";
+  }
+
+  /** Creates the object, or takes it over. */
+  async #create(name: string, object: StatusObject): Promise<void> {
+    const { client, namespace, node, owner } = this.#options;
+    const reference = owner();
+    const labels = { ...object.labels, [NODE_LABEL]: nodeLabelValue(node) };
+    const owners = reference === undefined ? {} : { ownerReferences: [reference] };
     await client.patch(
       this.#type,
       { namespace, name },
-      { status: object.status },
-      { subresource: "status" },
+      { metadata: { labels, ...owners } },
+      { type: "apply", fieldManager: FIELD_MANAGER, force: true },
     );
-    return "done";
   }
 
   /** Whether only the status needs a write. The name determines the labels. */
   #exists(name: string, owner: OwnerReference | undefined): boolean {
     const found = this.#found.get(`${this.#options.namespace}/${name}`);
     return found !== undefined && found.metadata.ownerReferences?.[0]?.uid === owner?.uid;
+  }
+}
+
+/**
+ * False if the request fails because the object doesn't exist.
+ *
+ * @throws KubeError for all other failures
+ */
+async function isFound(request: Promise<unknown>): Promise<boolean> {
+  try {
+    await request;
+    return true;
+  } catch (error) {
+    if (error instanceof KubeError && error.code === 404) return false;
+    throw error;
   }
 }
 
