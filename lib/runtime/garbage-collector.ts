@@ -9,7 +9,8 @@ import { setFlagsFromString } from "node:v8";
 // its own limit.
 setFlagsFromString("--semi-space-growth-factor=1");
 
-// By default, a heap grows to four times its live data before V8 collects it, and to 256 MiB however
-// small the container is. With these flags, V8 collects after a growth of 10% or 2 MB, and compacts.
+// By default, a heap grows to four times its live data before V8 collects it, and to 256 MiB
+// however small the container is. With these flags, V8 collects after a growth of 10% or 2 MB, and
+// compacts the heap.
 setFlagsFromString("--heap-growing-percent=10");
 setFlagsFromString("--optimize-for-size");
