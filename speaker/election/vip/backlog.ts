@@ -6,7 +6,7 @@
 import type { Instant } from "../../machine.ts";
 import { MAX_BACKLOG_MS } from "../timing.ts";
 
-/** Measured with a CPU limit of 100m. A new VIP includes the work on its Service. */
+/** Ten times the CPU time, as with a limit of 100m. A new VIP includes work on its Service. */
 const COST_MS = { newVip: 200, failover: 20 } as const;
 
 export class Backlog {
