@@ -74,8 +74,10 @@ describe.each([
   it("installs, upgrades, rotates the key, rolls back, and uninstalls", async () => {
     const installation = open("install", { " --wait": "" });
     const guide = open("upgrade-and-uninstall", {
+      ...WITHOUT_PODS,
       // kubectl refuses two restarts within a second.
-      "rollout status daemonset/herald-speaker": "get daemonset/herald-speaker && sleep 1",
+      "kubectl -n metallb-system rollout restart":
+        "sleep 1; kubectl -n metallb-system rollout restart",
     });
     const key = (): Promise<string> => read("secret/herald-memberlist", ".data");
 
