@@ -215,6 +215,18 @@ describe("HTTP client", () => {
     await failed;
   });
 
+  test("a stall of the own process doesn't count towards a timeout", async () => {
+    const clock = new FakeClock();
+    const received = Promise.withResolvers<ServerResponse>();
+    const client = await connect((_, response) => received.resolve(response), { clock });
+    const probed = client.probe(2_000);
+    const response = await received.promise;
+    clock.stall(5_000);
+    await clock.advance(1_000);
+    response.end();
+    await expect(probed).resolves.toBeUndefined();
+  });
+
   test("at most 16 requests are in flight", async () => {
     let now = 0;
     let most = 0;

@@ -66,6 +66,11 @@ export class FakeClock implements Clock {
     await settle();
   }
 
+  /** Moves time forward by `ms`, as in a busy process: timers fire late, in the next `advance`. */
+  stall(ms: number): void {
+    this.#now += ms;
+  }
+
   #earliest(): Pending | undefined {
     let best: Pending | undefined;
     for (const pending of this.#pending) {
