@@ -1,0 +1,47 @@
+/** The packet sockets of a connection test. */
+import { close } from "node:fs";
+import type { IpAddress } from "../../../lib/net/ip-address.ts";
+import {
+  ALL_INTERFACES,
+  openNeighborReplySocket,
+  openReplySocket,
+  openSendSocket,
+  type PacketSocket,
+} from "./packet-socket.ts";
+
+/**
+ * Opens the sockets that resolve the target, send to it, and receive its replies. With direct
+ * server return, a pod on this node replies without passing the interface that the test uses, so
+ * the last socket listens on all of them. Needs CAP_NET_RAW.
+ *
+ * @throws SysError as `openArpSocket`
+ */
+export function openTestSockets(
+  interfaceIndex: number,
+  target: IpAddress,
+): [neighbors: PacketSocket, tcp: PacketSocket, replies: PacketSocket] {
+  using opened = new DisposableStack();
+  const keep = (socket: PacketSocket): PacketSocket =>
+    opened.adopt(closingInBackground(socket), (kept) => kept.close());
+  const neighbors = keep(openNeighborReplySocket(interfaceIndex, target.family));
+  const tcp = keep(openSendSocket(interfaceIndex, target.family));
+  const replies = keep(openReplySocket(ALL_INTERFACES, target));
+  opened.move();
+  return [neighbors, tcp, replies];
+}
+
+/**
+ * To close a packet socket, the kernel waits for an RCU grace period of 10 to 30 ms. With several
+ * tests per second, that would block the event loop half of the time. Don't use the socket after
+ * `close`.
+ */
+function closingInBackground(socket: PacketSocket): PacketSocket {
+  let isOpen = true;
+  return {
+    ...socket,
+    close() {
+      if (isOpen) close(socket.fd);
+      isOpen = false;
+    },
+  };
+}
