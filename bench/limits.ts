@@ -95,7 +95,9 @@ async function underMemoryLimit(fleet: Fleet): Promise<void> {
     limits: { memory: limit },
   }));
   await fleet.restart({ speakerResources, controllerResources });
+  await fleet.untilSpeakersReady();
   await changeEndpoints(fleet);
+  await fleet.untilOneLeaderEach();
   for (const { label, cgroup } of cgroups) {
     print({ case: label, metric: "OOM kills", value: cgroup.oomKills(), unit: "", goal: "0" });
   }

@@ -87,6 +87,20 @@ describe("LeaderStatuses", () => {
     expect(writes() - before).toBe(1);
   });
 
+  it("creates an object again whose deletion its informer hasn't seen", async () => {
+    const speaker = start("node1", SERVICE);
+    await clock.advance(5_000);
+    // Only the watches that are open stay silent.
+    api.hang(true);
+    api.hang(false);
+    for (const { metadata } of api.peekAll(serviceL2Statuses)) {
+      await api.delete(serviceL2Statuses, { namespace, name: metadata.name });
+    }
+    speaker.lead(SERVICE, true);
+    await clock.advance(5_000);
+    expect(statuses()).toEqual(leader("node1"));
+  });
+
   it("writes labels, owner, and status, with interfaces only if they're restricted", async () => {
     const speaker = start("node1");
     speaker.lead(SERVICE, true);
