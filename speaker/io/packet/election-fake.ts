@@ -20,6 +20,7 @@ export class ScriptedElector implements Elector {
   isCutOff = false;
   identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
   deadline: number | undefined;
+  lastInputAt = 0;
   readonly #onInput: (kind: ElectionInput["kind"]) => void;
 
   /** @param onInput receives each input, in order */
@@ -27,8 +28,9 @@ export class ScriptedElector implements Elector {
     this.#onInput = onInput;
   }
 
-  handle(input: ElectionInput): ElectionOutput[] {
+  handle(input: ElectionInput, now: number): ElectionOutput[] {
     this.inputs.push(input);
+    this.lastInputAt = now;
     this.#onInput(input.kind);
     if (input.kind === "timeout") this.deadline = undefined;
     const outputs = this.script.get(input.kind) ?? [];

@@ -19,6 +19,7 @@ import {
   FakePacketNetwork,
 } from "../../linux/sockets/packet-socket-fake.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
+import { MAX_STOPPED_TURNS } from "./election-clock.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
 import { CATCH_UP_BUDGET_MS, PacketLoop, PAUSE_MS, STOP_WITHIN_MS } from "./packet-loop.ts";
@@ -351,14 +352,62 @@ test("the gateway is probed on its interface, and the elector learns of the repl
   expect(elector.inputs).toEqual([{ kind: "frame" }]);
 });
 
+describe("while datagrams wait", () => {
+  beforeEach(() => {
+    electionIo.flood = datagram();
+    elector.deadline = now;
+  });
+
+  test("the election's time stands still, and ARP requests get answers", () => {
+    const dueAt = now;
+    conclude(led);
+    sentFrames();
+    sendRequest();
+    for (let turn = 0; turn < 10; turn++) {
+      now += 50;
+      loop.turn();
+    }
+    expect(sentFrames()).toContain(`answer ${VIP}`);
+    expect(story).not.toContain("timeout");
+
+    electionIo.flood = undefined;
+    loop.turn();
+    expect(story.at(-1)).toBe("timeout");
+    expect(elector.lastInputAt).toBe(dueAt);
+  });
+
+  test("the time continues when a datagram has canceled the deadline", () => {
+    const dueAt = now;
+    loop.turn();
+    now += 1_000;
+    elector.deadline = dueAt + 300;
+    electionIo.flood = undefined;
+    loop.turn();
+    elector.deadline = dueAt + 300;
+    loop.turn();
+    expect([story.at(-1), elector.lastInputAt, now]).toEqual([
+      "timeout",
+      dueAt + 300,
+      dueAt + 1_300,
+    ]);
+  });
+
+  test("a flood delays a timeout only for a limited number of turns", () => {
+    for (let turn = 0; turn < MAX_STOPPED_TURNS; turn++) loop.turn();
+    expect(story).not.toContain("timeout");
+    loop.turn();
+    expect(story.at(-1)).toBe("timeout");
+  });
+});
+
 describe("after the process was paused", () => {
   test("the elector gets the messages that arrived meanwhile before its timeout", () => {
-    electionIo.flood = datagram();
-    electionIo.costMs = CATCH_UP_BUDGET_MS / 2;
+    electionIo.waiting.push(datagram(), datagram());
     elector.deadline = now + 10;
     sleepMs = 1_500;
     loop.turn();
     expect(story).toEqual(["datagram", "datagram", "timeout"]);
+    expect(elector.lastInputAt, "the elector sees the pause").toBe(now);
   });
 
   test("a small delay doesn't count as a pause", () => {

@@ -12,6 +12,7 @@ import type { ElectionInput, ElectionOutput, Elector } from "../../election/elec
 import { createProbeToken } from "../../layer2/probe-token.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
+import { ElectionClock } from "./election-clock.ts";
 import { HostChecker } from "./host-checker.ts";
 import { InterfaceSockets, type InterfaceSocketsOptions } from "./interface-sockets.ts";
 import type { Layer2Driver, Layer2DriverSystem } from "./layer2-driver.ts";
@@ -50,6 +51,7 @@ interface SliceCursor {
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
+  readonly #electionClock: ElectionClock;
   readonly #interfaces: InterfaceSockets;
   readonly #layer2: Layer2Driver;
   readonly #hostChecker: HostChecker;
@@ -74,6 +76,7 @@ export class PacketLoop {
   constructor(options: InterfaceSocketsOptions, system: PacketLoopSystem) {
     this.#system = system;
     this.#elector = system.elector;
+    this.#electionClock = new ElectionClock(system.clock);
     this.#counters = system.counters;
     const warn: Layer2DriverSystem["warn"] = (event, fields) =>
       system.post({ kind: "warning", event, fields });
@@ -134,7 +137,7 @@ export class PacketLoop {
     this.#catchUp(Math.max(oversleptMs, this.#lastTurnMs), begin);
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
-    if (isDue(this.#elector.nextTimeout(), clock.now())) this.#elect([{ kind: "timeout" }]);
+    if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
     // If this process was paused during this turn, frames wait for the next one.
     if (clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
     this.#takeMessages(ready);
@@ -155,9 +158,12 @@ export class PacketLoop {
 
   #waitMs(now: Instant): number {
     if (this.#slice !== undefined || this.#mayHaveMessages) return 0;
-    const deadlines = [...this.#parts, this.#elector].map((part) => part.nextTimeout() ?? Infinity);
+    const deadlines = this.#parts.map((part) => part.nextTimeout() ?? Infinity);
     const next = Math.min(...deadlines, this.#stopBy ?? Infinity);
-    const untilNextMs = Math.max(0, Math.ceil(next - now));
+    const untilNextMs = Math.max(
+      0,
+      Math.ceil(Math.min(next - now, this.#msUntilElectionTimeout())),
+    );
     return Math.min(MAX_WAIT_MS, untilNextMs);
   }
 
@@ -183,6 +189,17 @@ export class PacketLoop {
       if (inputs.length === 0) return;
       this.#elect(inputs);
     } while (clock.now() - now < CATCH_UP_BUDGET_MS);
+  }
+
+  #msUntilElectionTimeout(): number {
+    return this.#electionClock.msUntil(this.#elector.nextTimeout());
+  }
+
+  /** The election's timeout waits until all datagrams are read. */
+  #readOrTimeOut(): void {
+    const inputs = this.#system.electionIo?.drain() ?? [];
+    const mayTimeOut = this.#electionClock.mayTimeOut(inputs.length > 0);
+    this.#elect(mayTimeOut ? [...inputs, { kind: "timeout" }] : inputs);
   }
 
   /** Reads messages for at most TABLE_BUDGET_MS. */
@@ -272,7 +289,7 @@ export class PacketLoop {
         throw new Error("endless loop between the election and its sockets");
       }
       inputs = inputs.flatMap((input) => {
-        const outputs = this.#elector.handle(input, this.#system.clock.now());
+        const outputs = this.#elector.handle(input, this.#electionClock.now());
         return outputs.flatMap((output) => this.#perform(output));
       });
     }
