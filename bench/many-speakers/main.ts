@@ -2,7 +2,7 @@
  * Many real speakers on one machine, beside the simulation's prediction. Each speaker needs about
  * 100 MB. If a VIP moves although its node is alive, the lab's logs are kept.
  *
- * Options: `--nodes=3,10,30,100`, `--vips=1000`, `--updates=20` for the number of speakers that the
+ * Options: `--nodes=3,10,23`, `--vips=1000`, `--updates=20` for the number of speakers that the
  * rolling update replaces, and `--only=real` or `--only=simulated`.
  */
 import { readFileSync } from "node:fs";
@@ -16,12 +16,17 @@ import { measure } from "./real.ts";
 import { simulate } from "./simulated.ts";
 import { SIMULATED, sizeTable } from "./table.ts";
 
+/** 23 speakers saturate two cores, and a majority of them survives the last step. */
+const DEFAULT_SIZES = [3, 10, 23];
 /** Kubernetes' default. */
 const NODE_GRACE_SECONDS = 50;
-/** The chart's default. */
-const SPEAKER_RESOURCES = { requests: { cpu: "50m" } } as const;
+/** The chart's defaults. */
+const RESOURCES = {
+  speakerResources: { requests: { cpu: "50m" } },
+  controllerResources: { requests: { cpu: "25m" } },
+} as const;
 
-const sizes = listOption("nodes")?.map(Number) ?? [3, 10, 30, 100];
+const sizes = listOption("nodes")?.map(Number) ?? DEFAULT_SIZES;
 const parts = listOption("only") ?? ["real", "simulated"];
 const figures: Figure[] = [];
 for (const nodes of sizes) {
@@ -42,8 +47,7 @@ async function measureInLab(plan: Plan, report: Report): Promise<void> {
   });
   let failed = true;
   try {
-    const herald = { env: IMAGE_ENVIRONMENT, speakerResources: SPEAKER_RESOURCES };
-    using fleet = await Fleet.prepare(lab, herald);
+    using fleet = await Fleet.prepare(lab, { ...RESOURCES, env: IMAGE_ENVIRONMENT });
     await measure(fleet, plan, report);
     failed = fleet.falseFailovers().length > 0;
   } finally {

@@ -1,4 +1,3 @@
-import { constants } from "node:os";
 import type { HeraldOptions } from "../cluster/herald-workloads.ts";
 import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { ProcessTable, isSameProcess } from "../cluster/processes.ts";
@@ -13,8 +12,9 @@ import { deployment } from "../walkthrough/manifests.ts";
 import { ArpClient, type Move } from "./arp-client.ts";
 
 const POOL = { cidr: "172.20.32.0/19", pattern: /^172\.20\.(3[2-9]|[45]\d|6[0-3])\./ } as const;
-/** In a real cluster, these programs don't share their cores with all speakers. */
 const CONTROL_PLANE = ["etcd", "apiserver", "controller-manager", "player"];
+/** On a busy machine, each of these gets a third as much CPU time as all speakers together. */
+const CONTROL_PLANE_NICE = -5;
 const APP = "fleet";
 /** kubectl creates one object at a time. */
 const PARALLEL_KUBECTLS = 4;
@@ -46,7 +46,7 @@ export class Fleet implements Disposable {
     const fleet = new Fleet(lab, client, herald);
     for (const program of CONTROL_PLANE) {
       const pid = fleet.pidOf(program);
-      if (pid !== undefined) grantCpuRequest(pid, constants.priority.PRIORITY_HIGHEST);
+      if (pid !== undefined) grantCpuRequest(pid, CONTROL_PLANE_NICE);
     }
     await lab.applyHerald({ ...fleet.#herald, speakers: false });
     await lab.apply(deployment({ name: APP, nodeName: BACKEND_HOST }));
