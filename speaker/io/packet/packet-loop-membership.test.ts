@@ -19,10 +19,16 @@ import {
   FakePacketNetwork,
 } from "../../linux/sockets/packet-socket-fake.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
-import { MAX_STOPPED_TURNS } from "./election-clock.ts";
+import { LONG_PAUSE_MS } from "./election-clock.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
-import { CATCH_UP_BUDGET_MS, PacketLoop, PAUSE_MS, STOP_WITHIN_MS } from "./packet-loop.ts";
+import {
+  CATCH_UP_BUDGET_MS,
+  MAX_DEFERRED_TURNS,
+  PacketLoop,
+  PAUSE_MS,
+  STOP_WITHIN_MS,
+} from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
@@ -379,21 +385,53 @@ describe("while datagrams wait", () => {
   test("the time continues when a datagram has canceled the deadline", () => {
     const dueAt = now;
     loop.turn();
-    now += 1_000;
+    now += 50;
     elector.deadline = dueAt + 300;
     electionIo.flood = undefined;
     loop.turn();
     elector.deadline = dueAt + 300;
     loop.turn();
-    expect([story.at(-1), elector.lastInputAt, now]).toEqual([
-      "timeout",
-      dueAt + 300,
-      dueAt + 1_300,
-    ]);
+    expect([story.at(-1), elector.lastInputAt, now]).toEqual(["timeout", dueAt + 300, dueAt + 350]);
+  });
+
+  test("a long pause of the process still counts", () => {
+    const dueAt = now;
+    loop.turn();
+    sleepMs = LONG_PAUSE_MS + 1;
+    electionIo.flood = undefined;
+    loop.turn();
+    expect(elector.lastInputAt).toBe(dueAt + LONG_PAUSE_MS + 1);
+  });
+
+  test("after a pause, a leader doesn't answer before the timeout that deposes it", () => {
+    conclude(led);
+    sentFrames();
+    sendRequest();
+    elector.script.set("timeout", [lost]);
+    electionIo.costMs = 5;
+    sleepMs = 5_000;
+    for (let turn = 0; turn < 3; turn++) loop.turn();
+    electionIo.flood = undefined;
+    loop.turn();
+    expect(story).toContain("reported lost");
+    expect(sentFrames()).not.toContain(`answer ${VIP}`);
+  });
+
+  test("those that the election drops delay nothing", () => {
+    elector.script.set("datagram", [{ kind: "dropped", reason: "otherKey" }]);
+    loop.turn();
+    expect(story).toEqual(["datagram", "timeout"]);
+  });
+
+  test("a speaker that stops hands its VIPs over without delay", () => {
+    messages.push({ kind: "stop", handsOver: true });
+    loop.turn();
+    loop.turn();
+    expect(story.at(-1)).toBe("timeout");
   });
 
   test("a flood delays a timeout only for a limited number of turns", () => {
-    for (let turn = 0; turn < MAX_STOPPED_TURNS; turn++) loop.turn();
+    for (let turn = 0; turn < MAX_DEFERRED_TURNS; turn++) loop.turn();
     expect(story).not.toContain("timeout");
     loop.turn();
     expect(story.at(-1)).toBe("timeout");

@@ -34,6 +34,8 @@ export const PAUSE_MS = 100;
  * doesn't count as another pause.
  */
 export const CATCH_UP_BUDGET_MS = 50;
+/** Most turns for which messages of peers defer one timeout of the election. */
+export const MAX_DEFERRED_TURNS = 64;
 /** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
 export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
 /**
@@ -70,6 +72,11 @@ export class PacketLoop {
   #trimAt: Instant | undefined;
   /** How long the last turn worked. */
   #lastTurnMs = 0;
+  /** For how many turns the election's timeout has been deferred. */
+  #deferredTurns = 0;
+  #droppedDatagrams = 0;
+  /** This process was paused, and the timeout that can take its VIPs away is deferred. */
+  #mayBeDeposed = false;
   #stopBy: Instant | undefined;
   #stopped = false;
 
@@ -133,13 +140,14 @@ export class PacketLoop {
     // BFD comes first, because its deadlines are the shortest.
     this.#serve(bfd, ready);
     const begin = clock.now();
-    const oversleptMs = begin - before - waitMs;
-    this.#catchUp(Math.max(oversleptMs, this.#lastTurnMs), begin);
+    const wasPaused = Math.max(begin - before - waitMs, this.#lastTurnMs) >= PAUSE_MS;
+    if (wasPaused) this.#catchUp(begin);
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
     if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
+    this.#mayBeDeposed = this.#deferredTurns > 0 && (wasPaused || this.#mayBeDeposed);
     // If this process was paused during this turn, frames wait for the next one.
-    if (clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
+    if (!this.#mayBeDeposed && clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
     this.#takeMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -181,8 +189,7 @@ export class PacketLoop {
    * After a pause of this process, reads everything that peers sent meanwhile before it draws
    * conclusions from silence.
    */
-  #catchUp(lagMs: number, now: Instant): void {
-    if (lagMs < PAUSE_MS) return;
+  #catchUp(now: Instant): void {
     const { electionIo, clock } = this.#system;
     do {
       const inputs = electionIo?.drain() ?? [];
@@ -191,15 +198,27 @@ export class PacketLoop {
     } while (clock.now() - now < CATCH_UP_BUDGET_MS);
   }
 
+  /** 0 while a timeout is deferred, even if a message has canceled it. That restarts the clock. */
   #msUntilElectionTimeout(): number {
-    return this.#electionClock.msUntil(this.#elector.nextTimeout());
+    if (this.#deferredTurns > 0) return 0;
+    return (this.#elector.nextTimeout() ?? Infinity) - this.#electionClock.now();
   }
 
-  /** The election's timeout waits until all datagrams are read. */
+  /** The election's timeout waits until all messages of its peers are read: see `ElectionClock`. */
   #readOrTimeOut(): void {
-    const inputs = this.#system.electionIo?.drain() ?? [];
-    const mayTimeOut = this.#electionClock.mayTimeOut(inputs.length > 0);
-    this.#elect(mayTimeOut ? [...inputs, { kind: "timeout" }] : inputs);
+    this.#electionClock.setStopped(true);
+    const datagrams = this.#system.electionIo?.drain() ?? [];
+    const droppedBefore = this.#droppedDatagrams;
+    this.#elect(datagrams);
+    // Datagrams without the key must not delay a failover.
+    const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
+    if (hasMessages && this.#deferredTurns < MAX_DEFERRED_TURNS && this.#stopBy === undefined) {
+      this.#deferredTurns += 1;
+      return;
+    }
+    this.#deferredTurns = 0;
+    this.#electionClock.setStopped(false);
+    this.#elect([{ kind: "timeout" }]);
   }
 
   /** Reads messages for at most TABLE_BUDGET_MS. */
@@ -331,6 +350,7 @@ export class PacketLoop {
         post(output);
         return [];
       case "dropped":
+        this.#droppedDatagrams += 1;
         this.#counters.dropped(output.reason);
         return [];
       case "stopped":
