@@ -34,7 +34,7 @@ if (herald.count < runs || metallb.count < runs) {
   });
 }
 for (const [samples, cpu, memory] of [
-  [herald, "< 7", "< 85 MB"],
+  [herald, "<= 7", "<= 91 MB"],
   [metallb, "to compare", "to compare"],
 ] as const) {
   samples.printQuantiles("cpu", {

@@ -6,7 +6,7 @@ import { poll } from "../../test/lab/poll.ts";
 import { METRICS, type Plan, type Report, type Step, deathsOf } from "./plan.ts";
 import { rate, usageOf } from "./usage.ts";
 
-/** The speakers write statuses and repeat their announcements for some time after a start. */
+/** The controller writes its last conditions. */
 const SETTLE_MS = 15_000;
 const IDLE_MS = 15_000;
 const UPDATE_TIMEOUT_MS = 600_000;
@@ -44,8 +44,8 @@ async function coldStart(fleet: Fleet, report: Report): Promise<void> {
   await fleet.untilSpeakersReady();
   report("Cold start", ["until every speaker is ready", "s"], (Date.now() - beginMs) / 1000);
   await fleet.untilOneLeaderEach();
+  await fleet.untilServicesTested();
   report("Cold start", ["CPU time of a speaker", "s"], usageOf(fleet).cpuSeconds);
-  await sleep(SETTLE_MS);
   const settledMs = await fleet.untilOneLeaderEach();
   report("Cold start", METRICS.settled, (settledMs - beginMs) / 1000);
   const mostVips = Math.max(...fleet.liveNodes().map((node) => fleet.vipsOf(node).length));
@@ -53,6 +53,7 @@ async function coldStart(fleet: Fleet, report: Report): Promise<void> {
 }
 
 async function stayIdle(fleet: Fleet, report: Report): Promise<void> {
+  await sleep(SETTLE_MS);
   const before = usageOf(fleet);
   await sleep(IDLE_MS);
   const after = usageOf(fleet);

@@ -16,6 +16,7 @@ const CONTROL_PLANE = ["etcd", "apiserver", "controller-manager", "player"];
 /** On a busy machine, each of these gets a third as much CPU time as all speakers together. */
 const CONTROL_PLANE_NICE = -5;
 const APP = "fleet";
+const OF_APP = ["--selector", `app=${APP}`];
 /** kubectl creates one object at a time. */
 const PARALLEL_KUBECTLS = 4;
 const PATIENCE_MS = 600_000;
@@ -97,13 +98,23 @@ export class Fleet implements Disposable {
 
   /** Waits until every Service has an IP address and two ready endpoints. */
   async untilServicesReady(): Promise<void> {
-    await this.#untilAll("services", "{.status.loadBalancer.ingress[0].ip}", POOL.pattern);
+    await this.#untilAll(
+      ["services", ...OF_APP],
+      "{.status.loadBalancer.ingress[0].ip}",
+      POOL.pattern,
+    );
     await this.#untilEndpoints(/^true true$/);
+  }
+
+  /** Waits until every Service has passed its connection test. That is the end of a start. */
+  untilServicesTested(): Promise<void> {
+    const statuses = ["servicel2statuses", "--namespace", HERALD_NAMESPACE];
+    return this.#untilAll(statuses, "{.status.test.result}", /^Connected$/);
   }
 
   /** Changes the readiness of one of the two pods, and so one endpoint of every Service. */
   async setPodReady(isReady: boolean): Promise<void> {
-    const pods = await this.lab.kubectl(["get", "pods", "-l", `app=${APP}`, "-o", "name"]);
+    const pods = await this.lab.kubectl(["get", "pods", ...OF_APP, "-o", "name"]);
     const [pod = ""] = pods.split("\n");
     await this.lab.kubectl(["annotate", "--overwrite", pod, `${READY_ANNOTATION}=${isReady}`]);
     await this.#untilEndpoints(isReady ? /^true true$/ : /false/);
@@ -185,17 +196,22 @@ export class Fleet implements Disposable {
   }
 
   #untilEndpoints(readiness: RegExp): Promise<void> {
-    return this.#untilAll("endpointslices", "{.endpoints[*].conditions.ready}", readiness);
+    return this.#untilAll(
+      ["endpointslices", ...OF_APP],
+      "{.endpoints[*].conditions.ready}",
+      readiness,
+    );
   }
 
-  /** Waits until a field matches in all objects of this kind that belong to the Services. */
-  async #untilAll(kind: string, field: string, pattern: RegExp): Promise<void> {
+  /** Waits until a field matches in as many of these objects as there are Services. */
+  async #untilAll(objects: readonly string[], field: string, pattern: RegExp): Promise<void> {
     const output = `--output=jsonpath={range .items[*]}${field}{"\\n"}{end}`;
     const areAllMatching = async (): Promise<boolean> => {
-      const text = await this.lab.kubectl(["get", kind, "-l", `app=${APP}`, output]);
+      const text = await this.lab.kubectl(["get", ...objects, output]);
       return text.split("\n").filter((line) => pattern.test(line)).length >= this.#serviceCount;
     };
-    await poll(areAllMatching, { timeoutMs: PATIENCE_MS, intervalMs: 3000, what: `all ${kind}` });
+    const what = `all ${objects[0]}`;
+    await poll(areAllMatching, { timeoutMs: PATIENCE_MS, intervalMs: 3000, what });
   }
 }
 
