@@ -80,8 +80,9 @@ export class Trial {
       await replacePods(this.#testbed, group, CHANGES);
       await this.#untilCpuQuiet();
     };
-    await this.#reportCpu("change", 1000 / CHANGES, replaceIn(this.#services));
     await this.#reportCpu("internalChange", 1000 / CHANGES, replaceIn(INTERNAL_SERVICES));
+    // This comes last, because Herald's connection tests continue after the changes.
+    await this.#reportCpu("change", 1000 / CHANGES, replaceIn(this.#services));
   }
 
   /** Creates Services as fast as the API server allows. Times count from the first creation. */
