@@ -16,6 +16,7 @@ const CONTROL_PLANE = ["etcd", "apiserver", "controller-manager", "player"];
 /** On a busy machine, each of these gets a third as much CPU time as all speakers together. */
 const CONTROL_PLANE_NICE = -5;
 const APP = "fleet";
+const POD_PORT = 8080;
 const OF_APP = ["--selector", `app=${APP}`];
 /** kubectl creates one object at a time. */
 const PARALLEL_KUBECTLS = 4;
@@ -185,7 +186,7 @@ export class Fleet implements Disposable {
     const rules = `table ip vips {
       chain prerouting {
         type nat hook prerouting priority dstnat
-        ip daddr ${POOL.cidr} tcp dport 80 dnat to ${podIp}
+        ip daddr ${POOL.cidr} tcp dport 80 dnat to ${podIp}:${POD_PORT}
       }
       chain postrouting {
         type nat hook postrouting priority srcnat
@@ -228,7 +229,7 @@ function service(number: number): object {
     spec: {
       type: "LoadBalancer",
       selector: labels,
-      ports: [{ port: 80 }],
+      ports: [{ port: 80, targetPort: POD_PORT }],
       // There are fewer than 2,800 node ports.
       allocateLoadBalancerNodePorts: false,
     },
