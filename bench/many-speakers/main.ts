@@ -16,7 +16,7 @@ import { measure } from "./real.ts";
 import { simulate } from "./simulated.ts";
 import { SIMULATED, sizeTable } from "./table.ts";
 
-/** 23 speakers saturate two cores, and a majority of them survives the last step. */
+/** 23 speakers fit on two cores, and a majority of them survives the last step. */
 const DEFAULT_SIZES = [3, 10, 23];
 /** Kubernetes' default. */
 const NODE_GRACE_SECONDS = 50;
