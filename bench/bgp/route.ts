@@ -21,7 +21,7 @@ const bird = {
 };
 
 checkHeraldBuilt();
-const lab = await Lab.up({ name: "bench-route", nodes: 3 });
+const lab = await Lab.up({ name: "bench-route", nodes: 3, kubeProxy: false });
 const routers = [new Frr(lab, CLIENT), new Bird(lab, BACKEND_HOST)] as const;
 try {
   await lab.startHerald({ controllers: 1 });
