@@ -95,6 +95,12 @@ describe.skipIf(!hasHelm)(
       expect(controller).toHaveProperty("resources", expected);
     });
 
+    it("give the pod of `helm test` the controller's limits, for a quota", () => {
+      const objects = renderedObjects({ values: "controller: {resources: {limits: {cpu: 1}}}" });
+      const pod = find(objects, "Pod", "herald-test");
+      expect(pod).toHaveProperty("spec.containers.0.resources", { limits: { cpu: 1 } });
+    });
+
     it("never select an image of MetalLB", () => {
       const values = "image: {repository: quay.io/metallb/speaker, tag: v0.15.2}";
       const speaker = containerOf(find(renderedObjects({ values }), "DaemonSet", "herald-speaker"));

@@ -26,6 +26,10 @@ spec:
       imagePullPolicy: {{ . }}
       {{- end }}
       args: [/opt/herald/helm-test.mjs]
+      {{- /* A ResourceQuota can require them. */}}
+      {{- with .Values.controller.resources }}
+      resources: {{ toJson . }}
+      {{- end }}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
