@@ -418,11 +418,16 @@ export class BgpAnnouncer {
       return false;
     }
     if (!this.#since.has(key)) {
+      const waiting = { state: "waiting", wallMs: clock.wallMs() };
+      this.#since.set(key, waiting);
+      // The timer decides, because it can fire a millisecond before the wall clock agrees.
       clock.after(BFD_START_MS, () => {
+        if (this.#since.get(key) !== waiting) return;
+        this.#since.set(key, { ...waiting, state: "silent" });
         if (this.#view !== undefined) this.#report();
       });
     }
-    return clock.wallMs() - this.#sinceOf(key, "silent") >= BFD_START_MS;
+    return this.#since.get(key)?.state === "silent";
   }
 
   /** A ServiceBGPStatus for each Service that has at least one peer, by the object's name. */
