@@ -96,9 +96,14 @@ describe.skipIf(!hasHelm)(
     });
 
     it("give the pod of `helm test` the controller's limits, for a quota", () => {
-      const objects = renderedObjects({ values: "controller: {resources: {limits: {cpu: 1}}}" });
-      const pod = find(objects, "Pod", "herald-test");
-      expect(pod).toHaveProperty("spec.containers.0.resources", { limits: { cpu: 1 } });
+      const { stdout } = helm([
+        "template",
+        CHART,
+        `--kube-version=${kubernetesVersion()}`,
+        "--show-only=templates/tests/services.yaml",
+        "--set=controller.resources.limits.cpu=300m",
+      ]);
+      expect(stdout).toContain('resources: {"limits":{"cpu":"300m"}}');
     });
 
     it("never select an image of MetalLB", () => {
