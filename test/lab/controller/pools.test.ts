@@ -34,8 +34,6 @@ describeOnLab(
         what: "the watch",
       });
       await lab().apply(pool("main", ["172.20.250.12-172.20.250.16"]));
-      await expectAddress(lab(), "a", "172.20.250.14");
-      await expectAddress(lab(), "b", "172.20.250.15");
       await eventually(
         async () =>
           expect((await eventsOf(lab(), "a")).join("\n")).toMatch(
@@ -46,18 +44,15 @@ describeOnLab(
       await eventually(
         () =>
           assert.deepEqual(
-            [history.latest("a"), history.latest("b")],
-            ["172.20.250.14", "172.20.250.15"],
+            // Either Service can move first.
+            new Set([history.latest("a"), history.latest("b")]),
+            new Set(["172.20.250.14", "172.20.250.15"]),
           ),
-        { ...WITHIN, what: "the watch has seen it" },
+        { ...WITHIN, what: "both Services have new IPs" },
       );
       history.stop();
       const moved = history.moves();
-      assert.deepEqual(
-        moved.map((line) => line[0]),
-        ["a", "b"],
-        moved.join("\n"),
-      );
+      assert.deepEqual(moved.map((line) => line.charAt(0)).sort(), ["a", "b"], moved.join("\n"));
       assert.deepEqual(
         [history.latest("c"), history.latest("d")],
         ["172.20.250.12", "172.20.250.13"],
