@@ -222,7 +222,8 @@ scene.die(7);
 scene.run(3000);
 scene.lap("a node dies");
 scene.die(8);
-scene.run(3000);
+// The scripted peers take nothing, so this node's turn comes, after up to 20 s.
+scene.run(25_000);
 scene.lap("another node dies");
 start("start");
 if (scene.led.size === 0) {
