@@ -205,6 +205,7 @@ export class Cluster {
         podName: `speaker-${node}`,
         loadBalancerClass: undefined,
         ignoreExcludeLb: false,
+        connectionDraining: false,
         membership: this.membership
           ? { labels: "app.kubernetes.io/component=speaker", family: "IPv4" }
           : undefined,

@@ -298,9 +298,10 @@ function createReconcilers(
   bgp: BgpAnnouncer,
   tester: ConnectionTester,
 ): Reconcilers {
-  const { node, ignoreExcludeLb, loadBalancerClass, clock, log, metrics } = options;
+  const { node, ignoreExcludeLb, loadBalancerClass, connectionDraining } = options;
+  const { clock, log, metrics } = options;
   const tableReconciler = new TableReconciler({
-    eligibility: { node, ignoreExcludeLb, loadBalancerClass },
+    eligibility: { node, ignoreExcludeLb, loadBalancerClass, connectionDraining },
     clock,
     log,
     table,

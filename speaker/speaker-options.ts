@@ -23,6 +23,7 @@ export interface SpeakerOptions {
   readonly podName: string | undefined;
   readonly loadBalancerClass: string | undefined;
   readonly ignoreExcludeLb: boolean;
+  readonly connectionDraining: boolean;
   /** How to find the pods of the other speakers. Undefined without membership. */
   readonly membership: { readonly labels: string; readonly family: IpFamily } | undefined;
   readonly client: KubeClient;

@@ -45,6 +45,7 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
     .flatMap(({ spec }) => spec?.containers ?? [])
     .flatMap((container) => container.args ?? []);
   const flag = (name: string): string | undefined => flagValue(args, name);
+  const isOn = (name: string): boolean => /^(1|t|true)$/i.test(flag(name) ?? "");
   const nodesOf = (some: readonly Pod[]): ReadonlySet<string> =>
     new Set(some.flatMap(({ spec }) => spec?.nodeName ?? []));
   const lbClass = flag("lb-class") ?? "";
@@ -54,7 +55,8 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
     movesToFirst: flag("failback") === "rank",
     settings: {
       loadBalancerClass: lbClass === "" ? undefined : lbClass,
-      ignoreExcludeLb: /^(1|t|true)$/i.test(flag("ignore-exclude-lb") ?? ""),
+      ignoreExcludeLb: isOn("ignore-exclude-lb"),
+      connectionDraining: isOn("connection-draining"),
     },
   };
 }
