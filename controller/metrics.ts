@@ -1,5 +1,6 @@
 /** The controller's metrics. Those of the allocator have MetalLB's names. */
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import type { SharedMetrics } from "../lib/server/metrics.ts";
 import type { Allocator } from "./allocator/allocator.ts";
 import type { AddressCount } from "./allocator/pool-set.ts";
 
@@ -92,6 +93,21 @@ export function registerAllocatorMetrics(registry: Registry, allocator: Allocato
       },
     }),
   );
+}
+
+/**
+ * Serves the active replica's metrics, until you call the result. A standby doesn't follow the
+ * cluster, so its old values would keep alerts firing.
+ */
+export function showMetrics(own: Registry, { registry, configStale }: SharedMetrics): () => void {
+  const names = own.getMetricsAsArray().map(({ name }) => name);
+  for (const metric of names.flatMap((name) => own.getSingleMetric(name) ?? [])) {
+    registry.registerMetric(metric);
+  }
+  return () => {
+    for (const name of names) registry.removeSingleMetric(name);
+    configStale.set(0);
+  };
 }
 
 /** Adds the metrics about dead nodes. Returns the counter of marked pods. */

@@ -63,7 +63,7 @@ export interface ServiceReconcilerOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  readonly recorder: EventRecorder;
+  readonly recorder: Pick<EventRecorder, "event">;
   readonly allocator: Allocator;
   readonly services: Informer<Service>;
   readonly namespaceLabels: (namespace: string) => Labels | undefined;

@@ -76,7 +76,7 @@ export function loadKubeConfig({ file, context }: KubeConfigSource = {}): KubeCo
 
 /**
  * Creates a client, which connects with its first call. `close` closes all connections; data that
- * they have yet to deliver is lost.
+ * they have yet to deliver is lost. All calls then reject, also those that were waiting.
  */
 export function createKubeClient(options: KubeClientOptions): KubeClient & { close(): void } {
   return new HttpKubeClient(options);

@@ -109,3 +109,20 @@ test("a TLS handshake that hangs times out", async () => {
     socket.on("error", () => undefined).resume();
   });
 });
+
+test("a closed client sends nothing: no retry, no queued write, and no new one", async () => {
+  const patching = Promise.withResolvers<void>();
+  let patches = 0;
+  const { client } = await connect("http", (request, response) => {
+    if (request.method === "GET") response.end("{}");
+    else if (++patches === 16) patching.resolve();
+  });
+  // A write on a connection that was used before is repeated if that connection closes.
+  await client.get(namespaces, name);
+  const writes = Array.from({ length: 20 }, () => client.patch(namespaces, name, {}));
+  await patching.promise;
+  client.close();
+  const results = await Promise.allSettled([...writes, client.patch(namespaces, name, {})]);
+  expect(results.filter(({ status }) => status === "rejected")).toHaveLength(21);
+  expect(patches).toBe(16);
+});

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, test } from "vitest";
 import { AnswerWatch, type AnswersSeen } from "../answer-watch.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
@@ -45,6 +47,9 @@ describeOnLab(
         names.map((name) => AnswerWatch.start(lab(), addresses.get(name) ?? "")),
       );
 
+      const starts = controllerLogLines(lab(), "starting");
+      const losses = controllerLogLines(lab(), "leaseLost");
+
       await lab().stopApiServer();
       await assert.rejects(
         lab().kubectl(["get", "nodes", "--request-timeout=2s"]),
@@ -55,6 +60,8 @@ describeOnLab(
       await lab().apply(service({ name: "new", backend: "shared" }));
       const address = await expectAddress(lab(), "new");
       await answeringLeader(lab(), "new", address);
+      assert.ok(controllerLogLines(lab(), "leaseLost") > losses, "a controller lost the Lease");
+      assert.equal(controllerLogLines(lab(), "starting"), starts, "no controller restarted");
 
       for (const [index, name] of names.entries()) {
         const seen = await watches[index]?.stop();
@@ -216,4 +223,12 @@ async function createOneByOne(lab: Lab, names: readonly string[]): Promise<void>
       what: `${name} is created`,
     });
   }
+}
+
+/** How often the controllers have logged this event. */
+function controllerLogLines({ logFolder }: Lab, event: string): number {
+  return readdirSync(logFolder)
+    .filter((file) => file.startsWith("controller-"))
+    .flatMap((file) => readFileSync(join(logFolder, file), "utf8").split("\n"))
+    .filter((line) => line.includes(`"event":"${event}"`)).length;
 }

@@ -1,0 +1,58 @@
+import { expect, test } from "vitest";
+import { silentLogger } from "../lib/runtime/log.ts";
+import { seededRandom } from "../lib/runtime/random.ts";
+import { LateClient } from "./scenarios/late-client-fake.ts";
+import { NAMESPACE, World } from "./scenarios/world-fake.ts";
+import { Term } from "./term.ts";
+
+/** A term of one process, whose metrics are the world's. */
+function newTerm(world: World, close = (): void => {}): Term {
+  return new Term({
+    client: Object.assign(new LateClient(world.client), { close }),
+    clock: world.clock,
+    random: seededRandom(1),
+    log: silentLogger,
+    recorder: { event: () => {} },
+    metrics: world.metrics,
+    namespace: NAMESPACE,
+    lbClass: "",
+    podName: "",
+  });
+}
+
+test("a replica that lost the Lease does nothing, and later starts afresh", async () => {
+  const world = new World();
+  const inUse = async (): Promise<string | undefined> =>
+    /^metallb_allocator_addresses_in_use_total.* (\d+)$/m.exec(
+      await world.metrics.registry.metrics(),
+    )?.[1];
+  world.pool("p", ["10.0.0.1-10.0.0.9"]);
+  world.service("a");
+  let isClosed = false;
+  const first = newTerm(world, () => (isClosed = true));
+  void first.start();
+  await world.settle();
+  expect(await inUse()).toBe("1");
+
+  first.abort();
+  expect(isClosed).toBe(true);
+  const calls = world.client.calls.length;
+  world.service("waits");
+  world.service("served-by-another", { ingress: ["10.0.0.2"] });
+  await world.settle(60_000);
+  expect(world.client.calls).toHaveLength(calls);
+  expect([world.client.openWatches, world.clock.timers, await inUse()]).toEqual([0, 0, undefined]);
+
+  void newTerm(world).start();
+  await world.settle();
+  expect([world.ip("waits"), await inUse()]).toEqual(["10.0.0.3", "3"]);
+});
+
+test("a term that ends before it starts reads nothing", async () => {
+  const world = new World();
+  const term = newTerm(world);
+  term.abort();
+  void term.start();
+  await world.settle();
+  expect(world.client.calls).toEqual([]);
+});

@@ -1,0 +1,53 @@
+/**
+ * The work that needs the Lease. Each term starts from nothing, as a new process does, because
+ * another replica may have written in between. The webhooks and the marking of pods need no Lease,
+ * and aren't part of a term.
+ */
+import type { KubeClient } from "../lib/kube/client.ts";
+import { Controller, type ControllerOptions } from "./controller.ts";
+import { AnnouncedReporter } from "./status/announced-reporter.ts";
+
+export interface TermOptions extends ControllerOptions {
+  /** A client that nothing else uses. The term closes it. */
+  readonly client: KubeClient & { close(): void };
+}
+
+/** The time from acquiring the Lease to losing or releasing it. */
+export class Term {
+  readonly #client: TermOptions["client"];
+  readonly #controller: Controller;
+  readonly #reporter: AnnouncedReporter;
+
+  constructor(options: TermOptions) {
+    const controller = new Controller(options);
+    this.#client = options.client;
+    this.#controller = controller;
+    this.#reporter = new AnnouncedReporter({
+      ...options,
+      services: controller.services,
+      pools: controller.pools,
+      speakerStatuses: controller.speakerStatuses,
+      isBusy: () => controller.isBusy,
+    });
+  }
+
+  /** Reads the cluster, and starts to write. Does nothing if the term has ended. Call it once. */
+  async start(): Promise<void> {
+    await this.#controller.lead();
+    await this.#reporter.start();
+  }
+
+  /** Starts no new work. Resolves when the writes in flight have ended. */
+  async finish(): Promise<void> {
+    await Promise.all([this.#controller.stop(), this.#reporter.stop()]);
+  }
+
+  /**
+   * Fences the term, as the end of the process would: its connections close, and it sends no other
+   * request, not even one that is queued or being retried.
+   */
+  abort(): void {
+    void this.finish();
+    this.#client.close();
+  }
+}
