@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { KubeError } from "../lib/kube/client.ts";
 import { bgpPeers } from "../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
-import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
+import { READY_WITHIN_MS } from "./peering/bgp-announcer.ts";
 
 let cluster = new Cluster();
 beforeEach(() => {

@@ -16,8 +16,8 @@ import {
   stopCluster,
 } from "./bgp-cluster-fake.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
-import { READY_WITHIN_MS } from "./io/bgp/bgp-announcer.ts";
 import { REPLACE_AFTER_MS } from "./io/bgp/bgp-sessions.ts";
+import { READY_WITHIN_MS } from "./peering/bgp-announcer.ts";
 
 let cluster = new Cluster();
 const states = (): unknown[] => sessionStates(cluster);

@@ -12,7 +12,7 @@ import {
 import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
-import { registerBgpMetrics } from "../../speaker/io/bgp/session-metrics.ts";
+import { registerBgpMetrics } from "../../speaker/status/bgp-metrics.ts";
 import { EventLog } from "../../speaker/status/event-log.ts";
 import { registerSpeakerMetrics, registerTestDurations } from "../../speaker/status/metrics.ts";
 

@@ -3,9 +3,9 @@
  * thread counts. Its counters are fetched at each scrape, so counting needs no messages.
  */
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
-import { registerBfdMetrics } from "../io/bgp/session-metrics.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { AnnouncedService } from "./announced-services.ts";
+import { registerBfdMetrics } from "./bgp-metrics.ts";
 
 /** The counters of the packet thread. */
 export type PacketCounters = Extract<FromPacketThread, { kind: "counters" }>;

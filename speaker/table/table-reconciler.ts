@@ -30,9 +30,9 @@ import {
 } from "../../lib/placement/object-info.ts";
 import type { Clock, Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import type { ClusterView } from "../io/bgp/bgp-announcer.ts";
-import type { ServedService } from "../io/bgp/route-timing.ts";
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
+import type { BgpView } from "../peering/bgp-announcer.ts";
+import type { ServedService } from "../peering/route-timing.ts";
 
 /**
  * The first change of the table is sent at once, and those within this time after it are sent
@@ -183,7 +183,7 @@ export class TableReconciler {
    * The data for BGP decisions. Undefined without a valid configuration or while this node is
    * unknown.
    */
-  view(): ClusterView | undefined {
+  view(): BgpView | undefined {
     const options = this.#options.eligibility;
     const node = this.#nodes.get(options.node);
     const config = this.#config;

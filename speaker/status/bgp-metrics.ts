@@ -3,10 +3,10 @@
  * docs/reference/metrics.md.
  */
 import { Counter, Gauge, type Registry } from "prom-client";
-import { type BgpPeer, describePeer } from "../../../lib/config/bgp-peer.ts";
-import type { BfdCounters } from "../../bfd/bfd-peer.ts";
-import { MessageType } from "../../bgp/message-stream.ts";
-import type { SessionStatus } from "../../bgp/session.ts";
+import { type BgpPeer, describePeer } from "../../lib/config/bgp-peer.ts";
+import type { BfdCounters } from "../bfd/bfd-peer.ts";
+import { MessageType } from "../bgp/message-stream.ts";
+import type { SessionStatus } from "../bgp/session.ts";
 
 const { open, update, notification, keepalive, routeRefresh } = MessageType;
 

@@ -2,11 +2,11 @@
  * Reads the passwords of BGP peers. It watches each Secret that a BGPPeer names, and no other one,
  * so that the chart can limit the speakers to these Secrets.
  */
-import { type BgpPeer, MAX_PASSWORD_BYTES } from "../../../lib/config/bgp-peer.ts";
-import type { FieldError } from "../../../lib/config/config.ts";
-import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
-import { type Secret, secrets } from "../../../lib/kube/objects.ts";
-import type { Timer } from "../../../lib/runtime/clock.ts";
+import { type BgpPeer, MAX_PASSWORD_BYTES } from "../../lib/config/bgp-peer.ts";
+import type { FieldError } from "../../lib/config/config.ts";
+import { Informer, type InformerOptions } from "../../lib/kube/informer.ts";
+import { type Secret, secrets } from "../../lib/kube/objects.ts";
+import type { Timer } from "../../lib/runtime/clock.ts";
 
 export interface PeerPasswordsOptions extends Pick<
   InformerOptions<Secret>,

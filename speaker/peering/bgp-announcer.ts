@@ -4,11 +4,11 @@
  */
 import { createHash } from "node:crypto";
 import type { Registry } from "prom-client";
-import { type BgpPeer, describePeer } from "../../../lib/config/bgp-peer.ts";
-import { describeFieldError } from "../../../lib/config/config.ts";
-import { matchesAny } from "../../../lib/config/label-selector.ts";
-import { type BgpConfig, ofNode, parseBgp } from "../../../lib/config/parse-bgp.ts";
-import { Informer } from "../../../lib/kube/informer.ts";
+import { type BgpPeer, describePeer } from "../../lib/config/bgp-peer.ts";
+import { describeFieldError } from "../../lib/config/config.ts";
+import { matchesAny } from "../../lib/config/label-selector.ts";
+import { type BgpConfig, ofNode, parseBgp } from "../../lib/config/parse-bgp.ts";
+import { Informer } from "../../lib/kube/informer.ts";
 import {
   bfdProfiles,
   bgpAdvertisements,
@@ -19,39 +19,35 @@ import {
   type Node,
   type ResourceType,
   serviceBgpStatuses,
-} from "../../../lib/kube/objects.ts";
-import { formatIpAddress } from "../../../lib/net/ip-address.ts";
-import {
-  type BgpAnnouncement,
-  type BgpContext,
-  routesTo,
-} from "../../../lib/placement/bgp-routes.ts";
-import { parseIngress } from "../../../lib/placement/eligibility.ts";
-import { rank } from "../../../lib/placement/rank.ts";
-import { rfc3339Seconds, sleep, type Timer } from "../../../lib/runtime/clock.ts";
-import type { BfdPeer } from "../../bfd/bfd-peer.ts";
-import type { SessionSettings } from "../../bgp/session.ts";
-import type { ConnectToRouter } from "../../linux/sockets/router-connection.ts";
-import type { Instant } from "../../machine.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+} from "../../lib/kube/objects.ts";
+import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { type BgpAnnouncement, type BgpContext, routesTo } from "../../lib/placement/bgp-routes.ts";
+import { parseIngress } from "../../lib/placement/eligibility.ts";
+import { rank } from "../../lib/placement/rank.ts";
+import { rfc3339Seconds, sleep, type Timer } from "../../lib/runtime/clock.ts";
+import type { BfdPeer } from "../bfd/bfd-peer.ts";
+import type { SessionSettings } from "../bgp/session.ts";
+import { BfdPeers } from "../io/bgp/bfd-peers.ts";
+import { BgpSessions, type SessionPlan } from "../io/bgp/bgp-sessions.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { ConnectToRouter } from "../linux/sockets/router-connection.ts";
+import type { Instant } from "../machine.ts";
+import type { ForwardingWait } from "../probes/forwarding-wait.ts";
+import { type PeerReport, registerBgpMetrics } from "../status/bgp-metrics.ts";
 import {
   objectName,
   serviceStatus,
   StatusObjects,
   type StatusObject,
   type StatusObjectsOptions,
-} from "../../status/status-objects.ts";
-import { STOP_STEPS_MS } from "../../stop-times.ts";
-import type { FromPacketThread } from "../packet/thread-protocol.ts";
-import { BfdPeers } from "./bfd-peers.ts";
-import { BgpSessions, type SessionPlan } from "./bgp-sessions.ts";
+} from "../status/status-objects.ts";
+import { STOP_STEPS_MS } from "../stop-times.ts";
 import { PeerPasswords } from "./peer-passwords.ts";
 import { RouteTiming, type ServedService } from "./route-timing.ts";
 import { type LoggedSession, SessionLog } from "./session-log.ts";
-import { type PeerReport, registerBgpMetrics } from "./session-metrics.ts";
 
 /** What the speaker knows of the cluster. */
-export interface ClusterView extends Omit<BgpContext, "bgp"> {
+export interface BgpView extends Omit<BgpContext, "bgp"> {
   /** Its cost grows with the number of Services, so it's only called if there is a peer. */
   services(): readonly ServedService[];
 }
@@ -119,7 +115,7 @@ export class BgpAnnouncer {
   readonly #others = new Set<string>();
   readonly #since = new Map<string, { readonly state: string; readonly wallMs: number }>();
   /** Undefined before the start and after the end. */
-  #view: (() => ClusterView | undefined) | undefined;
+  #view: (() => BgpView | undefined) | undefined;
   #timer: Timer | undefined;
   #nextPlanAt = 0;
   /** Set by `start`. */
@@ -163,7 +159,7 @@ export class BgpAnnouncer {
    *
    * @param view undefined until there is a valid configuration, and while the Node is unknown
    */
-  async start(view: () => ClusterView | undefined): Promise<void> {
+  async start(view: () => BgpView | undefined): Promise<void> {
     this.#readyAt = this.#options.clock.now() + READY_WITHIN_MS;
     const informers = this.#informers();
     for (const informer of informers) informer.start();
@@ -273,7 +269,7 @@ export class BgpAnnouncer {
     this.#nextPlanAt = end + (end - start) / MAX_LOAD;
   }
 
-  #plan(view: ClusterView): void {
+  #plan(view: BgpView): void {
     const { labels } = view.node;
     const resources = {
       peers: this.#peers.list(),

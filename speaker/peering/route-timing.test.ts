@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { parseBgp } from "../../../lib/config/parse-bgp.ts";
-import { parseConfig } from "../../../lib/config/parse-config.ts";
-import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../../lib/runtime/log.ts";
-import { ForwardingWait } from "../../probes/forwarding-wait.ts";
+import { parseBgp } from "../../lib/config/parse-bgp.ts";
+import { parseConfig } from "../../lib/config/parse-config.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import { ForwardingWait } from "../probes/forwarding-wait.ts";
 import { RouteTiming, type ServedService } from "./route-timing.ts";
 
 it("doesn't count terminating pods while others on this node are ready", async () => {

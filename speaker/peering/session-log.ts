@@ -1,5 +1,5 @@
 /** Logs when BGP sessions come up and go down, but not the attempts in between. */
-import type { Logger } from "../../../lib/runtime/log.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
 
 export interface LoggedSession {
   /** Name of the BGPPeer. */

@@ -7,12 +7,12 @@ import {
   announcementsOf,
   type BgpAnnouncement,
   type BgpContext,
-} from "../../../lib/placement/bgp-routes.ts";
-import type { ServiceInfo, Serving } from "../../../lib/placement/eligibility.ts";
-import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
-import type { Logger } from "../../../lib/runtime/log.ts";
-import type { Instant } from "../../machine.ts";
-import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
+} from "../../lib/placement/bgp-routes.ts";
+import type { ServiceInfo, Serving } from "../../lib/placement/eligibility.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Instant } from "../machine.ts";
+import type { ForwardingWait } from "../probes/forwarding-wait.ts";
 
 /**
  * kube-proxy on the other node usually needs less than 0.6 s, and routers need 0.1 s. Many pods
