@@ -35,6 +35,7 @@ import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
 import { DeadNodes } from "./status/dead-nodes.ts";
 import { EventLog } from "./status/event-log.ts";
+import { ExclusionNotice } from "./status/exclusion-notice.ts";
 import { LeaderStatuses, serviceOf, stripLeaderStatus } from "./status/leader-statuses.ts";
 import { registerSpeakerMetrics } from "./status/metrics.ts";
 import { NetworkEvents } from "./status/network-events.ts";
@@ -90,6 +91,7 @@ interface Reporters {
   readonly announced: AnnouncedServices;
   readonly networkEvents: NetworkEvents;
   readonly poolWarnings: PoolWarnings;
+  readonly exclusionNotice: ExclusionNotice;
 }
 
 interface Reconcilers {
@@ -250,6 +252,7 @@ function createReporters(context: Context): Reporters {
       servicesOf: (address) =>
         table.servicesOf(address).flatMap((key) => informers.services.get(key) ?? []),
     }),
+    exclusionNotice: new ExclusionNotice(recorder, informers.nodes),
     poolWarnings: new PoolWarnings({
       clock,
       log,
@@ -300,7 +303,7 @@ function createReconcilers(
 ): Reconcilers {
   const { node, ignoreExcludeLb, loadBalancerClass, connectionDraining } = options;
   const { clock, log, metrics } = options;
-  const tableReconciler = new TableReconciler({
+  const tableReconciler: TableReconciler = new TableReconciler({
     eligibility: { node, ignoreExcludeLb, loadBalancerClass, connectionDraining },
     clock,
     log,
@@ -310,6 +313,7 @@ function createReconcilers(
     send: (message) => thread.send(message),
     onReconciled(keys) {
       reporters.announced.review(keys);
+      reporters.exclusionNotice.review(tableReconciler.view());
       bgp.changed();
     },
   });

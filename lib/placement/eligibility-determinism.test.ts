@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { advertisement, config, evaluate, label, service } from "./eligibility-fake.ts";
-import { EXCLUDE_LABEL } from "./eligibility.ts";
+import { EXCLUDE_LABEL } from "./exclusion-label.ts";
 
 const arbitraryLabels = fc.dictionary(
   fc.constantFrom("rack", "disk", EXCLUDE_LABEL),

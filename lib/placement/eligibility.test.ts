@@ -10,7 +10,8 @@ import {
   ready,
   service,
 } from "./eligibility-fake.ts";
-import { type Eligibility, EXCLUDE_LABEL } from "./eligibility.ts";
+import type { Eligibility } from "./eligibility.ts";
+import { EXCLUDE_LABEL } from "./exclusion-label.ts";
 
 function names(eligibility: Eligibility): string[] | string {
   return eligibility.kind === "announce"
@@ -245,8 +246,8 @@ describe("who may announce", () => {
       ["node1"],
     ],
     [
-      "the exclude label takes a node out, even when it says false",
-      { nodes: [node("node1"), node("node2", { labels: { [EXCLUDE_LABEL]: "false" } })] },
+      "the exclude label takes a node out",
+      { nodes: [node("node1"), node("node2", { labels: { [EXCLUDE_LABEL]: "true" } })] },
       ["node1"],
     ],
     [

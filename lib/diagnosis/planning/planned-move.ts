@@ -84,16 +84,13 @@ function obstaclesOf(
     const entry = services.get(key);
     const pool = entry === undefined ? undefined : poolOfService(entry.info, cluster);
     if (entry === undefined || pool === undefined) return [];
-    const {
-      config,
-      speakers: { settings },
-    } = cluster.parts;
+    const { config } = cluster.parts;
     const advertisements = advertisementsFor(entry.info, pool, config.l2Advertisements);
     const text = describeObstacles([node], {
       service: entry.info,
       serving: entry.serving,
       advertisements,
-      settings,
+      settings: cluster.coverage.options,
     });
     return text === "" ? [] : [text];
   });

@@ -2,13 +2,12 @@
 import type { LabelSelector } from "../../config/config.ts";
 import { matchesAny } from "../../config/label-selector.ts";
 import {
-  EXCLUDE_LABEL,
   isUsable,
   type NodeInfo,
   type ServiceInfo,
   type Serving,
 } from "../../placement/eligibility.ts";
-import type { Speakers } from "../cluster/speaker-settings.ts";
+import { EXCLUDE_LABEL, type ExclusionOptions } from "../../placement/exclusion-label.ts";
 import { listOf } from "../wording.ts";
 
 export type Obstacle = "networkUnavailable" | "excluded" | "notSelected" | "noLocalEndpoint";
@@ -18,7 +17,8 @@ export interface NodeCriteria {
   readonly serving: Serving;
   /** The advertisements that include the Service. */
   readonly advertisements: readonly { readonly nodeSelectors: readonly LabelSelector[] }[];
-  readonly settings: Speakers["settings"];
+  /** The options of the `Coverage`. */
+  readonly settings: ExclusionOptions;
 }
 
 /** Undefined if the node may announce the Service. */

@@ -290,10 +290,11 @@ describe("commands", () => {
     );
   });
 
-  it("remove the label only when it is on every node", () => {
+  it("set the label to false only when it is on every node", () => {
     const label = { "node.kubernetes.io/exclude-from-external-load-balancers": "" };
     expect(commandFor({ nodes: [node("node1", label), node("node2", label)] })).toBe(
-      "kubectl label nodes node1 node2 node.kubernetes.io/exclude-from-external-load-balancers-",
+      "kubectl label nodes node1 node2 " +
+        "node.kubernetes.io/exclude-from-external-load-balancers=false --overwrite",
     );
   });
 });

@@ -3,11 +3,11 @@ import type { Pool } from "../../config/config.ts";
 import { announcementsOf } from "../../placement/bgp-routes.ts";
 import {
   advertisementsFor,
-  EXCLUDE_LABEL,
   eligibilityOf,
   type ServiceInfo,
   type WithdrawReason,
 } from "../../placement/eligibility.ts";
+import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
 import { OTHER_SPEAKER, SHARE_THE_ROUTER } from "../../placement/session-errors.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { mayBeProxied } from "../cluster/restarts.ts";
@@ -207,8 +207,9 @@ function explainNodes(
     return unreachable(
       "NoEligibleNode",
       message,
-      "Remove the label from the nodes that should receive external traffic.",
-      `kubectl label nodes ${excluded.join(" ")} ${EXCLUDE_LABEL}-`,
+      "Set the label to false on the nodes that should receive external traffic. If your " +
+        "distribution resets it, set the Helm value speaker.ignoreExcludeLB to true instead.",
+      `kubectl label nodes ${excluded.join(" ")} ${EXCLUDE_LABEL}=false --overwrite`,
     );
   }
   return unreachable(
@@ -260,11 +261,11 @@ function explainSessions(
 function criteriaOf(
   { info, serving }: Pick<ServiceState, "info" | "serving">,
   pool: Pool,
-  { parts: { config, bgp, speakers } }: ClusterInfo,
+  { parts: { config, bgp }, coverage }: ClusterInfo,
 ): NodeCriteria {
   const advertisements = [
     ...advertisementsFor(info, pool, config.l2Advertisements),
     ...advertisementsFor(info, pool, bgp.advertisements),
   ];
-  return { service: info, serving, advertisements, settings: speakers.settings };
+  return { service: info, serving, advertisements, settings: coverage.options };
 }

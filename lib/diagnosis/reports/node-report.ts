@@ -44,7 +44,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
             service: { localTraffic: false },
             serving: ANYWHERE,
             advertisements,
-            settings: speakers.settings,
+            settings: view.cluster.coverage.options,
           });
     const since = downNodes.get(name);
     const whyNoSpeaker = since === undefined ? "no speaker is ready there" : "the node is down";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { afterEach, onTestFailed, test } from "vitest";
+import { afterEach, onTestFailed, onTestFinished, test } from "vitest";
+import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
 import { expectSpeakersReady, signalProgram } from "../cluster/herald-processes.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
@@ -21,7 +22,6 @@ import { Heartbeats } from "../stalls.ts";
 import { app, BUSY, deployment, service } from "../walkthrough/manifests.ts";
 
 const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);
-const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 const EDGE_LABEL = "test.herald/edge";
 
 describeOnLab(
@@ -111,10 +111,27 @@ describeOnLab(
       await expectSilence(lab(), address);
     });
 
+    test("nodes with the empty label announce only if all are control plane nodes", async () => {
+      const label = (...args: string[]): Promise<string> =>
+        lab().kubectl(["label", "nodes", "--overwrite", ...args]);
+      onTestFinished(async () => void (await label("--all", `${CONTROL_PLANE_LABEL}-`)));
+      await label("--all", `${CONTROL_PLANE_LABEL}=`, `${EXCLUDE_LABEL}=`);
+      const address = await announce(lab(), advertisement("ad"));
+      const first = await answeringLeader(lab(), "web", address);
+      await eventually(
+        async () => assert.match((await eventsOf(lab(), first)).join(), /ExclusionLabelIgnored/),
+        { ...WITHIN, what: "an event on the node" },
+      );
+      await label("node3", `${CONTROL_PLANE_LABEL}-`, `${EXCLUDE_LABEL}=true`);
+      await expectSilence(lab(), address);
+      await label("node2", `${EXCLUDE_LABEL}=false`);
+      await expectLeader(lab(), "web", address, "node2");
+    });
+
     test("an excluded or NetworkUnavailable node releases its VIP, without failback", async () => {
       const address = await announce(lab(), advertisement("ad"));
       const first = await answeringLeader(lab(), "web", address);
-      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
+      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=true`]);
       const second = await answererOtherThan(lab(), "web", address, [first]);
       await setNetworkUnavailable(lab(), second, "True");
       onTestFailed(() => setNetworkUnavailable(lab(), second, "False"));

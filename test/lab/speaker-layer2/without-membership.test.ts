@@ -27,7 +27,7 @@ describeOnLab(
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");
       const first = await answeringLeader(lab(), "web", address);
-      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=false`]);
+      await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}=true`]);
       const second = await answererOtherThan(lab(), "web", address, [first]);
       await lab().kubectl(["label", "node", first, `${EXCLUDE_LABEL}-`]);
       await expectStays(lab(), { name: "web", address, node: second });

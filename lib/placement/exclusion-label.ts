@@ -1,0 +1,39 @@
+/**
+ * The label that keeps load balancer traffic away from a node. `false` includes the node, as for
+ * the service controller of Kubernetes, and any other value excludes it.
+ *
+ * kubeadm and Talos give every control plane node the label with an empty value, which leaves the
+ * traffic to the workers. In a cluster without workers, the empty value is therefore ignored.
+ */
+import type { Labels } from "../config/config.ts";
+
+export const EXCLUDE_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+export const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
+
+/** The spellings of Go's `strconv.ParseBool`. */
+const FALSE = /^(false|False|FALSE|f|F|0)$/;
+
+export interface ExclusionOptions {
+  /** Include nodes with the label, whatever its value. */
+  readonly ignoreExcludeLb: boolean;
+  /** Include nodes whose label is empty. See `isControlPlaneOnly`. */
+  readonly isControlPlaneOnly?: boolean;
+}
+
+/**
+ * Whether every Node is a control plane node with the label. The value doesn't matter, so that
+ * `true` or `false` on one node changes nothing for the others.
+ */
+export function isControlPlaneOnly(nodes: readonly { readonly labels: Labels }[]): boolean {
+  return nodes.every(
+    ({ labels }) =>
+      labels[CONTROL_PLANE_LABEL] !== undefined && labels[EXCLUDE_LABEL] !== undefined,
+  );
+}
+
+/** Whether the labels of a node exclude it. */
+export function isExcluded(labels: Labels, options: ExclusionOptions): boolean {
+  const value = labels[EXCLUDE_LABEL];
+  if (value === undefined || options.ignoreExcludeLb) return false;
+  return value === "" ? options.isControlPlaneOnly !== true : !FALSE.test(value);
+}
