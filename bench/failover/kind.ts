@@ -1,25 +1,22 @@
 /**
- * A worker of a kind cluster loses power, with real kubelets and Kubernetes' default timings: when
- * does the last connection of a client fail? `--only=herald,metallb,control-plane` selects parts.
+ * A node of the reference cluster loses power, with real kubelets and Kubernetes' default timings:
+ * when does the last connection of a client fail? `--only=herald,metallb` selects parts.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
+import { activeControllerManager } from "../../test/kind/cluster/control-plane.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
 import { backends } from "../../test/kind/workloads.ts";
 import { leadingController } from "../../test/lab/cluster/herald-processes.ts";
 import { eventually } from "../../test/lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
-import { CLIENT } from "../../test/lab/lab.ts";
-import { CHECKOUT } from "../../test/lab/programs.ts";
 import { advertisement, pool } from "../../test/lab/resources.ts";
 import { service } from "../../test/lab/walkthrough/manifests.ts";
 import { installMetalLb } from "../../test/peers/metallb/installation.ts";
+import { enterDocker } from "../enter-docker.ts";
 import { listOption } from "../options.ts";
 import { Samples, wantedRuns } from "../samples.ts";
-import { activeControllerManager, addControlPlanes } from "./control-planes.ts";
 import { printOutages, valuesOf, watchOutage } from "./outage.ts";
 
 const WEB = { address: "172.20.250.10", tcpPort: 80, udpPort: 81 };
@@ -46,16 +43,10 @@ const PACKET_LOSS: Fault = {
   end: (node) => nft(node, "delete table inet loss"),
 };
 
-if (!process.argv.includes("--in-docker")) {
-  const command = [process.execPath, ...process.argv.slice(1), "--in-docker"];
-  const { status } = spawnSync(join(CHECKOUT, "scripts/with-docker"), command, {
-    stdio: "inherit",
-  });
-  process.exit(status ?? 1);
-}
+enterDocker();
 
 const runs = wantedRuns(5);
-const parts = listOption("only") ?? ["herald", "metallb", "control-plane"];
+const parts = listOption("only") ?? ["herald", "metallb"];
 const lab = await KindLab.up();
 try {
   if (parts.includes("metallb")) {
@@ -66,32 +57,28 @@ try {
     });
     await lab.clear();
   }
-  await lab.startHerald();
-  await addService();
   if (parts.includes("herald")) {
-    await measure("The leader's node", GOAL, leader);
-    await measure("Another node", GOAL, () => workerOtherThan(leader));
-    await measure("The active controller's node", GOAL, activeController);
-    const options = { fault: PACKET_LOSS };
-    await measure("Another node loses its network", GOAL, () => workerOtherThan(leader), options);
-  }
-  if (parts.includes("control-plane")) {
-    const added = await addControlPlanes(lab);
+    await lab.startHerald();
+    await addService();
     const active = (): Promise<string> => activeControllerManager(lab);
-    await measure("One of three API servers", "to report", () => workerOtherThan(active, added));
-    await measure("The same, with the active kube-controller-manager", "to report", active);
+    const another = (): Promise<string> => nodeOtherThan(leader, active);
+    await measure("The leader's node", GOAL, leader);
+    await measure("Another node", GOAL, another);
+    await measure("The active controller's node", GOAL, activeController);
+    await measure("Another node loses its network", GOAL, another, { fault: PACKET_LOSS });
+    await measure("The node of the active kube-controller-manager", "to report", active);
   }
 } finally {
   await KindLab.remove();
 }
 
-/** The default traffic policy, and a pod on every worker. */
+/** The default traffic policy, and a pod on every node. */
 async function addService(): Promise<void> {
   await eventually(() => lab.apply(pool("main", [`${WEB.address}/32`]) + advertisement("all")), {
     ...BUDGET,
     what: "the webhooks to admit the pool",
   });
-  await lab.apply(JSON.stringify(backends("web", { podSpec: { tolerations: [] } })));
+  await lab.apply(JSON.stringify(backends("web")));
   await lab.apply(service({ name: "web", udp: true }));
 }
 
@@ -105,6 +92,7 @@ async function measure(
   while (samples.count < count) {
     await untilWhole();
     const victim = await chooseVictim();
+    lab.avoid(victim);
     const outage = await watchOutage({ lab, ...WEB }, () => fault.start(victim));
     const markedAt = await lastMarkAt();
     const onAt = Date.now();
@@ -133,8 +121,7 @@ async function nft(node: string, input: string): Promise<void> {
 }
 
 async function untilWhole(): Promise<void> {
-  await lab.waitForHerald();
-  await lab.kubectl(["wait", "--for=condition=Ready", "--timeout=180s", "pods,nodes", "--all"]);
+  await lab.untilWhole();
   if ((await lab.releases()).includes("herald")) await expectMembers(lab);
   await sleep(SETTLE_MS);
 }
@@ -163,14 +150,7 @@ async function lastMarkAt(): Promise<number> {
 }
 
 function leader(): Promise<string> {
-  return eventually(
-    async () => {
-      const macs = await lab.arping(CLIENT, WEB.address);
-      for (const node of lab.nodes) if (macs.includes(await lab.nodeMac(node))) return node;
-      throw new Error(`the answers come from [${macs.join(" ")}]`);
-    },
-    { ...BUDGET, what: "a worker to answer for the VIP" },
-  );
+  return lab.answerer(WEB.address);
 }
 
 async function activeController(): Promise<string> {
@@ -179,10 +159,7 @@ async function activeController(): Promise<string> {
   return leading.node;
 }
 
-async function workerOtherThan(
-  choose: () => Promise<string>,
-  workers = lab.nodes,
-): Promise<string> {
-  const excluded = await choose();
-  return workers.find((node) => node !== excluded) ?? "";
+async function nodeOtherThan(...choices: (() => Promise<string>)[]): Promise<string> {
+  const excluded = await Promise.all(choices.map((choose) => choose()));
+  return lab.nodes.find((node) => !excluded.includes(node)) ?? "";
 }

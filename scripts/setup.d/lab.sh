@@ -5,6 +5,7 @@
 kubernetes_version=v1.34.3
 helm_version=v3.19.0
 helm4_version=v4.2.0
+traefik_version=v3.7.1
 metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
 
 # --- Kubernetes and helm ------------------------------------------------------------------
@@ -33,6 +34,25 @@ get_helm() {
     tar -xzf "$scratch/$archive" -C "$scratch" --strip-components=1 "$system-$architecture/helm"
   else
     from_conda "$scratch" kubernetes-helm="${helm_version#v}" -- helm
+  fi
+}
+
+# --- The ingress controller on kind -------------------------------------------------------
+
+setup_traefik() { provide "traefik-$traefik_version" get_traefik traefik; }
+
+# Its publisher has one file with all checksums, so `download` doesn't fit.
+get_traefik() {
+  local name=traefik_$traefik_version site=${HERALD_DOWNLOADS:-https:/}/github.com/traefik/traefik
+  local archive=${name}_linux_$architecture.tar.gz
+  cd "$1"
+  if curl --fail --fail-early --silent --show-error --location --proto-redir =https \
+    --connect-timeout 5 --max-time 600 --remote-name-all \
+    "$site/releases/download/$traefik_version/"{"${name}_checksums.txt","$archive"} &&
+    grep -F "$archive" "${name}_checksums.txt" | sha256 --check --strict --quiet; then
+    tar -xzf "$archive" traefik
+  else
+    from_conda "$1" traefik="${traefik_version#v}" -- traefik
   fi
 }
 

@@ -100,16 +100,13 @@ export async function auditedRequests(
   return [...found.values()];
 }
 
-/** Writes a trail, and replaces an earlier one with the same name. */
+/** Writes a trail from the logs of all API servers. It replaces one with the same name. */
 export async function writeTrail(
   name: string,
-  auditLog: string,
+  auditLogs: readonly string[],
   steps: readonly ReleaseStep[],
 ): Promise<void> {
-  const requests = await auditedRequests(
-    createInterface({ input: createReadStream(auditLog, "utf8") }),
-    steps,
-  );
+  const requests = await auditedRequests(linesOf(auditLogs), steps);
   mkdirSync(TRAIL_FOLDER, { recursive: true });
   writeFileSync(
     join(TRAIL_FOLDER, `${name}.jsonl`),
@@ -117,6 +114,10 @@ export async function writeTrail(
       .map((line: TrailLine) => `${JSON.stringify(line)}\n`)
       .join(""),
   );
+}
+
+async function* linesOf(files: readonly string[]): AsyncIterable<string> {
+  for (const file of files) yield* createInterface({ input: createReadStream(file, "utf8") });
 }
 
 function requestOf(

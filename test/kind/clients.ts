@@ -12,7 +12,7 @@ import { type Attempts, type Protocol, Prober } from "../lab/prober.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import { Heartbeats } from "../lab/stalls.ts";
 import { deployment, service } from "../lab/walkthrough/manifests.ts";
-import { CONTROL_PLANE, type KindLab } from "./kind-lab.ts";
+import { NODE3, type KindLab } from "./kind-lab.ts";
 
 /** The used Services. */
 export const NAMES = ["one", "two", "three"] as const;
@@ -33,7 +33,7 @@ const PORTS = { tcpPort: 80, udpPort: 81 } as const;
 export async function setScene(lab: KindLab): Promise<Leaders> {
   await lab.apply(
     `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n` +
-      deployment({ name: "shared", nodeName: CONTROL_PLANE, udp: true }),
+      deployment({ name: "shared", nodeName: NODE3, udp: true }),
   );
   await lab.apply(
     NAMES.map((name) => service({ name, backend: "shared", udp: true })).join("---\n"),
@@ -50,7 +50,7 @@ export async function setScene(lab: KindLab): Promise<Leaders> {
  */
 export async function expectMembers(
   lab: KindLab,
-  nodes: readonly string[] = lab.allNodes,
+  nodes: readonly string[] = lab.nodes,
 ): Promise<void> {
   for (const node of nodes) {
     await eventually(

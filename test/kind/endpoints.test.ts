@@ -17,7 +17,7 @@ import { service } from "../lab/walkthrough/manifests.ts";
 import { Clients, type ServiceUse, expectNothingLost } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import { type KindLab, NODE2, NODE3 } from "./kind-lab.ts";
-import { backends } from "./workloads.ts";
+import { backends, rolledOut } from "./workloads.ts";
 
 /** Timeout for starting and stopping pods on a busy machine. */
 const BUDGET = { timeoutMs: 180_000 } as const;
@@ -67,13 +67,6 @@ async function applyAll(lab: KindLab, ...objects: readonly (object | string)[]):
   await lab.apply(
     objects.map((each) => (typeof each === "string" ? each : JSON.stringify(each))).join("\n---\n"),
   );
-}
-
-/** Waits until a Deployment or DaemonSet is ready. */
-async function rolledOut(lab: KindLab, workload: string): Promise<void> {
-  await lab.kubectl(["rollout", "status", workload, "-n", "default", "--timeout=180s"], {
-    timeoutMs: 185_000,
-  });
 }
 
 /** Waits until there is exactly one pod, and returns its node. */
@@ -192,8 +185,6 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     });
 
     test("pods are there, and don't answer or aren't ready", async () => {
-      // Its pod on the control-plane node is always ready, but this node doesn't take part in load
-      // balancing.
       await applyAll(
         lab,
         backends("ready"),

@@ -166,7 +166,7 @@ async function tagImage(lab: KindLab, tag: string): Promise<void> {
   ]);
   const from = `docker.io/library/${image}`;
   const to = `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`;
-  for (const node of lab.allNodes) {
+  for (const node of lab.nodes) {
     await lab.onNode(node, ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", from, to]);
   }
 }

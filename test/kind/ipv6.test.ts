@@ -9,7 +9,7 @@ import { advertisement, pool } from "../lab/resources.ts";
 import { app, deployment, service } from "../lab/walkthrough/manifests.ts";
 import { BUDGET } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
-import { CONTROL_PLANE, type KindLab, NODE1 } from "./kind-lab.ts";
+import { type KindLab, NODE1, NODE3 } from "./kind-lab.ts";
 
 /** The client's address, as pods see it without source NAT. */
 const CLIENT_ADDRESSES = { ipv4: "172.20.0.100", ipv6: "fd00:20::100" } as const;
@@ -33,7 +33,7 @@ describeOnKind("IPv6", { name: "ipv6" }, (lab) => {
     lab.apply(
       pool("both", ["172.20.250.10-172.20.250.60", "fd00:20::2000-fd00:20::20ff"]) +
         advertisement("all") +
-        deployment({ name: "shared", nodeName: CONTROL_PLANE }),
+        deployment({ name: "shared", nodeName: NODE3 }),
     ),
   );
 

@@ -1,238 +1,149 @@
-import { execFile } from "node:child_process";
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { promisify } from "node:util";
-import { Cluster } from "../lab/cluster/cluster.ts";
 import type { HeraldOptions } from "../lab/cluster/herald-workloads.ts";
-import { type LabFolder, labFolder, removeFolder } from "../lab/cluster/state.ts";
+import { labFolder, removeFolder } from "../lab/cluster/state.ts";
+import { eventually } from "../lab/eventually.ts";
 import { BACKEND_IMAGE, backendProgram } from "../lab/images.ts";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { type CommandOptions, type CommandResult, Lab } from "../lab/lab.ts";
-import { CHECKOUT, LabUnavailable, programPath } from "../lab/programs.ts";
+import { CLIENT, type CommandOptions, type CommandResult, Lab } from "../lab/lab.ts";
+import { pause } from "../lab/poll.ts";
+import { CHECKOUT, programPath } from "../lab/programs.ts";
 import { type ReleaseStep, writeTrail } from "./audit-trail.ts";
+import { auditLog, createNodes, promoteWorkers } from "./cluster/create.ts";
+import { NAME, NODES, addressOf, docker, kind, run } from "./cluster/docker.ts";
+import { KindHosts } from "./cluster/hosts.ts";
 import { heraldImage, waitForRelease } from "./release.ts";
 
-const run = promisify(execFile);
+export const [NODE1, NODE2, NODE3] = NODES;
 
-const NAME = "herald-test";
-/** The workers. */
-export const [NODE1, NODE2, NODE3] = [
-  `${NAME}-worker`,
-  `${NAME}-worker2`,
-  `${NAME}-worker3`,
-] as const;
-const WORKERS = [NODE1, NODE2, NODE3] as const;
+/** Timeout for a node to boot on a busy machine. */
+const BOOT = { timeoutMs: 240_000, intervalMs: 1000 } as const;
+/** Errors of an API server while etcd elects a leader, and how often kubectl then tries again. */
+const ELECTION = { errors: /etcdserver: (leader changed|request timed out)/, retries: 3 } as const;
 
 /**
- * The node of the control plane. No address moves to it, and no test stops it, so it also runs pods
- * that must survive.
- */
-export const CONTROL_PLANE = `${NAME}-control-plane`;
-
-/** The containers in Docker's network, by the names that tests of all labs use. */
-const CONTAINERS: Readonly<Record<string, string>> = {
-  client: `${NAME}-client`,
-  control: CONTROL_PLANE,
-};
-
-/** Docker's network has the same addresses as the lab. */
-const SUBNETS = { ipv4: "172.20.0.0/16", ipv6: "fd00:20::/64" } as const;
-const CLIENT_ADDRESSES = { ipv4: "172.20.0.100", ipv6: "fd00:20::100" } as const;
-
-const AUDIT_FOLDER = "/var/log/audit";
-
-/** Starts the container of the client, outside the cluster. */
-async function startClient(): Promise<void> {
-  // The image of the nodes is there already.
-  const nodeImage = (await docker("inspect", "--format", "{{.Image}}", CONTROL_PLANE)).trim();
-  await docker(
-    "run",
-    "--detach",
-    "--name",
-    `${NAME}-client`,
-    "--network",
-    NAME,
-    "--ip",
-    CLIENT_ADDRESSES.ipv4,
-    "--ip6",
-    CLIENT_ADDRESSES.ipv6,
-    "--sysctl",
-    "net.ipv4.ip_forward=1",
-    "--entrypoint",
-    "sleep",
-    nodeImage,
-    "infinity",
-  );
-}
-
-/** The containers of the cluster, as hosts that can fail. */
-class KindCluster extends Cluster {
-  constructor(folder: LabFolder) {
-    super(folder, { name: "kind", nodeCount: WORKERS.length });
-  }
-
-  override namespace(host: string): string {
-    const name = CONTAINERS[host] ?? host;
-    if (![...Object.values(CONTAINERS), ...WORKERS, "switch"].includes(name)) {
-      throw new LabUnavailable(`There is no host '${host}'.`);
-    }
-    return `${NAME}.${name}`;
-  }
-
-  /** Lets programs of this machine run in the container's network. */
-  async attach(host: string): Promise<void> {
-    const container = CONTAINERS[host] ?? host;
-    const pid =
-      host === "switch"
-        ? String(process.pid)
-        : (await docker("inspect", "--format", "{{.State.Pid}}", container)).trim();
-    await run("ip", ["netns", "delete", this.namespace(host)]).catch(() => undefined);
-    await run("ip", ["netns", "attach", this.namespace(host), pid]);
-  }
-
-  /** First the network, so that no message leaves. */
-  override async powerOff(node: string): Promise<void> {
-    await run("ip", ["-n", this.namespace(node), "link", "set", "eth0", "down"]);
-    await docker("kill", node);
-  }
-
-  override async restore(node: string): Promise<void> {
-    await docker("start", node);
-    await this.attach(node);
-  }
-}
-
-/**
- * The kind cluster that all tests in this directory share: three workers, and a client outside of
- * the cluster. It has the same API as the lab.
+ * The reference cluster, which all tests in this directory share: three kind nodes that all run the
+ * control plane, and clients outside the cluster. It has the same API as the lab.
  */
 export class KindLab extends Lab {
   override readonly bridge = NAME;
-  readonly #cluster: KindCluster;
+  readonly #cluster: KindHosts;
   readonly #releaseSteps: ReleaseStep[] = [];
 
-  private constructor(cluster: KindCluster) {
+  private constructor(cluster: KindHosts) {
     super(cluster);
     this.#cluster = cluster;
   }
 
   /** The running cluster. */
   static override find(): KindLab {
-    return new KindLab(new KindCluster(labFolder("kind")));
+    return new KindLab(new KindHosts(labFolder("kind")));
   }
 
   /** Creates the cluster, and loads the images of Herald and of the backends. */
   static override async up(): Promise<KindLab> {
+    const image = heraldImage();
     await KindLab.remove();
     const lab = KindLab.find();
-    await docker(
-      "network",
-      "create",
-      "--ipv6",
-      "--subnet",
-      SUBNETS.ipv4,
-      "--subnet",
-      SUBNETS.ipv6,
-      "--opt",
-      `com.docker.network.bridge.name=${NAME}`,
-      NAME,
-    );
-    const config = join(lab.#cluster.folder.path, "kind.json");
-    writeFileSync(config, JSON.stringify(kindConfig(lab.#cluster.folder)));
-    const image = process.env["HERALD_KIND_IMAGE"];
-    await kind(
-      "create",
-      "cluster",
-      "--config",
-      config,
-      "--kubeconfig",
-      lab.kubeconfig,
-      "--wait",
-      "3m",
-      ...(image === undefined ? [] : ["--image", image]),
-    );
-    // The client needs the API server too, and can't reach the port on Docker's host.
-    const address = (
-      await docker(
-        "inspect",
-        "--format",
-        `{{(index .NetworkSettings.Networks "${NAME}").IPAddress}}`,
-        CONTROL_PLANE,
-      )
-    ).trim();
-    writeFileSync(
-      lab.kubeconfig,
-      readFileSync(lab.kubeconfig, "utf8").replace(/server: .*/, `server: https://${address}:6443`),
-    );
-    await startClient();
-    for (const host of ["switch", "client", "control", ...WORKERS]) await lab.#cluster.attach(host);
-    await lab.waitForNodes(lab.allNodes.length);
-    await lab.importImage(heraldImage());
-    await lab.importProgram(BACKEND_IMAGE, backendProgram());
-    await lab.kubectl(["create", "serviceaccount", "tests", "-n", "kube-system"]);
-    await lab.kubectl([
-      "create",
-      "clusterrolebinding",
-      "tests",
-      "--clusterrole=cluster-admin",
-      "--serviceaccount=kube-system:tests",
+    await lab.#cluster.createNetwork();
+    await createNodes(lab.#cluster.folder);
+    await lab.#cluster.connect();
+    await Promise.all([
+      promoteWorkers(),
+      lab.importImage(image).then(() => lab.importProgram(BACKEND_IMAGE, backendProgram())),
+      lab.#createToken(),
     ]);
-    writeFileSync(
-      lab.#cluster.folder.token,
-      await lab.kubectl(["create", "token", "tests", "-n", "kube-system", "--duration=24h"]),
-    );
+    await lab.untilWhole();
     return lab;
   }
 
   /** Removes the cluster, whatever is left of it. */
   static async remove(): Promise<void> {
     await kind("delete", "cluster");
-    await run("docker", ["rm", "--force", "--volumes", `${NAME}-client`]).catch(() => undefined);
-    await run("docker", ["network", "rm", NAME]).catch(() => undefined);
-    for (const host of ["switch", "client", "control", ...WORKERS]) {
-      await run("ip", ["netns", "delete", `${NAME}.${CONTAINERS[host] ?? host}`]).catch(
-        () => undefined,
-      );
-    }
+    await KindLab.find().#cluster.disconnect();
     removeFolder(labFolder("kind"));
   }
 
-  /** The workers. */
   override get nodes(): readonly string[] {
-    return WORKERS;
+    return NODES;
   }
 
-  /** Names of all Nodes. */
-  get allNodes(): readonly string[] {
-    return [CONTROL_PLANE, ...WORKERS];
-  }
-
-  /** File with the administrator's credentials. */
+  /** File with the administrator's credentials. It names the API server of one node. */
   get kubeconfig(): string {
     return this.#cluster.folder.kubeconfig;
   }
 
-  override async nodeMac(node: string): Promise<string> {
-    return (
-      await docker(
-        "inspect",
-        "--format",
-        `{{(index .NetworkSettings.Networks "${NAME}").MacAddress}}`,
-        node,
-      )
-    ).trim();
+  /**
+   * Makes later commands use the API server of another node. `powerOff` and `freeze` do this
+   * themselves, but a watch that is already running stays with its API server.
+   */
+  avoid(node: string): void {
+    this.#cluster.avoid(node);
+  }
+
+  override async kubectl(args: readonly string[], options: CommandOptions = {}): Promise<string> {
+    for (let retry = 0; ; retry++) {
+      try {
+        return await super.kubectl(args, options);
+      } catch (error) {
+        if (retry === ELECTION.retries || !ELECTION.errors.test(String(error))) throw error;
+        await pause(1000);
+      }
+    }
+  }
+
+  override nodeMac(node: string): Promise<string> {
+    return addressOf(node, "MacAddress");
   }
 
   /** The IPv4 address of a node. */
-  async nodeAddress(node: string): Promise<string> {
-    return (
-      await docker(
-        "inspect",
-        "--format",
-        `{{(index .NetworkSettings.Networks "${NAME}").IPAddress}}`,
-        node,
-      )
-    ).trim();
+  nodeAddress(node: string): string {
+    return this.#cluster.address(node);
+  }
+
+  /** Waits until exactly one node answers ARP requests for this address, and returns it. */
+  answerer(address: string): Promise<string> {
+    return eventually(
+      async () => {
+        const macs = [...new Set(await this.arping(CLIENT, address))].join(" ");
+        for (const node of NODES) {
+          if (macs !== "" && macs === (await this.nodeMac(node))) return node;
+        }
+        throw new Error(`the answers come from [${macs}]`);
+      },
+      { ...BOOT, what: `one node to answer for ${address}` },
+    );
+  }
+
+  /**
+   * Waits until all API servers answer, and all Nodes and pods are Ready. Call it after `restore`,
+   * because etcd doesn't survive the loss of a second node.
+   */
+  async untilWhole(): Promise<void> {
+    await eventually(
+      async () => {
+        for (const node of NODES) {
+          const probes = ["https://127.0.0.1:6443/readyz", "http://127.0.0.1:10256/healthz"];
+          const { code, stderr } = await this.exec(node, [
+            "curl",
+            "--fail-early",
+            "-fsSkm5",
+            ...probes,
+          ]);
+          if (code !== 0) throw new Error(`API server or kube-proxy of ${node}: ${stderr}`);
+        }
+        const conditions = await this.kubectl([
+          "get",
+          "nodes,pods",
+          "--all-namespaces",
+          "-o=jsonpath={range .items[*]}{.metadata.name} {.status.phase} " +
+            '{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}',
+        ]);
+        const unready = conditions.split("\n").filter((line) => !/^$|True$|Succeeded/.test(line));
+        if (unready.length > 0) throw new Error(unready.join(", "));
+      },
+      { ...BOOT, what: "all nodes and pods to be ready" },
+    );
   }
 
   /**
@@ -258,6 +169,7 @@ export class KindLab extends Lab {
 
   /** Stops all programs of a node. Its kernel continues to answer. */
   async freeze(node: string): Promise<void> {
+    this.avoid(node);
     await docker("pause", node);
   }
 
@@ -352,7 +264,7 @@ export class KindLab extends Lab {
 
   /** Removes Herald, MetalLB, and all Services and pods of earlier tests. */
   async clear(): Promise<void> {
-    await this.kubectl(["delete", "deployments,daemonsets", "--all", "--wait=false"]);
+    await this.kubectl(["delete", "deployments,daemonsets,ingresses", "--all", "--wait=false"]);
     await this.kubectl(["delete", "services", "--field-selector=metadata.name!=kubernetes"]);
     for (const release of await this.releases()) {
       await this.helm(["uninstall", release, "--namespace", HERALD_NAMESPACE]);
@@ -379,66 +291,22 @@ export class KindLab extends Lab {
    * permissions.
    */
   async keepTrail(name: string): Promise<void> {
-    await writeTrail(name, join(this.#cluster.folder.path, "audit/audit.log"), this.#releaseSteps);
+    const logs = NODES.map((node) => auditLog(this.#cluster.folder, node));
+    await writeTrail(name, logs, this.#releaseSteps);
   }
-}
 
-/**
- * kube-proxy runs in nftables mode here, and in iptables mode in the lab. HERALD_KIND_PROXY changes
- * that.
- */
-function kindConfig(folder: LabFolder): object {
-  const auditFolder = join(folder.path, "audit");
-  mkdirSync(auditFolder);
-  writeFileSync(
-    join(auditFolder, "policy.json"),
-    JSON.stringify({
-      apiVersion: "audit.k8s.io/v1",
-      kind: "Policy",
-      omitStages: ["RequestReceived"],
-      rules: [{ level: "Metadata" }],
-    }),
-  );
-  const flags = {
-    "audit-policy-file": `${AUDIT_FOLDER}/policy.json`,
-    "audit-log-path": `${AUDIT_FOLDER}/audit.log`,
-    "audit-log-maxsize": "4096",
-  };
-  const extraVolumes = [
-    { name: "audit", hostPath: AUDIT_FOLDER, mountPath: AUDIT_FOLDER, readOnly: false },
-  ];
-  // The config version that kind writes depends on the Kubernetes version.
-  const patches = [
-    ["v1beta3", flags],
-    ["v1beta4", Object.entries(flags).map(([name, value]) => ({ name, value }))],
-  ] as const;
-  return {
-    apiVersion: "kind.x-k8s.io/v1alpha4",
-    kind: "Cluster",
-    networking: { ipFamily: "dual", kubeProxyMode: process.env["HERALD_KIND_PROXY"] ?? "nftables" },
-    nodes: [
-      {
-        role: "control-plane",
-        extraMounts: [{ hostPath: auditFolder, containerPath: AUDIT_FOLDER }],
-      },
-      ...WORKERS.map(() => ({ role: "worker" })),
-    ],
-    kubeadmConfigPatches: patches.map(([version, extraArgs]) =>
-      JSON.stringify({
-        apiVersion: `kubeadm.k8s.io/${version}`,
-        kind: "ClusterConfiguration",
-        apiServer: { extraArgs, extraVolumes },
-      }),
-    ),
-  };
-}
-
-async function docker(...argv: readonly string[]): Promise<string> {
-  return (await run("docker", argv)).stdout;
-}
-
-async function kind(...argv: readonly string[]): Promise<void> {
-  await run("kind", [...argv, "--name", NAME], {
-    env: { ...process.env, KIND_EXPERIMENTAL_DOCKER_NETWORK: NAME },
-  });
+  /** Saves an administrator's token, for reading metrics. */
+  async #createToken(): Promise<void> {
+    const account = ["tests", "--namespace=kube-system"];
+    await this.kubectl(["create", "serviceaccount", ...account]);
+    await this.kubectl([
+      "create",
+      "clusterrolebinding",
+      "tests",
+      "--clusterrole=cluster-admin",
+      "--serviceaccount=kube-system:tests",
+    ]);
+    const token = await this.kubectl(["create", "token", ...account, "--duration=24h"]);
+    writeFileSync(this.#cluster.folder.token, token);
+  }
 }

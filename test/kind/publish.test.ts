@@ -36,7 +36,7 @@ describeOnKind("Herald from a registry", { name: "registry", herald: false }, (l
     const trust =
       'echo "$0" >/usr/local/share/ca-certificates/registry.crt && ' +
       "update-ca-certificates && systemctl restart containerd";
-    for (const node of lab.allNodes) {
+    for (const node of lab.nodes) {
       await lab.onNode(node, ["sh", "-c", trust, readFileSync(join(folder, "tls.crt"), "utf8")]);
     }
   });

@@ -113,7 +113,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
     )
       .trim()
       .split("\n");
-    assert.equal(pods.length, lab.allNodes.length);
+    assert.equal(pods.length, lab.nodes.length);
     await asJane("create", "configmap", "hers", "-n", "default", "--dry-run=server");
     const refused: readonly string[][] = [
       ["get", "secret", KEY],
@@ -137,7 +137,7 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
     const controllers = processesOf("controller");
     assert.deepEqual(
       [speakers.length, controllers.length],
-      [lab.allNodes.length, 2],
+      [lab.nodes.length, 2],
       JSON.stringify({ speakers, controllers }),
     );
     const held = (capabilities: string): Record<string, string> => ({

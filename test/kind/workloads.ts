@@ -1,10 +1,11 @@
 /** Pods that answer with a `BackendAnswer`, over HTTP on port 8080 and UDP on port 8081. */
 import { BACKEND_IMAGE } from "../lab/images.ts";
+import type { Lab } from "../lab/lab.ts";
 import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 
 /** Number and place of the pods. */
 export interface BackendOptions {
-  /** By default, one on every node, including the control-plane node. */
+  /** By default, one on every node. */
   readonly replicas?: number;
   /** A node for all pods. */
   readonly node?: string;
@@ -14,6 +15,8 @@ export interface BackendOptions {
   /** More fields of the pod's spec. */
   readonly podSpec?: object;
 }
+
+const HOSTNAME = "kubernetes.io/hostname";
 
 /** Ports of a backend. */
 const BACKEND_PORTS = { http: 8080, udp: 8081 } as const;
@@ -32,7 +35,7 @@ export function backends(name: string, options: BackendOptions = {}): object {
       template: {
         metadata: { labels },
         spec: {
-          ...place(options, isDeployment),
+          ...(options.node === undefined ? {} : { nodeSelector: { [HOSTNAME]: options.node } }),
           ...options.podSpec,
           ...backendPod(options.drainSeconds ?? 0),
         },
@@ -74,14 +77,20 @@ function backendPod(drainSeconds = 0): object {
   };
 }
 
-function place({ node }: BackendOptions, isDeployment: boolean): object {
-  if (node !== undefined) {
-    return {
-      nodeSelector: { "kubernetes.io/hostname": node },
-      tolerations: [{ operator: "Exists" }],
-    };
-  }
-  return isDeployment
-    ? {}
-    : { tolerations: [{ key: "node-role.kubernetes.io/control-plane", operator: "Exists" }] };
+/** Fields of a pod's spec that spread the pods with the label `app: NAME` evenly over the nodes. */
+export function onEveryNode(name: string): object {
+  const constraint = {
+    maxSkew: 1,
+    topologyKey: HOSTNAME,
+    whenUnsatisfiable: "DoNotSchedule",
+    nodeTaintsPolicy: "Honor",
+    labelSelector: { matchLabels: { app: name } },
+    matchLabelKeys: ["pod-template-hash"],
+  };
+  return { topologySpreadConstraints: [constraint] };
+}
+
+/** Waits until workloads of the default namespace are ready, such as `deployment/web`. */
+export async function rolledOut(lab: Lab, workloads: string): Promise<void> {
+  await lab.kubectl(["rollout", "status", workloads, "--timeout=180s"]);
 }

@@ -18,7 +18,7 @@ export function kubernetesVersion(): string {
 }
 
 /** scripts/setup installs these versions. */
-function versionOf(program: "kubernetes" | "helm" | "helm4"): string {
+function versionOf(program: "kubernetes" | "helm" | "helm4" | "traefik"): string {
   const versions = readFileSync(join(CHECKOUT, "scripts/setup.d/lab.sh"), "utf8");
   const version = new RegExp(`^${program}_version=(v.*)$`, "m").exec(versions)?.[1];
   if (version === undefined) {
@@ -87,6 +87,17 @@ export function helm4Path(): string {
   const path = join(cacheFolder(), "bin", `helm-${versionOf("helm4")}`, "helm");
   if (isExecutable(path)) return path;
   throw new LabUnavailable("Helm 4 isn't installed. Run 'scripts/setup helm4'.");
+}
+
+/**
+ * Directory with the program `traefik`.
+ *
+ * @throws LabUnavailable when it's missing.
+ */
+export function traefikFolder(): string {
+  const folder = join(cacheFolder(), "bin", `traefik-${versionOf("traefik")}`);
+  if (isExecutable(join(folder, "traefik"))) return folder;
+  throw new LabUnavailable("Traefik isn't installed. Run 'scripts/setup traefik'.");
 }
 
 /** Where `findProgram` looks, first one first. */

@@ -20,7 +20,7 @@ export function metalLbChart(): string {
   return installFile("metallb");
 }
 
-/** Typical values for layer 2, with the lab's images. */
+/** Values for layer 2 on nodes that all run the control plane, with the lab's images. */
 export function metalLbValues(): object {
   const { controller, speaker } = metalLbImages();
   const image = (reference: string): object => ({
@@ -29,7 +29,7 @@ export function metalLbValues(): object {
   });
   return {
     controller: { image: image(controller.reference) },
-    speaker: { image: image(speaker.reference), frr: { enabled: false } },
+    speaker: { image: image(speaker.reference), frr: { enabled: false }, ignoreExcludeLB: true },
   };
 }
 

@@ -1,0 +1,177 @@
+/**
+ * Creates the nodes of the reference cluster. Each runs etcd, the control plane, and pods, and has
+ * kubeadm's labels. Its kubelet and kube-proxy use its own API server, as in k3s and Talos.
+ *
+ * kind would put a load balancer in front of several API servers. So it creates two workers here,
+ * and kubeadm promotes them. All timeouts and Leases have Kubernetes' defaults.
+ */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { LabFolder } from "../../lab/cluster/state.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { traefikFolder } from "../../lab/programs.ts";
+import { NODES, addressOf, docker, kind } from "./docker.ts";
+
+/** An unused address that the certificates of the API servers include. */
+export const API_SERVER_VIP = "172.20.255.100";
+
+/** The directory on each node with the program `traefik`. Importing it would take ten seconds. */
+export const TRAEFIK_FOLDER = "/opt/traefik";
+
+const [FIRST, ...OTHERS] = NODES;
+const AUDIT_FOLDER = "/var/log/audit";
+const USE_OWN_API_SERVER = "s|server: https://.*|server: https://127.0.0.1:6443|";
+
+/** What the control plane nodes of a kubeadm cluster share. */
+const SHARED_FILES = [
+  ...["ca", "front-proxy-ca", "etcd/ca"].flatMap((name) => [`${name}.crt`, `${name}.key`]),
+  "sa.key",
+  "sa.pub",
+].map((file) => `/etc/kubernetes/pki/${file}`);
+
+/** The file on this machine with the requests of Herald's namespace to a node's API server. */
+export function auditLog(folder: LabFolder, node: string): string {
+  return join(folder.path, "audit", node, "audit.log");
+}
+
+/** Starts the nodes, with one control plane. Writes the administrator's kubeconfig. */
+export async function createNodes(folder: LabFolder): Promise<void> {
+  const config = join(folder.path, "kind.json");
+  const nodes = NODES.map((node) => nodeConfig(folder, node));
+  writeFileSync(config, JSON.stringify(kindConfig(nodes)));
+  const image = process.env["HERALD_KIND_IMAGE"];
+  const options = image === undefined ? [] : ["--image", image];
+  await kind(
+    "create",
+    "cluster",
+    "--config",
+    config,
+    "--kubeconfig",
+    folder.kubeconfig,
+    ...options,
+  );
+}
+
+/** Gives the other nodes a control plane. Their API servers answer some seconds later. */
+export async function promoteWorkers(): Promise<void> {
+  await Promise.all(OTHERS.map(prepare));
+  const phases = await shell(FIRST, "kubeadm join phase --help");
+  const joinEtcd = phases.includes("etcd-join") ? "etcd-join" : "control-plane-join etcd";
+  // etcd admits one new member at a time.
+  for (const node of OTHERS) {
+    await joinPhase(node, joinEtcd);
+    await joinPhase(node, "control-plane-prepare control-plane");
+  }
+  await shell(
+    FIRST,
+    `kubectl label nodes --all --overwrite node-role.kubernetes.io/control-plane= \
+       node.kubernetes.io/exclude-from-external-load-balancers=
+     kubectl patch node ${FIRST} --patch '{"spec": {"taints": null}}'`,
+  );
+  await Promise.all(OTHERS.map(useOwnApiServer));
+  await shell(
+    FIRST,
+    `kubectl get configmap kube-proxy --namespace kube-system --output yaml |
+       sed '${USE_OWN_API_SERVER}' | kubectl replace --filename -
+     kubectl delete pods --namespace kube-system --selector k8s-app=kube-proxy`,
+  );
+}
+
+async function prepare(node: string): Promise<void> {
+  const tar = ["tar", "--absolute-names"];
+  const input = execFileSync("docker", ["exec", FIRST, ...tar, "--create", ...SHARED_FILES]);
+  execFileSync("docker", ["exec", "--interactive", node, ...tar, "--extract"], { input });
+  const config = {
+    apiVersion: (await shell(node, "grep -om1 'kubeadm.k8s.io/.*' /kind/kubeadm.conf")).trim(),
+    kind: "JoinConfiguration",
+    controlPlane: { localAPIEndpoint: { advertiseAddress: await addressOf(node, "IPAddress") } },
+    discovery: {
+      bootstrapToken: {
+        apiServerEndpoint: `${FIRST}:6443`,
+        token: (await shell(FIRST, "kubeadm token create")).trim(),
+        unsafeSkipCAVerification: true,
+      },
+    },
+  };
+  await shell(node, `echo '${JSON.stringify(config)}' >/kind/join.json`);
+  await joinPhase(node, "control-plane-prepare certs");
+  await joinPhase(node, "control-plane-prepare kubeconfig");
+}
+
+/** kubeadm has already done this on the first node. */
+function useOwnApiServer(node: string): Promise<string> {
+  return shell(
+    node,
+    `timeout 180 sh -c 'until curl -fsk https://127.0.0.1:6443/readyz; do sleep 0.5; done'
+     sed -i '${USE_OWN_API_SERVER}' /etc/kubernetes/kubelet.conf
+     systemctl restart kubelet`,
+  );
+}
+
+function joinPhase(node: string, phase: string): Promise<string> {
+  return shell(node, `kubeadm join phase ${phase} --config=/kind/join.json`);
+}
+
+function shell(node: string, script: string): Promise<string> {
+  return docker("exec", node, "bash", "-euo", "pipefail", "-c", script);
+}
+
+function nodeConfig(folder: LabFolder, node: string): object {
+  const auditFolder = join(auditLog(folder, node), "..");
+  mkdirSync(auditFolder, { recursive: true });
+  writeFileSync(
+    join(auditFolder, "policy.json"),
+    JSON.stringify({
+      apiVersion: "audit.k8s.io/v1",
+      kind: "Policy",
+      omitStages: ["RequestReceived"],
+      rules: [{ level: "Metadata", userGroups: [`system:serviceaccounts:${HERALD_NAMESPACE}`] }],
+    }),
+  );
+  return {
+    role: node === FIRST ? "control-plane" : "worker",
+    extraMounts: [
+      { hostPath: auditFolder, containerPath: AUDIT_FOLDER },
+      { hostPath: traefikFolder(), containerPath: TRAEFIK_FOLDER, readOnly: true },
+    ],
+  };
+}
+
+/**
+ * kube-proxy runs in nftables mode here, and in iptables mode in the lab. HERALD_KIND_PROXY changes
+ * that.
+ */
+function kindConfig(nodes: readonly object[]): object {
+  return {
+    apiVersion: "kind.x-k8s.io/v1alpha4",
+    kind: "Cluster",
+    networking: { ipFamily: "dual", kubeProxyMode: process.env["HERALD_KIND_PROXY"] ?? "nftables" },
+    nodes,
+    // The config version that kind writes depends on the Kubernetes version.
+    kubeadmConfigPatches: [
+      kubeadmPatch("v1beta3", (flags) => flags),
+      kubeadmPatch("v1beta4", (flags) =>
+        Object.entries(flags).map(([name, value]) => ({ name, value })),
+      ),
+    ],
+  };
+}
+
+function kubeadmPatch(version: string, format: (flags: Record<string, string>) => object): string {
+  return JSON.stringify({
+    apiVersion: `kubeadm.k8s.io/${version}`,
+    kind: "ClusterConfiguration",
+    apiServer: {
+      certSANs: ["localhost", "127.0.0.1", API_SERVER_VIP],
+      extraArgs: format({
+        "audit-policy-file": `${AUDIT_FOLDER}/policy.json`,
+        "audit-log-path": `${AUDIT_FOLDER}/audit.log`,
+        "audit-log-maxsize": "4096",
+      }),
+      extraVolumes: [{ name: "audit", hostPath: AUDIT_FOLDER, mountPath: AUDIT_FOLDER }],
+    },
+    // All members share one disk, and the machine's page cache survives a node's power failure.
+    etcd: { local: { extraArgs: format({ "unsafe-no-fsync": "true" }) } },
+  });
+}

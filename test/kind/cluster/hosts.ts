@@ -1,0 +1,137 @@
+/** The hosts in the network of the reference cluster. */
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Cluster } from "../../lab/cluster/cluster.ts";
+import type { LabFolder } from "../../lab/cluster/state.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { LabUnavailable } from "../../lab/programs.ts";
+import { NAME, NODES, addressOf, docker, run } from "./docker.ts";
+
+/** A second client. `HttpClient` makes it forget its neighbors, as if it had just arrived. */
+export const NEWCOMER = "newcomer";
+
+/** Docker's network has the same addresses as the lab. */
+const SUBNETS = ["172.20.0.0/16", "fd00:20::/64"] as const;
+/** The containers outside the cluster, with the last part of their addresses. */
+const CLIENTS = { [CLIENT]: 100, [NEWCOMER]: 101 } as const;
+/** Docker's own host has the bridge, and runs the administrator's commands. */
+const DOCKER_HOST = ["switch", "control"] as const;
+const HOSTS: readonly string[] = [...DOCKER_HOST, ...Object.keys(CLIENTS), ...NODES];
+
+/** The containers of the cluster, as hosts that can fail. */
+export class KindHosts extends Cluster {
+  constructor(folder: LabFolder) {
+    super(folder, { name: "kind", nodeCount: NODES.length });
+  }
+
+  override namespace(host: string): string {
+    if (!HOSTS.includes(host)) throw new LabUnavailable(`There is no host '${host}'.`);
+    return `${NAME}.${host}`;
+  }
+
+  /** Creates Docker's network. */
+  async createNetwork(): Promise<void> {
+    const subnets = SUBNETS.map((subnet) => `--subnet=${subnet}`);
+    const bridge = `--opt=com.docker.network.bridge.name=${NAME}`;
+    await docker("network", "create", "--ipv6", ...subnets, bridge, NAME);
+  }
+
+  /** Starts the clients, and lets programs of this machine run in the network of each host. */
+  async connect(): Promise<void> {
+    // The image of the nodes is there already.
+    const image = (await docker("inspect", "--format", "{{.Image}}", NODES[0])).trim();
+    for (const [host, number] of Object.entries(CLIENTS)) {
+      await docker(
+        "run",
+        "--detach",
+        `--name=${containerOf(host)}`,
+        `--network=${NAME}`,
+        `--ip=172.20.0.${number}`,
+        `--ip6=fd00:20::${number}`,
+        "--sysctl=net.ipv4.ip_forward=1",
+        "--entrypoint=sleep",
+        image,
+        "infinity",
+      );
+    }
+    for (const host of HOSTS) await this.#attach(host);
+    const addresses = await Promise.all(NODES.map((node) => addressOf(node, "IPAddress")));
+    writeFileSync(this.#addressFile, JSON.stringify(addresses));
+    this.#useApiServer(NODES[0]);
+  }
+
+  /** Removes the clients and the network, whatever is left of them. */
+  async disconnect(): Promise<void> {
+    const ignore = (): undefined => undefined;
+    await docker("rm", "--force", "--volumes", ...Object.keys(CLIENTS).map(containerOf)).catch(
+      ignore,
+    );
+    await docker("network", "rm", NAME).catch(ignore);
+    for (const host of HOSTS) {
+      await run("ip", ["netns", "delete", this.namespace(host)]).catch(ignore);
+    }
+  }
+
+  /** The IPv4 address of a node, also while it's down. */
+  address(node: string): string {
+    const addresses = JSON.parse(readFileSync(this.#addressFile, "utf8")) as string[];
+    const address = addresses[indexOf(node)];
+    if (address === undefined) throw new LabUnavailable(`There is no node '${node}'.`);
+    return address;
+  }
+
+  /** Points the administrator's kubeconfig to the next node, if it points to this one. */
+  avoid(node: string): void {
+    if (!readFileSync(this.folder.kubeconfig, "utf8").includes(this.#server(node))) return;
+    this.#useApiServer(NODES[indexOf(node) + 1] ?? NODES[0]);
+  }
+
+  /** First the network, so that no message leaves. */
+  override async powerOff(node: string): Promise<void> {
+    this.avoid(node);
+    await run("ip", ["-n", this.namespace(node), "link", "set", "eth0", "down"]);
+    await docker("kill", node);
+  }
+
+  /** Docker gives the node the lowest free address, so restore several in the order of theirs. */
+  override async restore(node: string): Promise<void> {
+    await docker("start", node);
+    await this.#attach(node);
+    // The node has another MAC, which real hardware wouldn't.
+    for (const host of HOSTS) {
+      const flush = ["-n", this.namespace(host), "neighbor", "flush", "to", this.address(node)];
+      await run("ip", flush);
+    }
+  }
+
+  get #addressFile(): string {
+    return join(this.folder.path, "addresses.json");
+  }
+
+  #server(node: string): string {
+    return `server: https://${this.address(node)}:6443`;
+  }
+
+  #useApiServer(node: string): void {
+    const { kubeconfig } = this.folder;
+    const text = readFileSync(kubeconfig, "utf8").replace(/server: .*/, this.#server(node));
+    writeFileSync(`${kubeconfig}.new`, text, { mode: 0o600 });
+    renameSync(`${kubeconfig}.new`, kubeconfig);
+  }
+
+  async #attach(host: string): Promise<void> {
+    const pid = DOCKER_HOST.some((name) => name === host)
+      ? String(process.pid)
+      : (await docker("inspect", "--format", "{{.State.Pid}}", containerOf(host))).trim();
+    await run("ip", ["netns", "delete", this.namespace(host)]).catch(() => undefined);
+    await run("ip", ["netns", "attach", this.namespace(host), pid]);
+  }
+}
+
+function containerOf(host: string): string {
+  return host in CLIENTS ? `${NAME}-${host}` : host;
+}
+
+function indexOf(node: string): number {
+  return NODES.findIndex((each) => each === node);
+}

@@ -1,0 +1,147 @@
+/** An application behind Traefik, as most clusters run it. */
+import { eventually } from "../lab/eventually.ts";
+import { CLIENT } from "../lab/lab.ts";
+import { advertisement, pool } from "../lab/resources.ts";
+import { RESOURCES } from "../lab/walkthrough/manifests.ts";
+import { BUDGET } from "./clients.ts";
+import { TRAEFIK_FOLDER } from "./cluster/create.ts";
+import type { KindLab } from "./kind-lab.ts";
+import { type BackendOptions, backends, onEveryNode, rolledOut } from "./workloads.ts";
+
+/** The VIP of Traefik's Service. It's the first address of the pool `main`. */
+export const INGRESS_VIP = "172.20.250.10";
+
+/** The shape of the installation. */
+export interface IngressOptions {
+  /** Makes Traefik a Deployment. By default, it's a DaemonSet. */
+  readonly replicas?: number;
+  /** The policy of Traefik's Service. The default is Local. */
+  readonly externalTrafficPolicy?: "Cluster" | "Local";
+  /** More flags for Traefik. */
+  readonly args?: readonly string[];
+  /** The application. By default, it's a Deployment with one pod on each node. */
+  readonly application?: BackendOptions;
+}
+
+/**
+ * Applies the pool `main` with an advertisement, the workload and Service `traefik`, and the
+ * Deployment, Service, and Ingress `web`, all in the default namespace. Herald or MetalLB must be
+ * installed. Returns when the application answers at `INGRESS_VIP`.
+ */
+export async function installIngress(lab: KindLab, options: IngressOptions = {}): Promise<void> {
+  const application = options.application ?? { replicas: 3, podSpec: onEveryNode("web") };
+  const items = [
+    ...permissions(),
+    traefik(options),
+    service("traefik", 8000, {
+      type: "LoadBalancer",
+      externalTrafficPolicy: options.externalTrafficPolicy ?? "Local",
+      loadBalancerIP: INGRESS_VIP,
+    }),
+    backends("web", application),
+    service("web", 8080),
+    ingress("web"),
+  ];
+  await lab.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  // MetalLB can be ready before its webhook.
+  await eventually(
+    () => lab.apply(pool("main", [`${INGRESS_VIP}-172.20.250.60`]) + advertisement("all")),
+    { ...BUDGET, what: "the webhooks to admit the pool" },
+  );
+  await rolledOut(lab, "deployments,daemonsets");
+  await eventually(() => lab.curl(CLIENT, `http://${INGRESS_VIP}/`), {
+    ...BUDGET,
+    what: "the application to answer through Traefik",
+  });
+}
+
+/** It has the update strategy of Traefik's chart. */
+function traefik({ replicas, args = [] }: IngressOptions): object {
+  const labels = { app: "traefik" };
+  const strategy = { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } };
+  const container = {
+    name: "traefik",
+    // Any image with the C library serves, because the program comes from the node.
+    image: "nginx:1",
+    command: [`${TRAEFIK_FOLDER}/traefik`],
+    args: [
+      "--entryPoints.web.address=:8000",
+      "--entryPoints.traefik.address=:8080",
+      "--ping",
+      "--providers.kubernetesIngress",
+      "--global.checkNewVersion=false",
+      ...args,
+    ],
+    resources: RESOURCES,
+    readinessProbe: {
+      httpGet: { path: "/ping", port: 8080 },
+      initialDelaySeconds: 2,
+      periodSeconds: 2,
+      timeoutSeconds: 10,
+    },
+    volumeMounts: [{ name: "program", mountPath: TRAEFIK_FOLDER, readOnly: true }],
+  };
+  return {
+    apiVersion: "apps/v1",
+    kind: replicas === undefined ? "DaemonSet" : "Deployment",
+    metadata: { name: "traefik" },
+    spec: {
+      ...(replicas === undefined ? { updateStrategy: strategy } : { replicas, strategy }),
+      selector: { matchLabels: labels },
+      template: {
+        metadata: { labels },
+        spec: {
+          ...(replicas === undefined ? {} : onEveryNode("traefik")),
+          serviceAccountName: "traefik",
+          containers: [container],
+          volumes: [{ name: "program", hostPath: { path: TRAEFIK_FOLDER } }],
+        },
+      },
+    },
+  };
+}
+
+function permissions(): object[] {
+  const apiVersion = "rbac.authorization.k8s.io/v1";
+  const metadata = { name: "traefik" };
+  const read = (group: string, ...resources: string[]): object => ({
+    apiGroups: [group],
+    resources,
+    verbs: ["get", "list", "watch"],
+  });
+  const rules = [
+    read("", "configmaps", "namespaces", "nodes", "secrets", "services"),
+    read("discovery.k8s.io", "endpointslices"),
+    read("networking.k8s.io", "ingressclasses", "ingresses"),
+  ];
+  return [
+    { apiVersion: "v1", kind: "ServiceAccount", metadata },
+    { apiVersion, kind: "ClusterRole", metadata, rules },
+    {
+      apiVersion,
+      kind: "ClusterRoleBinding",
+      metadata,
+      roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", ...metadata },
+      subjects: [{ kind: "ServiceAccount", namespace: "default", ...metadata }],
+    },
+  ];
+}
+
+function service(name: string, targetPort: number, spec: object = {}): object {
+  return {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name },
+    spec: { selector: { app: name }, ports: [{ port: 80, targetPort }], ...spec },
+  };
+}
+
+function ingress(name: string): object {
+  const backend = { service: { name, port: { number: 80 } } };
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "Ingress",
+    metadata: { name },
+    spec: { rules: [{ http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
+  };
+}
