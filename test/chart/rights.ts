@@ -67,7 +67,8 @@ export function rightsOf(objects: readonly Rendered[]): Right[] {
         .filter(({ kind, name }) => kind === "ServiceAccount" && users.has(name))
         .flatMap(({ name }) => expand(name, role.rules ?? [], namespace));
     });
-  return distinct(rights);
+  // This verb only marks whom the admission policies restrict.
+  return distinct(rights.filter(({ verb }) => verb !== "obey"));
 }
 
 function expand(

@@ -101,6 +101,11 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  # Grants nothing. Herald's admission policies restrict whoever has this rule.
+  - apiGroups: [metallb.io]
+    resources: [admissionpolicies]
+    resourceNames: [controller]
+    verbs: [obey]
   # Check the connection to the API server.
   - nonResourceURLs: [/version]
     verbs: [get]
@@ -317,6 +322,11 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch]
+  # Grants nothing. Herald's admission policies restrict whoever has this rule.
+  - apiGroups: [metallb.io]
+    resources: [admissionpolicies]
+    resourceNames: [speaker]
+    verbs: [obey]
 ---
 # Source: herald/templates/controller/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -643,7 +653,10 @@ spec:
         resources: [pods/status]
   matchConditions:
     - name: is-controller
-      expression: request.userInfo.username == "system:serviceaccount:metallb-system:herald-controller"
+      expression: >-
+        !request.userInfo.username.startsWith("system:node:") &&
+        authorizer.group("metallb.io").resource("admissionpolicies").namespace(request.?namespace.orValue("")).name("controller").check("obey").allowed() &&
+        !authorizer.group("metallb.io").resource("admissionpolicies").namespace(request.?namespace.orValue("")).name("controller").check("bypass").allowed()
   variables:
     - name: new
       expression: dyn(object)
@@ -708,7 +721,10 @@ spec:
           - bgpsessionstates/status
   matchConditions:
     - name: is-speaker
-      expression: request.userInfo.username == "system:serviceaccount:metallb-system:herald-speaker"
+      expression: >-
+        !request.userInfo.username.startsWith("system:node:") &&
+        authorizer.group("metallb.io").resource("admissionpolicies").namespace(request.?namespace.orValue("")).name("speaker").check("obey").allowed() &&
+        !authorizer.group("metallb.io").resource("admissionpolicies").namespace(request.?namespace.orValue("")).name("speaker").check("bypass").allowed()
     - name: token-names-node
       expression: has(request.userInfo.extra) && "authentication.kubernetes.io/node-name" in request.userInfo.extra
   variables:

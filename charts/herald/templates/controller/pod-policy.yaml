@@ -1,6 +1,5 @@
 {{- if and (ne (include "herald.markDeadNodePods" .) "false") (include "herald.hasAdmissionPolicies" .) }}
 {{- $name := printf "%s-%s-pod-status" .Release.Namespace (include "herald.controller.name" .) }}
-{{- $user := printf "system:serviceaccount:%s:%s" .Release.Namespace (include "herald.controller.serviceAccountName" .) }}
 # RBAC can only allow all changes of a pod's status. This policy limits the controller to one.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -17,8 +16,7 @@ spec:
         operations: [UPDATE]
         resources: [pods/status]
   matchConditions:
-    - name: is-controller
-      expression: request.userInfo.username == {{ quote $user }}
+    {{- include "herald.obeyCondition" (dict "root" . "component" "controller") | nindent 4 }}
   variables:
     - name: new
       expression: dyn(object)

@@ -34,6 +34,7 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
+  {{- include "herald.obeyRule" (dict "component" "controller") | nindent 2 }}
   {{- end }}
   # Check the connection to the API server.
   - nonResourceURLs: [/version]

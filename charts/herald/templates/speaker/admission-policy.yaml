@@ -31,8 +31,7 @@ spec:
           - bgpsessionstates
           - bgpsessionstates/status
   matchConditions:
-    - name: is-speaker
-      expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:{{ $account }}"
+    {{- include "herald.obeyCondition" (dict "root" . "component" "speaker") | nindent 4 }}
     - name: token-names-node
       expression: has(request.userInfo.extra) && "authentication.kubernetes.io/node-name" in request.userInfo.extra
   variables:

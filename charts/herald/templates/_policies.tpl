@@ -1,0 +1,33 @@
+{{/*
+Whom the admission policies restrict. Tools such as kustomize rename a ServiceAccount and its bindings, but not a user name in CEL.
+So the role that grants a permission also grants the verb "obey", and a policy restricts whoever has that verb.
+Neither the verb nor its resource exists in the API. The templates take a dict with component ("controller" or "speaker").
+*/}}
+
+{{/* The rule for the role. */}}
+{{- define "herald.obeyRule" -}}
+# Grants nothing. Herald's admission policies restrict whoever has this rule.
+- apiGroups: [metallb.io]
+  resources: [admissionpolicies]
+  resourceNames: [{{ .component }}]
+  verbs: [obey]
+{{- end -}}
+
+{{/*
+The entry of a policy's matchConditions. Also takes root. Administrators have "obey" by a wildcard, which also gives them "bypass".
+Kubelets send most updates of pods, so they skip the checks. Roles that the chart didn't create may lack the rule.
+*/}}
+{{- define "herald.obeyCondition" -}}
+{{- $check := printf `authorizer.group("metallb.io").resource("admissionpolicies").namespace(request.?namespace.orValue("")).name(%q).check` .component -}}
+{{- $account := include (printf "herald.%s.serviceAccountName" .component) .root -}}
+- name: is-{{ .component }}
+  expression: >-
+    !request.userInfo.username.startsWith("system:node:") &&
+    {{- if .root.Values.rbac.create }}
+    {{ $check }}("obey").allowed() &&
+    {{- else }}
+    (request.userInfo.username == "system:serviceaccount:{{ .root.Release.Namespace }}:{{ $account }}" ||
+    {{ $check }}("obey").allowed()) &&
+    {{- end }}
+    !{{ $check }}("bypass").allowed()
+{{- end -}}
