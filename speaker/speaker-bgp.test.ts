@@ -209,7 +209,7 @@ describe("a speaker with a BGP peer", () => {
     const nodesOf = (): unknown[] => states().map((state) => (state as { node: string }).node);
     threads
       .get("node1")
-      ?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000, isObserved: true });
+      ?.tell({ kind: "nodeDown", node: "node2", silentForMs: 1_000, isObserved: true });
     await clock.advance(500);
     expect(nodesOf()).toEqual(["node1"]);
     await clock.advance(3_000);
@@ -218,7 +218,7 @@ describe("a speaker with a BGP peer", () => {
     await clock.advance(3_000);
     threads
       .get("node1")
-      ?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_000, isObserved: true });
+      ?.tell({ kind: "nodeDown", node: "node2", silentForMs: 1_000, isObserved: true });
     await clock.advance(3_000);
     expect(nodesOf()).toEqual(["node1"]);
   });

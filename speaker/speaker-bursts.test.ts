@@ -66,7 +66,7 @@ it("only a few speakers delete a dead node's session states, to spare the API se
       thread.tell({ kind: "member", node, state: "alive", before: undefined });
     }
     for (const node of dead) {
-      thread.tell({ kind: "nodeDead", node, silentForMs: 1_000, isObserved: true });
+      thread.tell({ kind: "nodeDown", node, silentForMs: 1_000, isObserved: true });
     }
   }
   await clock.advance(3_000);
@@ -93,7 +93,7 @@ it("deletes nothing for the BGPPeers of other nodes when a node dies", async () 
   await clock.advance(3_000);
   threads
     .get("node1")
-    ?.tell({ kind: "nodeDead", node: "dead", silentForMs: 1_000, isObserved: true });
+    ?.tell({ kind: "nodeDown", node: "dead", silentForMs: 1_000, isObserved: true });
   await clock.advance(3_000);
   assert.equal(
     api.calls.filter(({ verb, plural }) => verb === "delete" && plural === "bgpsessionstates")

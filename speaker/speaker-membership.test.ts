@@ -186,12 +186,12 @@ describe("Speaker with membership", () => {
       await clock.advance(1);
       return api.peekAll(speakerStatuses).find(({ metadata }) => metadata.name === "node1")?.status;
     };
-    const death = { kind: "nodeDead", silentForMs: 940 } as const;
+    const death = { kind: "nodeDown", silentForMs: 940 } as const;
     const since = new Date(clock.wallMs() - 940).toISOString();
     threads.get("node1")?.tell({ ...death, node: "node2", isObserved: true });
     threads.get("node1")?.tell({ ...death, node: "node3", isObserved: false });
     expect(await reported()).toEqual({ deadNodes: [{ node: "node2", since }] });
-    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "dead" });
+    threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "down" });
     expect(await reported()).toEqual({ deadNodes: [] });
   });
 
@@ -207,7 +207,7 @@ describe("Speaker with membership", () => {
       api.calls.filter((call) => call.plural === "speakerstatuses").length;
     const before = writes();
 
-    thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 1_310, isObserved: true });
+    thread?.tell({ kind: "nodeDown", node: "node2", silentForMs: 1_310, isObserved: true });
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
     const failover = { reason: "LeaderDead", previous: "node2", sinceUnixMs: 0 } as const;
     for (const address of moving) thread?.tell({ kind: "leads", address, interfaces, ...failover });
@@ -232,8 +232,8 @@ describe("Speaker with membership", () => {
     thread?.tell({ kind: "member", node: "node2", state: "alive", before: undefined });
     thread?.tell({ kind: "member", node: "node3", state: "alive", before: undefined });
     thread?.tell({ kind: "member", node: "node2", state: "away", before: "alive" });
-    thread?.tell({ kind: "nodeDead", node: "node2", silentForMs: 203.4, isObserved: true });
-    thread?.tell({ kind: "member", node: "node2", state: "dead", before: "away" });
+    thread?.tell({ kind: "nodeDown", node: "node2", silentForMs: 203.4, isObserved: true });
+    thread?.tell({ kind: "member", node: "node2", state: "down", before: "away" });
     const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];
     thread?.tell({
       kind: "leads",
@@ -253,7 +253,7 @@ describe("Speaker with membership", () => {
     thread?.tell({ kind: "lost", address: "172.20.255.209", reason: "HandedOver" });
     const lines = cluster.logged.filter(
       ({ event }) =>
-        event.startsWith("member") || ["nodeDead", "addressHandingOver"].includes(event),
+        event.startsWith("member") || ["nodeDown", "addressHandingOver"].includes(event),
     );
     expect(lines).toEqual([
       {
@@ -265,7 +265,7 @@ describe("Speaker with membership", () => {
         fields: expect.objectContaining({ node: "node3", before: "unknown" }),
       },
       { event: "memberAway", fields: expect.objectContaining({ node: "node2", before: "alive" }) },
-      { event: "nodeDead", fields: expect.objectContaining({ node: "node2", silentForMs: 203 }) },
+      { event: "nodeDown", fields: expect.objectContaining({ node: "node2", silentForMs: 203 }) },
       { event: "memberDead", fields: expect.objectContaining({ node: "node2", before: "away" }) },
       {
         event: "addressHandingOver",

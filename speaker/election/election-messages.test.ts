@@ -140,7 +140,7 @@ describe("a rumor", () => {
     const broadcasts = (): Message[] => speaker.sent().filter(({ body }) => body.kind === "gossip");
     speaker.receive("b", gossip, dead);
     for (const node of nodes) speaker.cluster.powerOff(node);
-    expect(speaker.cluster.runUntil(20).outputs("nodeDead")).toHaveLength(19 - probed.size);
+    expect(speaker.cluster.runUntil(20).outputs("nodeDown")).toHaveLength(19 - probed.size);
     expect(broadcasts()).toEqual([]);
     speaker.cluster.runUntil(940);
     expect(broadcasts()).toHaveLength(8 * 19);

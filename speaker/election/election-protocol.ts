@@ -147,7 +147,7 @@ export interface InUse {
 }
 
 /** `away`: the speaker has left or is silent, but its node isn't known to be down. */
-export type PeerState = "alive" | "away" | "dead";
+export type PeerState = "alive" | "away" | "down";
 
 /** For logs, events, and metrics. */
 export type MemberOutput =
@@ -163,7 +163,7 @@ export type MemberOutput =
   | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
   /** Neither the node's speaker nor its kernel answers. */
   | {
-      readonly kind: "nodeDead";
+      readonly kind: "nodeDown";
       readonly node: string;
       readonly silentForMs: number;
       /** This node is one of its observers. The others only verified a rumor. */

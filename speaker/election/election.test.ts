@@ -101,7 +101,7 @@ describe("a failure", () => {
   test("of the node moves the VIP after 1.24 s at most, without ARP probes", () => {
     const cluster = FakeCluster.settled("abc").powerOff("a").runUntil(6_000);
     expect(cluster.moves()).toEqual(["4240 b leads LeaderDead"]);
-    expect(cluster.outputs("nodeDead")).toMatchObject([
+    expect(cluster.outputs("nodeDown")).toMatchObject([
       { on: "b", node: "a", silentForMs: 940, isObserved: true },
       { on: "c", node: "a", silentForMs: 940 },
     ]);
@@ -110,19 +110,19 @@ describe("a failure", () => {
   test("of the node ends when its kernel answers again, even without a speaker", () => {
     const cluster = FakeCluster.settled("ab").powerOff("a").runUntil(6_000).forgetOutputs();
     cluster.tell("b", { kind: "kernelAlive", address: addressOf("a") });
-    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "dead" }]);
+    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "down" }]);
   });
 
   test("of the node ends when its pod is gone", () => {
     const cluster = FakeCluster.settled("ab").powerOff("a").runUntil(6_000).forgetOutputs();
     cluster.tell("b", listOf("b"));
-    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "dead" }]);
+    expect(cluster.outputs("member")).toMatchObject([{ state: "away", before: "down" }]);
   });
 
   test("of only the speaker moves the VIP after 4 s, and is reported 5 s later", () => {
     const cluster = FakeCluster.settled("ab").crash("a").runUntil(13_000);
     expect(cluster.moves()).toEqual(["7105 b leads LeaderDead"]);
-    expect(cluster.outputs("nodeDead")).toEqual([]);
+    expect(cluster.outputs("nodeDown")).toEqual([]);
     expect(cluster.outputs("unreachable")).toMatchObject([{ at: 12_000, isUnreachable: true }]);
     cluster.forgetOutputs().tell("b", listOf("b"));
     expect(cluster.outputs("unreachable")).toMatchObject([{ isUnreachable: false }]);

@@ -96,9 +96,9 @@ export class Election implements Elector {
         gossip.send(relay, { kind: "pingReq", sequence, target }, gossip.recordsAbout(target));
       },
       probeKernel: ({ address }) => emit({ kind: "probeKernel", address }),
-      failed: ({ node: name }, { isDown, silentForMs }) => {
+      down: ({ node: name }, silentForMs) => {
         const isObserved = this.#detector.observed.has(name);
-        if (isDown) emit({ kind: "nodeDead", node: name, silentForMs, isObserved });
+        emit({ kind: "nodeDown", node: name, silentForMs, isObserved });
       },
     });
     const isReceiving = (now: Instant): boolean => detector.isReceiving(now);
@@ -263,6 +263,7 @@ export class Election implements Elector {
     if (state === "suspect") this.#vips.memberSuspected(node);
     // Only the observers know of a suspicion. Busy machines cause many, so they must cost little.
     if (wasRunning && isRunning(member)) return;
+    if (before === "dead" && state === "dead") return this.#vips.memberChanged(node);
     this.#gossip.spread(node);
     if (state === "dead") {
       if (this.#detector.observed.has(node)) this.#gossip.broadcast(node);

@@ -189,7 +189,7 @@ export class BgpAnnouncer {
       if (event.state === "alive") this.#others.add(event.node);
       else this.#others.delete(event.node);
     }
-    if (event.kind === "nodeDead") this.#forget(event.node);
+    if (event.kind === "nodeDown") this.#forget(event.node);
     if (event.kind !== "bfd") return;
     const peers = this.#bfd.take(event.session);
     if (event.isFailure) for (const peer of peers) this.#sessions.bfdDown(peer);

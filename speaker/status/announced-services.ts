@@ -59,7 +59,7 @@ export class AnnouncedServices {
   take(message: FromPacketThread): void {
     const { clock, log, table, events } = this.#options;
     switch (message.kind) {
-      case "nodeDead":
+      case "nodeDown":
         this.#silentSince = clock.now() - message.silentForMs;
         return;
       case "leads": {

@@ -149,7 +149,7 @@ export class ConnectionTester {
     }
     if (message.kind === "memberMacs") this.#macs.set(message.node, message.macs);
     if (message.kind !== "member") return;
-    if (message.state === "dead") this.#macs.delete(message.node);
+    if (message.state === "down") this.#macs.delete(message.node);
     if (message.state === "alive") this.#others.add(message.node);
     else this.#others.delete(message.node);
   }

@@ -16,7 +16,7 @@ export class DeadNodes {
 
   take(message: FromPacketThread): void {
     // Only the observers report, or else one death would cause a write on every node.
-    if (message.kind === "nodeDead" && message.isObserved) {
+    if (message.kind === "nodeDown" && message.isObserved) {
       const { node, silentForMs } = message;
       const since = new Date(this.#clock.wallMs() - silentForMs).toISOString();
       this.#dead.set(node, { node, since });
@@ -24,7 +24,7 @@ export class DeadNodes {
       this.#writer.reconnect();
       this.#publish();
     }
-    if (message.kind === "member" && message.state !== "dead" && this.#dead.delete(message.node)) {
+    if (message.kind === "member" && message.state !== "down" && this.#dead.delete(message.node)) {
       this.#publish();
     }
   }

@@ -11,8 +11,9 @@ import type { NetworkInterface } from "../layer2/network-interface.ts";
 type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
 type MemberState = MemberMessage["state"];
 
-const STATES: readonly MemberState[] = ["alive", "away", "dead"];
-const EVENTS = { alive: "memberAlive", away: "memberAway", dead: "memberDead" } as const;
+/** The label of each state in the metrics. The member on a node that is down is dead. */
+const LABELS = { alive: "alive", away: "away", down: "dead" } as const;
+const EVENTS = { alive: "memberAlive", away: "memberAway", down: "memberDead" } as const;
 const LEAD_REASONS: readonly LeadReason[] = [
   "FirstInRank",
   "LeaderDead",
@@ -51,7 +52,7 @@ export class EventLog {
     });
     this.#deaths = new Counter({
       name: "herald_node_deaths_total",
-      help: "Number of times that this speaker's failure detector declared another node dead.",
+      help: "Number of times that this speaker's failure detector declared another node down.",
       registers,
     });
     this.#taken = new Counter({
@@ -103,9 +104,9 @@ export class EventLog {
       case "unreachable":
         this.#reachability(message);
         return;
-      case "nodeDead":
+      case "nodeDown":
         this.#deaths.inc();
-        log.warn("nodeDead", {
+        log.warn("nodeDown", {
           msg: `Node ${message.node} doesn't respond. Its VIPs fail over to other nodes`,
           node: message.node,
           silentForMs: Math.round(message.silentForMs),
@@ -166,9 +167,9 @@ export class EventLog {
 
   #member({ node, state, before }: MemberMessage): void {
     if (this.#states.has(node) || this.#states.size < MAX_MEMBERS) this.#states.set(node, state);
-    this.#changes.inc({ state });
+    this.#changes.inc({ state: LABELS[state] });
     const fields = {
-      msg: `The speaker on node ${node} is now ${state}`,
+      msg: `The speaker on node ${node} is now ${LABELS[state]}`,
       node,
       before: before ?? "unknown",
     };
@@ -191,8 +192,9 @@ function registerMemberGauges(
       labelNames: ["state"],
       registers: [],
       collect() {
-        for (const state of STATES) {
-          this.set({ state }, [...states.values()].filter((each) => each === state).length);
+        const labels = [...states.values()].map((state) => LABELS[state]);
+        for (const state of Object.values(LABELS)) {
+          this.set({ state }, labels.filter((label) => label === state).length);
         }
       },
     }),

@@ -85,7 +85,7 @@ function deaths(sim: Cluster, count: number): number[] {
     const begin = sim.now;
     const deadFor = new Set<NodeId>();
     sim.onEvent = (event) => {
-      if (event.kind !== "member" || event.state !== "dead") return;
+      if (event.kind !== "member" || event.state !== "down") return;
       if (nodeIdOf(event.about) === victim.id) deadFor.add(event.node);
     };
     faults.restart(sim, victim.id, DOWN_MS, "powerOff");

@@ -17,7 +17,8 @@ class Network {
   readonly silentSpeakers = new Set<string>();
   readonly silentKernels = new Set<string>();
   readonly sent: Sent[] = [];
-  readonly verdicts: { at: number; node: string; isDown: boolean; silentForMs: number }[] = [];
+  readonly verdicts: { at: number; node: string; isDown: boolean }[] = [];
+  silentForMs: number | undefined;
   readonly membership: Membership;
   readonly detector: FailureDetector;
   /** Frames of other hosts arrive all the time. */
@@ -31,7 +32,13 @@ class Network {
     random = 0,
   ) {
     this.random = random;
-    this.membership = membershipOf("self", members);
+    this.membership = membershipOf("self", members, {
+      changed: ({ node, state, isDown }) => {
+        if (state === "dead") this.verdicts.push({ at: this.now, node, isDown });
+      },
+      forgotten: () => {},
+    });
+    this.verdicts.length = 0;
     const record = (kind: Sent["kind"], { node }: Member, sequence = 0): void => {
       this.sent.push({ at: this.now, kind, to: node, sequence });
     };
@@ -42,7 +49,9 @@ class Network {
       ping: (target, sequence) => record("ping", target, sequence),
       pingReq: (relay, _, sequence) => record("pingReq", relay, sequence),
       probeKernel: (target) => record("kernel", target),
-      failed: ({ node }, verdict) => this.verdicts.push({ at: this.now, node, ...verdict }),
+      down: (_, silentForMs) => {
+        this.silentForMs = silentForMs;
+      },
     });
   }
 
@@ -115,9 +124,8 @@ describe.each([
 
   test(`a node without power is down ${downAt} ms after the first failed probe`, () => {
     const network = new Network({ a: "alive" }, name).powerOff("a").runUntil(10_000);
-    expect(network.verdicts).toEqual([
-      { at: downAt, node: "a", isDown: true, silentForMs: downAt },
-    ]);
+    expect(network.verdicts).toEqual([{ at: downAt, node: "a", isDown: true }]);
+    expect(network.silentForMs).toBe(downAt);
     expect(network.member("a")).toMatchObject({ state: "dead", isDown: true });
     expect(detectionTimeMs(PROFILES[name])).toBe(intervalMs + downAt);
   });
@@ -164,9 +172,7 @@ describe("a silent member", () => {
 
   test("is down although another member's kernel answers", () => {
     const network = new Network({ a: "alive", b: "alive" }).runUntil(299).powerOff("a").crash("b");
-    expect(network.runUntil(2_000).verdicts).toEqual([
-      { at: 1_240, node: "a", isDown: true, silentForMs: 940 },
-    ]);
+    expect(network.runUntil(2_000).verdicts).toEqual([{ at: 1_240, node: "a", isDown: true }]);
   });
 
   test.each([
@@ -326,12 +332,18 @@ test("a new interval begins when it's due, or when the members change", () => {
 });
 
 describe("dead members", () => {
-  test("get one probe per interval, and take turns for a whole round", () => {
+  test.each(["dead", "unseen"] as const)("are down while their kernel is silent: %s", (state) => {
+    const network = new Network({ a: state }).crash("a").runUntil(5_000).powerOff("a");
+    expect(network.runUntil(9_000).verdicts).toEqual([{ at: 6_020, node: "a", isDown: true }]);
+    network.silentKernels.clear();
+    expect(network.runUntil(9_300).member("a")).toMatchObject({ state: "dead", isDown: false });
+  });
+
+  test("get one round per interval", () => {
     const network = new Network({ a: "dead", b: "dead", c: "alive" }).runUntil(300);
     expect(network.timesOf("ping", "a")).toEqual([0, 300]);
     const kernels = network.sent.filter(({ kind }) => kind === "kernel");
-    expect(kernels.map(({ to }) => to).toSorted()).toEqual(["a", "b"]);
-    expect(network.timesOf("pingReq", "c")).toEqual([0, 300]);
+    expect(kernels.map(({ to }) => to).toSorted()).toEqual(["a", "a", "b", "b"]);
     expect(network.member("a").state).toBe("dead");
   });
 
@@ -358,7 +370,7 @@ describe("a rumor of a death in a large cluster", () => {
   test("takes one round for a node that is down", () => {
     const { network, node } = verifying(true);
     network.powerOff(node).runUntil(1_000);
-    expect(network.verdicts).toEqual([{ at: 30, node, isDown: true, silentForMs: 920 }]);
+    expect(network.verdicts).toEqual([{ at: 30, node, isDown: true }]);
   });
 
   test("takes three rounds for a silent speaker, also if the rumor is repeated", () => {

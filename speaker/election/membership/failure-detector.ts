@@ -7,8 +7,9 @@
  * in rounds: directly, through another member, and at the kernel. The member is
  *
  * - suspect after one round;
- * - dead and down when its kernel has missed the rounds of the profile's `outageMs`;
- * - dead when its speaker has been silent for `holdMs`, or for RESTART_HOLD_MS if it has left.
+ * - dead when its speaker has been silent for `holdMs`, or for RESTART_HOLD_MS if it has left;
+ * - dead, and its node down, while its kernel has missed the rounds of the profile's `outageMs`,
+ *   whatever the member's state was before.
  *
  * For the kernel, the detector counts rounds and not time. That is Lifeguard's local health
  * (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as one round, so it delays a
@@ -22,8 +23,8 @@ import { isRunning, type Member, type Membership } from "./membership.ts";
 
 /** Most dead members that are probed in one interval. The others follow in turn. */
 const MAX_DEAD_PROBES = 32;
-/** Most rumors of a death that are verified at the same time. Push-pull repeats the others. */
-const MAX_VERIFICATIONS = 64;
+/** With this number of open probes, rumors and dead members wait. Both come up again. */
+const MAX_PROBES = 64;
 /** A speaker whose kernel answers must miss this number of rounds, however much time has passed. */
 const MIN_SPEAKER_ROUNDS = 3;
 /** A node that has received nothing for this number of probe intervals is cut off. */
@@ -36,8 +37,8 @@ export interface FailureDetectorOptions {
   ping(target: Member, sequence: number): void;
   pingReq(relay: Member, target: Member, sequence: number): void;
   probeKernel(target: Member): void;
-  /** Called before the member is declared dead. */
-  failed(member: Member, verdict: { isDown: boolean; silentForMs: number }): void;
+  /** Called before the member's node is declared down. */
+  down(member: Member, silentForMs: number): void;
 }
 
 /** A probe without an acknowledgement. */
@@ -104,8 +105,9 @@ export class FailureDetector {
     const last = this.#acknowledged.get(member.node) ?? this.#firstSequence;
     if (sequence <= last || sequence > this.#sequence) return;
     this.#acknowledged.set(member.node, sequence);
-    // A starting speaker proves only that its kernel is alive. It must serve within its hold time.
-    if (member.state === "left") {
+    // This proves only that its kernel is alive. A starting speaker must serve within its hold
+    // time, and a dead one must refute its death.
+    if (member.state === "left" || member.state === "dead") {
       this.kernelAnswered(member.address);
       return;
     }
@@ -115,9 +117,11 @@ export class FailureDetector {
 
   kernelAnswered(address: string): void {
     const { membership, profile } = this.#options;
-    for (const [node, probe] of this.#probes) {
-      const member = membership.get(node);
-      if (member?.address !== address) continue;
+    for (const member of membership.all().filter((each) => each.address === address)) {
+      if (member.isDown) membership.declare(member, "dead");
+      if (member.state === "dead") this.#probes.delete(member.node);
+      const probe = this.#probes.get(member.node);
+      if (probe === undefined) continue;
       probe.kernelRounds = 0;
       if (member.state === "alive") continue;
       // The speaker is slow or restarts. Fast rounds wouldn't change when its hold ends.
@@ -144,7 +148,7 @@ export class FailureDetector {
       return;
     }
     const isKnownBetter = this.#observed.has(member.node) || this.#probes.has(member.node);
-    if (isKnownBetter || this.#probes.size >= MAX_VERIFICATIONS) return;
+    if (isKnownBetter || this.#probes.size >= MAX_PROBES) return;
     const silentForMs = isDown ? this.#options.profile.outageMs : this.#holdOf(member);
     const probe = this.#begin(member, now - silentForMs, now);
     if (isDown) probe.kernelRounds = this.#kernelLimit - 1;
@@ -190,20 +194,20 @@ export class FailureDetector {
       this.#begin(member, now, now + profile.ackTimeoutMs);
       ping(member, this.#sequence);
     }
-    this.#probeDead([...members, ...rumoredAlive].filter(({ state }) => state === "dead"));
+    const dead = [...members, ...rumoredAlive].filter(({ state }) => state === "dead");
+    this.#probeDead(dead, now);
   }
 
   /** A dead member that gets a probe refutes its death. So a partition heals. */
-  #probeDead(dead: readonly Member[]): void {
+  #probeDead(dead: readonly Member[], now: Instant): void {
     const count = Math.min(dead.length, MAX_DEAD_PROBES);
     const start = this.#deadTurn;
-    this.#deadTurn += count < dead.length ? count : 1;
+    this.#deadTurn += count;
     for (let index = 0; index < count; index++) {
       const member = dead[(start + index) % dead.length];
-      if (member === undefined) continue;
-      // The kernel's answer reveals a closed port, and shows that this node isn't cut off.
-      if (index === 0) this.#sendRound(member);
-      else this.#options.ping(member, this.#sequence);
+      if (member === undefined || this.#probes.has(member.node)) continue;
+      if (member.isDown || this.#probes.size >= MAX_PROBES) this.#sendRound(member);
+      else this.#retry(member, this.#begin(member, now, now), now);
     }
   }
 
@@ -226,7 +230,7 @@ export class FailureDetector {
     if (isReceiving && this.#isExhausted(member, probe, now)) {
       const isDown = probe.kernelRounds >= this.#kernelLimit;
       this.#probes.delete(member.node);
-      this.#options.failed(member, { isDown, silentForMs: now - probe.sentAt });
+      if (isDown) this.#options.down(member, now - probe.sentAt);
       membership.declare(member, "dead", isDown);
       return;
     }
@@ -274,7 +278,7 @@ export class FailureDetector {
   #isExhausted(member: Member, probe: Probe, now: Instant): boolean {
     const isHoldOver = now >= probe.sentAt + this.#holdOf(member);
     const isSpeakerGone = isHoldOver && probe.speakerRounds >= MIN_SPEAKER_ROUNDS;
-    return isSpeakerGone || probe.kernelRounds >= this.#kernelLimit;
+    return (isSpeakerGone && member.state !== "dead") || probe.kernelRounds >= this.#kernelLimit;
   }
 
   /** Rounds that a kernel must miss. The last one is sent after `outageMs` has passed. */

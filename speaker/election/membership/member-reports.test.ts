@@ -39,13 +39,13 @@ class Reporter {
 const member = { kind: "member", node: "a" };
 const unreachable = { kind: "unreachable", node: "a", isUnreachable: true };
 
-test("a member is reported as alive, away, or dead, when that changes", () => {
+test("a member is reported as alive, away, or down, when that changes", () => {
   const reporter = new Reporter("unseen");
   expect(reporter.declare("alive")).toEqual([{ ...member, state: "alive", before: undefined }]);
   expect(reporter.declare("suspect")).toEqual([]);
   expect(reporter.declare("left")).toEqual([{ ...member, state: "away", before: "alive" }]);
   expect(reporter.declare("dead")).toEqual([]);
-  expect(reporter.declare("dead", true)).toEqual([{ ...member, state: "dead", before: "away" }]);
+  expect(reporter.declare("dead", true)).toEqual([{ ...member, state: "down", before: "away" }]);
   reporter.forget();
   expect(reporter.declare("alive")).toEqual([{ ...member, state: "alive", before: undefined }]);
 });
@@ -57,7 +57,7 @@ test.each<[Condition, boolean, number]>([
 ])("a speaker that was %s (node down: %s) is unreachable after %i ms", (before, isDown, ms) => {
   const reporter = new Reporter(before);
   reporter.declare("dead", isDown);
-  expect(reporter.kernelAnswers(1_000)).toMatchObject(isDown ? [{ state: "away" }] : []);
+  expect(reporter.kernelAnswers(1_000)).toEqual([]);
   expect(reporter.kernelAnswers(999 + ms)).toEqual([]);
   expect(reporter.kernelAnswers(1_000 + ms, "b")).toEqual([]);
   expect(reporter.kernelAnswers(1_000 + ms)).toEqual([unreachable]);

@@ -35,7 +35,6 @@ export class MemberReports {
   kernelAnswered(address: string, now: Instant): void {
     for (const { node, state, address: own } of this.#membership.all()) {
       if (state !== "dead" || own !== address) continue;
-      this.#endDeath(node);
       const reportAt = this.#unreachableAt.get(node) ?? now + UNREACHABLE_AFTER_MS.absent;
       this.#unreachableAt.set(node, now < reportAt ? reportAt : Infinity);
       if (now >= reportAt) this.#emit({ kind: "unreachable", node, isUnreachable: true });
@@ -44,7 +43,7 @@ export class MemberReports {
 
   forget(node: string): void {
     this.#endUnreachable(node);
-    this.#endDeath(node);
+    if (this.#states.get(node) === "down") this.#setState(node, "away");
     this.#states.delete(node);
   }
 
@@ -52,11 +51,6 @@ export class MemberReports {
     const before = this.#states.get(node);
     this.#states.set(node, state);
     if (state !== before) this.#emit({ kind: "member", node, state, before });
-  }
-
-  /** The node is no longer known to be down: its kernel answers, or nobody probes it any more. */
-  #endDeath(node: string): void {
-    if (this.#states.get(node) === "dead") this.#setState(node, "away");
   }
 
   #endUnreachable(node: string): void {
@@ -68,5 +62,5 @@ export class MemberReports {
 
 function peerStateOf(member: Member): PeerState {
   if (isRunning(member)) return "alive";
-  return member.isDown ? "dead" : "away";
+  return member.isDown ? "down" : "away";
 }

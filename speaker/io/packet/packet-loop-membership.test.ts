@@ -266,13 +266,13 @@ describe("loop with membership", () => {
   test("reports of the election reach the main thread, and reasons are counted", () => {
     conclude(
       { kind: "member", node: "node2", state: "alive", before: undefined },
-      { kind: "nodeDead", node: "node2", silentForMs: 210, isObserved: true },
+      { kind: "nodeDown", node: "node2", silentForMs: 210, isObserved: true },
       { kind: "dropped", reason: "notAMember" },
       { kind: "dropped", reason: "notAMember" },
     );
     expect(posted).toEqual([
       { kind: "member", node: "node2", state: "alive", before: undefined },
-      { kind: "nodeDead", node: "node2", silentForMs: 210, isObserved: true },
+      { kind: "nodeDown", node: "node2", silentForMs: 210, isObserved: true },
     ]);
     expect(dropped()).toEqual({ notAMember: 2 });
   });

@@ -346,7 +346,7 @@ export class PacketLoop {
       case "blocked":
       case "settled":
       case "unreachable":
-      case "nodeDead":
+      case "nodeDown":
         post(output);
         return [];
       case "dropped":

@@ -27,7 +27,7 @@ type ForwardedKind =
   | "handingOver"
   | "settled"
   | "unreachable"
-  | "nodeDead"
+  | "nodeDown"
   | "member"
   | "memberMacs";
 
