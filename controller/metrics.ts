@@ -110,8 +110,8 @@ export function showMetrics(own: Registry, { registry, configStale }: SharedMetr
   };
 }
 
-/** Adds the metrics about dead nodes. Returns the counter of marked pods. */
-export function registerDeadNodeMetrics(
+/** Adds the metrics about nodes that are down. Returns the counter of marked pods. */
+export function registerDownNodeMetrics(
   registry: Registry,
   downNodes: () => Iterable<string>,
 ): Counter {

@@ -33,7 +33,7 @@ import type { SpeakerOptions, ThreadListener } from "./speaker-options.ts";
 import { AnnouncedServices } from "./status/announced-services.ts";
 import { ConnectionTester } from "./status/connection-tester.ts";
 import { CountersRequest } from "./status/counters-request.ts";
-import { DeadNodes } from "./status/dead-nodes.ts";
+import { DownNodeReporter } from "./status/down-nodes.ts";
 import { EventLog } from "./status/event-log.ts";
 import { ExclusionNotice } from "./status/exclusion-notice.ts";
 import { LeaderStatuses, serviceOf, stripLeaderStatus } from "./status/leader-statuses.ts";
@@ -144,8 +144,8 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   followApiService(context);
   routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
   const eventLog = new EventLog(log, metrics.registry);
-  const deadNodes = new DeadNodes(options.clock, reporters.speakerStatus);
-  listeners.push(deadNodes, eventLog, networkEvents, announced, tester, counters, bgp);
+  const downNodes = new DownNodeReporter(options.clock, reporters.speakerStatus);
+  listeners.push(downNodes, eventLog, networkEvents, announced, tester, counters, bgp);
   listeners.push(hooks, ...options.listeners);
 
   return {

@@ -5,7 +5,7 @@ import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
-import type { DeadNode } from "../../lib/placement/speaker-status.ts";
+import type { DownNode } from "../../lib/placement/speaker-status.ts";
 import { type CliContext, PROBLEMS_FOUND } from "../context.ts";
 import {
   clusterAliases,
@@ -34,7 +34,7 @@ const LABEL_WIDTH = 9;
 
 interface ServiceDetails extends ServiceReport {
   /** The nodes of the cluster that are down. */
-  readonly downNodes: readonly DeadNode[];
+  readonly downNodes: readonly DownNode[];
   readonly backup?: BackupReport;
   readonly tcpPort?: number;
 }

@@ -8,7 +8,7 @@ import {
   node,
   NOW,
   pod,
-  reportsDead,
+  reportsDown,
   resource,
   service,
   session,
@@ -94,7 +94,7 @@ const CLUSTER: Snapshot = snapshotWith({
   bgpStatuses: [bgpStatus("web", "node2", "router")],
   bgpSessions: [session("node1", "Active", "Connection refused.")],
   speakerStatuses: [
-    reportsDead("node1", "node3"),
+    reportsDown("node1", "node3"),
     speakerStatus("node2", {
       deadNodes: [{ node: "node3", since: NOW }],
       unreachableNodes: ["node1"],

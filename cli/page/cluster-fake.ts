@@ -19,7 +19,7 @@ export interface FakeCluster {
   /** Every fifth uses BGP, and the others use layer 2. */
   readonly services: number;
   /** A node that failed at this time (RFC 3339), and whose VIPs have moved. */
-  readonly dead?: { readonly node: string; readonly at: string };
+  readonly down?: { readonly node: string; readonly at: string };
 }
 
 const NAMES = [
@@ -44,23 +44,23 @@ interface FakeService {
   readonly nodes: readonly string[];
 }
 
-export function fakeCluster({ nodes: nodeCount, services: count, dead }: FakeCluster): Snapshot {
+export function fakeCluster({ nodes: nodeCount, services: count, down }: FakeCluster): Snapshot {
   const nodes = Array.from({ length: nodeCount }, (_, index) => `node${index + 1}`);
   const all = Array.from({ length: count }, (_, index) => fakeService(index, nodes));
   const layer2 = all.filter(({ usesBgp }) => !usesBgp);
   const routed = all.filter(({ usesBgp }) => usesBgp);
-  const moved = layer2.filter((each) => each.nodes[0] === dead?.node);
+  const moved = layer2.filter((each) => each.nodes[0] === down?.node);
   return snapshotWith({
     nodes: nodes.map(fakeNode),
     pods: [pod("controller", "node1"), ...nodes.map((name) => pod("speaker", name))],
     speakerStatuses:
-      dead === undefined
+      down === undefined
         ? []
         : nodes
-            .filter((name) => name !== dead.node)
-            .map((name) => reportOfDeath(name, dead, moved)),
+            .filter((name) => name !== down.node)
+            .map((name) => reportOfFailover(name, down, moved)),
     services: all.map(({ name, address }) => service(name, address)),
-    endpointSlices: all.map((each, index) => fakeEndpoints(each, index, dead?.node)),
+    endpointSlices: all.map((each, index) => fakeEndpoints(each, index, down?.node)),
     pools: [pool("office", "192.168", layer2.length), pool("public", "198.18", routed.length)],
     l2Advertisements: [resource("layer2", { ipAddressPools: ["office"] })],
     bgpAdvertisements: [resource("bgp", { ipAddressPools: ["public"] })],
@@ -72,7 +72,7 @@ export function fakeCluster({ nodes: nodeCount, services: count, dead }: FakeClu
       nodes.map((from) => bgpStatus(name, from, ...Object.keys(ROUTERS))),
     ),
     l2Statuses: layer2.map(({ name, nodes: [first = "", second = ""] }) =>
-      first === dead?.node ? failedOver(name, second, dead.at) : l2Status(name, first),
+      first === down?.node ? failedOver(name, second, down.at) : l2Status(name, first),
     ),
   });
 }
@@ -93,9 +93,9 @@ function fakeService(index: number, nodes: readonly string[]): FakeService {
   };
 }
 
-function reportOfDeath(
+function reportOfFailover(
   reporter: string,
-  { node: from, at }: NonNullable<FakeCluster["dead"]>,
+  { node: from, at }: NonNullable<FakeCluster["down"]>,
   moved: readonly FakeService[],
 ): CustomResource {
   const taken = moved.filter(({ nodes }) => nodes[1] === reporter);
@@ -117,13 +117,13 @@ function fakeNode(name: string, index: number): Node {
   return { metadata, status: { ...status, addresses } };
 }
 
-function fakeEndpoints({ name, nodes }: FakeService, index: number, dead = ""): EndpointSlice {
+function fakeEndpoints({ name, nodes }: FakeService, index: number, down = ""): EndpointSlice {
   return {
     ...endpoints(name),
     endpoints: nodes.map((nodeName) => ({
       addresses: [`10.244.${nodeName.slice("node".length)}.${2 + (index % 250)}`],
       nodeName,
-      conditions: { ready: nodeName !== dead },
+      conditions: { ready: nodeName !== down },
     })),
   };
 }

@@ -5,13 +5,13 @@
 import type { CustomResource } from "../kube/objects.ts";
 
 /** Most entries of `deadNodes`. */
-export const MAX_DEAD_NODES = 100;
+export const MAX_DOWN_NODES = 100;
 /** Most entries of each other list, and most Services in all `moves` together. */
 export const MAX_REPORTS = 500;
 
 export interface SpeakerStatus {
-  /** The nodes that this speaker's failure detector has declared dead, and that still are. */
-  readonly deadNodes?: readonly DeadNode[];
+  /** The nodes that are down now, according to this speaker's failure detector. */
+  readonly deadNodes?: readonly DownNode[];
   /** Nodes whose speaker runs, but exchanges no messages with this one. */
   readonly unreachableNodes?: readonly string[];
   /** The VIPs for which another machine has answered recently. */
@@ -23,7 +23,7 @@ export interface SpeakerStatus {
   readonly moves?: readonly ServiceMoves[];
 }
 
-export interface DeadNode {
+export interface DownNode {
   readonly node: string;
   /** When it stopped answering (RFC 3339), by the reporter's clock. */
   readonly since: string;

@@ -7,7 +7,7 @@ import { Allocator } from "../../controller/allocator/allocator.ts";
 import {
   registerAllocatorMetrics,
   registerAssignmentTimes,
-  registerDeadNodeMetrics,
+  registerDownNodeMetrics,
 } from "../../controller/metrics.ts";
 import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
@@ -55,7 +55,7 @@ export function controllerMetrics(): Registry {
   const registry = new Registry();
   registerAllocatorMetrics(registry, new Allocator());
   registerAssignmentTimes(registry);
-  registerDeadNodeMetrics(registry, () => []);
+  registerDownNodeMetrics(registry, () => []);
   registerFreshness(registry, () => true);
   return registry;
 }

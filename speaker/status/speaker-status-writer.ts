@@ -1,6 +1,6 @@
 /**
  * The reconciler of one part of this speaker's SpeakerStatus. Each part has its own field manager
- * and its own requests, so that a report of a dead node never waits for other content.
+ * and its own requests, so that the report that a node is down waits for nothing else.
  */
 import { KubeError } from "../../lib/kube/client.ts";
 import { speakerStatuses } from "../../lib/kube/objects.ts";

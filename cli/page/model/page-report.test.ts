@@ -16,7 +16,7 @@ import { summaryOf } from "./summary.ts";
 import { podWiresOf, uplinksOf } from "./wiring.ts";
 
 const healthy = fakeCluster({ nodes: 3, services: 5 });
-const failed = fakeCluster({ nodes: 3, services: 5, dead: { node: "node1", at: healthy.at } });
+const failed = fakeCluster({ nodes: 3, services: 5, down: { node: "node1", at: healthy.at } });
 
 function reportOf(snapshot: Snapshot): PageReport {
   return pageReportOf(viewOf(snapshot), { cluster: "lab", isConnected: true, isPlayground: false });
@@ -31,7 +31,7 @@ describe("the summary", () => {
       "1 of 6 Services has an error.",
       { ...healthy, services: [...healthy.services, service("new")] },
     ],
-    // Their pods on the dead node still count as ready.
+    // Their pods on the node that is down still count as ready.
     [
       "error",
       "5 of 5 Services have an error. node1 is down.",
@@ -45,7 +45,7 @@ describe("the summary", () => {
 it.each([
   ["remain", failed.bgpSessions],
   ["are deleted", failed.bgpSessions.filter(({ metadata }) => !metadata.name.startsWith("node1"))],
-])("takes the BGP routes off a dead node whose session states %s", (_, bgpSessions) => {
+])("takes the BGP routes off a node that is down, whose session states %s", (_, bgpSessions) => {
   const { services, routers } = reportOf({ ...failed, bgpSessions });
   const ingress = services.find(({ name }) => name === "default/ingress");
   expect(ingress?.bgpNodes).toEqual(["node2", "node3"]);

@@ -32,7 +32,7 @@ export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" |
   /** Its InternalIP, or "". */
   readonly address: string;
   readonly isDown: boolean;
-  /** When the speakers found it dead (RFC 3339). */
+  /** When the speakers found it down (RFC 3339). */
   readonly downSince?: string;
   /** One of its BGP sessions isn't established. */
   readonly hasBrokenSession: boolean;

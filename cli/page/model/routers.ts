@@ -41,7 +41,7 @@ function nameOf(address: string, vrf = ""): string {
   return vrf === "" ? address : `${address} in ${vrf}`;
 }
 
-/** The BGPSessionStates of a dead node get deleted, so its sessions come from the BGPPeers. */
+/** The BGPSessionStates of a node that is down get deleted, so its sessions come from BGPPeers. */
 function lostSessions({ nodes, bgp }: ClusterParts, down: ReadonlySet<string>): SessionStatus[] {
   return nodes
     .filter(({ name }) => down.has(name))

@@ -11,7 +11,7 @@ export interface Summary {
   readonly title: string;
 }
 
-/** Leads with what matters most: Services that don't work, then dead nodes, then the rest. */
+/** Leads with Services that don't work, then nodes that are down, then the rest. */
 export function summaryOf({ services, nodes, problems }: PageReport): Summary {
   const broken = services.filter(({ severity }) => severity === "error").length;
   const down = nodes.filter(({ isDown }) => isDown).map(({ name }) => name);

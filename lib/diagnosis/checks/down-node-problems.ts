@@ -1,4 +1,4 @@
-/** Nodes that the speakers have declared dead. */
+/** Nodes that the speakers report as down. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 import type { ServiceReport } from "../reports/service-report.ts";

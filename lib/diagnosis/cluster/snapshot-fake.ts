@@ -187,9 +187,9 @@ export function session(from: string, bgpStatus: string, lastError = ""): Custom
   );
 }
 
-/** The SpeakerStatus of a node that has declared these nodes dead. */
-export function reportsDead(reporter: string, ...dead: string[]): CustomResource {
-  const deadNodes = dead.map((name) => ({ node: name, since: "2026-01-01T11:59:57.000Z" }));
+/** The SpeakerStatus of a node that reports these nodes as down. */
+export function reportsDown(reporter: string, ...down: string[]): CustomResource {
+  const deadNodes = down.map((name) => ({ node: name, since: "2026-01-01T11:59:57.000Z" }));
   return resource(reporter, {}, { deadNodes });
 }
 

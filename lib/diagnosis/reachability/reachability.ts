@@ -28,7 +28,7 @@ export function reachabilityOf(
       ? { kind: "unreachable", ...explainClass(info, cluster) }
       : undefined;
   }
-  // The objects of a dead node stay until another node takes over. A node without a speaker still
+  // The objects of a failed node stay until another takes over. A node without a speaker still
   // forwards traffic.
   const isAlive = ({ node }: { readonly node: string }): boolean =>
     ready.has(node) || !notReady.has(node);

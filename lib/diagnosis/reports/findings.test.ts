@@ -4,7 +4,7 @@ import {
   endpoints,
   l2Status,
   pod,
-  reportsDead,
+  reportsDown,
   resource,
   service,
   session,
@@ -38,7 +38,7 @@ it.each<[string, Partial<Snapshot>, string[]]>([
   [
     "a node that is down, with the controller and pods",
     {
-      speakerStatuses: [reportsDead("node1", "node3"), reportsDead("node2", "node3")],
+      speakerStatuses: [reportsDown("node1", "node3"), reportsDown("node2", "node3")],
       endpointSlices: [endpoints("a", "node1", "node3"), unreadyEndpoints("b", "node3")],
       l2Statuses: [partial],
       pods: [
@@ -51,7 +51,7 @@ it.each<[string, Partial<Snapshot>, string[]]>([
   [
     "a node that is down, and pods elsewhere that aren't ready",
     {
-      speakerStatuses: [reportsDead("node1", "node3"), reportsDead("node2", "node3")],
+      speakerStatuses: [reportsDown("node1", "node3"), reportsDown("node2", "node3")],
       endpointSlices: [endpoints("a", "node1"), unreadyEndpoints("b", "node2", "node3")],
       l2Statuses: [l2Status("a", "node1")],
     },

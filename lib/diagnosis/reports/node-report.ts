@@ -9,7 +9,7 @@ export interface NodeReport {
   readonly name: string;
   /** As Kubernetes reports it, which takes 50 seconds to notice a failure. */
   readonly ready: boolean;
-  /** The speakers have declared it dead. `since`: when it stopped answering (RFC 3339). */
+  /** The speakers report it as down. `since`: when it stopped answering (RFC 3339). */
   readonly down?: { readonly since: string };
   readonly speaker: "ready" | "notReady" | "missing";
   /** Services ("namespace/name") and next hops whose layer 2 leader is this node. */

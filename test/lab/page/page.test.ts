@@ -27,10 +27,10 @@ describe.skipIf(reason !== undefined)(
     afterEach(async () => expect(await page.close()).toEqual([]));
 
     function fail(cluster: FakeCluster, node: string): void {
-      const dead = { node, at: new Date().toISOString() };
+      const down = { node, at: new Date().toISOString() };
       const { speakerStatuses, l2Statuses, endpointSlices } = fakeCluster({
         ...cluster,
-        dead,
+        down,
       });
       fake.put({ speakerStatuses, l2Statuses, endpointSlices });
     }

@@ -1,6 +1,6 @@
 import { Registry } from "prom-client";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { reportsDead, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { reportsDown, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import {
   endpointSlices,
@@ -14,7 +14,7 @@ import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
 import { FakeClock, settle } from "../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
-import { DeadNodeReconciler } from "./dead-node-reconciler.ts";
+import { DownNodeReconciler } from "./down-node-reconciler.ts";
 
 const NAMESPACE = "metallb-system";
 
@@ -68,7 +68,7 @@ class Cluster {
   }
 
   async start(): Promise<void> {
-    const reconciler = new DeadNodeReconciler({
+    const reconciler = new DownNodeReconciler({
       client: this.client,
       urgentClient: this.client,
       clock: this.clock,
@@ -90,7 +90,7 @@ class Cluster {
   async report(deadByReporter: Record<string, readonly string[]>): Promise<void> {
     for (const [name, dead] of Object.entries(deadByReporter)) {
       const metadata = { namespace: NAMESPACE, name };
-      this.client.put(speakerStatuses, { ...reportsDead(name, ...dead), metadata });
+      this.client.put(speakerStatuses, { ...reportsDown(name, ...dead), metadata });
     }
     await settle();
     await this.clock.advance(5_000);

@@ -1,46 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { explainCluster } from "../reports/cluster-report.ts";
-import { problemsOf } from "../reports/report-fake.ts";
-import { downNodesOf } from "./down-nodes.ts";
 import {
   bgpStatus,
   endpoints,
   l2Status,
-  reportsDead,
+  reportsDown,
   service,
   snapshotWith,
-} from "./snapshot-fake.ts";
-
-/** Nodes are letters. "a:bc" means that a reports b and c dead. */
-function down(ready: string, ...reports: string[]): string {
-  const statuses = reports.map((report) => {
-    const [reporter = "", dead = ""] = report.split(":");
-    return reportsDead(reporter, ...dead.split(""));
-  });
-  return [...downNodesOf(statuses, new Set(ready)).keys()].toSorted().join("");
-}
-
-describe("the vote on dead nodes", () => {
-  it.each([
-    ["both survivors of three agree", "abc", ["a:c", "b:c"], "c"],
-    ["the only survivor of two reports", "ab", ["a:b"], "b"],
-    ["the only survivor of three reports", "abc", ["a:bc", "b:c"], "bc"],
-    ["three observers of many agree", "abcdefghijkl", ["a:l", "b:l", "c:l"], "l"],
-    ["Kubernetes has noticed too", "ab", ["a:c", "b:c"], "c"],
-    ["a dead node's last report names a node that is back", "abc", ["a:b", "c:a"], "a"],
-    ["one speaker of three lies", "abc", ["a:c"], ""],
-    ["one speaker repeats its lie", "abc", ["a:ccc"], ""],
-    ["one speaker also accuses a witness", "abcd", ["a:cd"], ""],
-    ["two speakers of many lie", "abcdefghijkl", ["a:l", "b:l"], ""],
-    ["two halves can't reach each other", "abcd", ["a:cd", "b:cd", "c:ab", "d:ab"], ""],
-    ["the reporters have no ready speaker", "ab", ["x:b", "y:b", "z:b"], ""],
-  ])("%s", (_, ready, reports, expected) => {
-    expect(down(ready, ...reports)).toBe(expected);
-  });
-});
+} from "../cluster/snapshot-fake.ts";
+import { explainCluster } from "../reports/cluster-report.ts";
+import { problemsOf } from "../reports/report-fake.ts";
 
 describe("a node that is down, while Kubernetes thinks that it's ready", () => {
-  const speakerStatuses = [reportsDead("node1", "node2"), reportsDead("node3", "node2")];
+  const speakerStatuses = [reportsDown("node1", "node2"), reportsDown("node3", "node2")];
 
   it("is one error while a Service has ready pods there", () => {
     const report = explainCluster(snapshotWith({ speakerStatuses }));
@@ -57,7 +28,7 @@ describe("a node that is down, while Kubernetes thinks that it's ready", () => {
   });
 
   it("explains why pods stay ready if most nodes are down", () => {
-    const most = [reportsDead("node1", "node2", "node3")];
+    const most = [reportsDown("node1", "node2", "node3")];
     const [problem] = explainCluster(snapshotWith({ speakerStatuses: most })).problems;
     expect(problem?.nextStep).toMatch(/marks no pod .* more than half/);
   });

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { Registry } from "prom-client";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { DeadNodeReconciler } from "../../controller/dead-nodes/dead-node-reconciler.ts";
-import { markPod } from "../../controller/dead-nodes/mark-pod.ts";
-import type { PodOnNode } from "../../controller/dead-nodes/pods-to-mark.ts";
+import { DownNodeReconciler } from "../../controller/down-nodes/down-node-reconciler.ts";
+import { markPod } from "../../controller/down-nodes/pod-marks.ts";
+import type { PodOnNode } from "../../controller/down-nodes/pods-to-mark.ts";
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
 import {
@@ -191,7 +191,7 @@ async function addWeb(): Promise<Record<keyof typeof NODES, PodOnNode>> {
 async function startReconciler({ silent }: { silent: readonly string[] }): Promise<string[]> {
   const messages: string[] = [];
   const remember = (_: string, { msg }: { msg: string }): void => void messages.push(msg);
-  const reconciler = new DeadNodeReconciler({
+  const reconciler = new DownNodeReconciler({
     client: controller,
     urgentClient: controller,
     clock,

@@ -2,8 +2,8 @@
  * Which nodes are down, by the vote of the speakers. They know within seconds, and Kubernetes after
  * 50. docs/concepts/node-failure.md explains the vote.
  */
-import type { CustomResource } from "../../kube/objects.ts";
-import { speakerStatusOf } from "../../placement/speaker-status.ts";
+import type { CustomResource } from "../kube/objects.ts";
+import { speakerStatusOf } from "./speaker-status.ts";
 
 /** This many votes are always enough. In a large cluster, only a few speakers observe each node. */
 const ENOUGH_VOTES = 3;

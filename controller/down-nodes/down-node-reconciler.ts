@@ -6,7 +6,6 @@
  * idempotent.
  */
 import type { Counter, Registry } from "prom-client";
-import { type DownNodes, downNodesOf } from "../../lib/diagnosis/cluster/down-nodes.ts";
 import { speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
@@ -26,14 +25,15 @@ import {
 import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
 import { stripFor, stripMetadata } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
+import { type DownNodes, downNodesOf } from "../../lib/placement/down-nodes.ts";
 import { isNotReady } from "../../lib/placement/object-info.ts";
 import { speakerStatusOf } from "../../lib/placement/speaker-status.ts";
 import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
-import { registerDeadNodeMetrics } from "../metrics.ts";
+import { registerDownNodeMetrics } from "../metrics.ts";
 import { type Knock, probeKubelet } from "./kubelet-probe.ts";
-import { markPod, NODE_DOWN } from "./mark-pod.ts";
+import { markPod, NODE_DOWN } from "./pod-marks.ts";
 import { type PodOnNode, podsToMark, type Workloads } from "./pods-to-mark.ts";
 
 /** Number of nodes that are probed for comparison. */
@@ -64,7 +64,7 @@ interface Death {
   obstacle?: string;
 }
 
-export interface DeadNodeReconcilerOptions {
+export interface DownNodeReconcilerOptions {
   readonly client: KubeClient;
   /** For the path of a failover. Its watches notice a dead API server within seconds. */
   readonly urgentClient: KubeClient;
@@ -83,8 +83,8 @@ export interface DeadNodeReconcilerOptions {
   readonly marksPods: "auto" | "true" | "false";
 }
 
-export class DeadNodeReconciler {
-  readonly #options: DeadNodeReconcilerOptions;
+export class DownNodeReconciler {
+  readonly #options: DownNodeReconcilerOptions;
   readonly #statuses: Informer<CustomResource>;
   readonly #nodes: Informer<Node>;
   /** Herald's own pods. */
@@ -94,7 +94,7 @@ export class DeadNodeReconciler {
   /** By name of the node. */
   readonly #deaths = new Map<string, Death>();
 
-  constructor(options: DeadNodeReconcilerOptions) {
+  constructor(options: DownNodeReconcilerOptions) {
     this.#options = options;
     const { client, urgentClient, clock, random, log, namespace, registry } = options;
     const common = { client, clock, random, log };
@@ -119,7 +119,7 @@ export class DeadNodeReconciler {
       onChange,
     });
     this.#queue = new WorkQueue({ ...common, name: "deadNodes", baseBackoffMs: 250 });
-    this.#markedTotal = registerDeadNodeMetrics(registry, () => this.#deaths.keys());
+    this.#markedTotal = registerDownNodeMetrics(registry, () => this.#deaths.keys());
   }
 
   /** Starts the informers. Call it once. */
