@@ -19,7 +19,7 @@ import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { Allocator } from "./allocator/allocator.ts";
 import { sameTerms } from "./allocator/sharing.ts";
-import { ADDRESS_ASSIGNED, conditionOf } from "./reconcile/conditions.ts";
+import { claimOf, CLAIMS } from "./reconcile/assignment-condition.ts";
 import { planService, type ServicePlan, type WaitingRequest } from "./reconcile/service-plan.ts";
 import { readServiceRequest } from "./reconcile/service-request.ts";
 import {
@@ -140,16 +140,14 @@ export class ServiceReconciler {
 
   /**
    * Gives Services that hold nothing the addresses that their status shows. If two Services show
-   * the same address and can't share it, the one with a refused request loses, or else the newer
+   * the same address and can't share it, the one with the weaker claim loses, or else the newer
    * one. Call it before any address is assigned.
    */
   adoptAll(): void {
     this.#hadPools ||= this.#options.allocator.pools.size > 0;
-    const wasRefused = ({ status }: Service): boolean =>
-      conditionOf(status?.conditions, ADDRESS_ASSIGNED)?.reason === "RequestRefused";
-    const byPrecedence = (a: Service, b: Service): number =>
-      Number(wasRefused(a)) - Number(wasRefused(b)) || compareByAge(a, b);
-    for (const service of this.#options.services.list().sort(byPrecedence)) {
+    const byAge = this.#options.services.list().sort(compareByAge);
+    const byClaim = Map.groupBy(byAge, claimOf);
+    for (const service of CLAIMS.flatMap((claim) => byClaim.get(claim) ?? [])) {
       this.#adopt(service);
       this.#noteRequest(service);
     }
@@ -185,9 +183,25 @@ export class ServiceReconciler {
     // An outdated Service may show an address that another one has now.
     const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
     if ("request" in parsed && allocator.holding(key) === undefined) {
-      allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool });
+      const mayConflict = pool !== undefined && this.#mayHaveShared(service);
+      allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool, mayConflict });
     }
     allocator.guard(key, shown);
+  }
+
+  /**
+   * Whether Herald can have given the Service its addresses together with their other holders.
+   * Only then does a conflict get a grace period. Otherwise, another program has copied an address.
+   */
+  #mayHaveShared(service: Service): boolean {
+    const claim = claimOf(service);
+    if (claim !== "assigned") return claim === "kept";
+    const { allocator, services: cache } = this.#options;
+    const others = statusAddresses(service).flatMap((address) => allocator.occupantsOf(address, 1));
+    // A holder that the cache lacks was deleted by the same restore of etcd, and is about to go.
+    return [service, ...others.map((key) => cache.get(key))].some(
+      (each) => each === undefined || hasSharingKey(each),
+    );
   }
 
   /** Call it when the user changes the configuration, because more changes may follow. */
@@ -466,4 +480,8 @@ function compareByAge(a: Service, b: Service): number {
 /** What the user can change about a Service. */
 function userFieldsOf({ metadata, spec }: Service): string {
   return JSON.stringify([spec, metadata.labels, readServiceAnnotations(metadata)]);
+}
+
+function hasSharingKey({ metadata }: Service): boolean {
+  return (readServiceAnnotations(metadata).allowSharedIp ?? "") !== "";
 }

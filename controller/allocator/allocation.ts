@@ -62,3 +62,12 @@ export interface Holding {
   /** The terms on which the Service shares its addresses. Undefined: it doesn't share them. */
   readonly sharing: SharingTerms | undefined;
 }
+
+/** What is known about the addresses that a Service shows. */
+export interface AdoptOptions {
+  readonly sharing?: SharingTerms | undefined;
+  /** The pool that Herald assigned the addresses from, if it did. */
+  readonly pool?: string | undefined;
+  /** The Service may be in its grace period, in which it stays beside other holders. */
+  readonly mayConflict?: boolean;
+}

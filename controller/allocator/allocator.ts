@@ -18,6 +18,7 @@ import {
   type IpFamily,
 } from "../../lib/net/ip-address.ts";
 import type {
+  AdoptOptions,
   AllocationRequest,
   AllocationResult,
   Holding,
@@ -42,12 +43,6 @@ import { Requested } from "./requested.ts";
 import { sameTerms, type SharingTerms } from "./sharing.ts";
 
 const FAMILIES: readonly IpFamily[] = ["IPv4", "IPv6"];
-
-interface AdoptOptions {
-  readonly sharing?: SharingTerms | undefined;
-  /** The pool that Herald assigned the addresses from, if it did. */
-  readonly pool?: string | undefined;
-}
 
 export class Allocator {
   #pools = new PoolSet(new Map());
@@ -136,12 +131,12 @@ export class Allocator {
   /**
    * Gives a Service that holds nothing the addresses that its status shows. The status is the only
    * record of what was assigned before a restart. If Herald didn't assign them from a pool, they
-   * must be of one pool, and no other Service may hold them on other terms.
+   * must be of one pool. No other Service may hold them on other terms.
    */
   adopt(
     service: string,
     shown: readonly IpAddress[],
-    { sharing, pool: former }: AdoptOptions = {},
+    { sharing, pool: former, mayConflict = false }: AdoptOptions = {},
   ): void {
     const adopted: IpAddress[] = [];
     for (const address of shown) {
@@ -149,8 +144,8 @@ export class Allocator {
       if (adopted.some((other) => other.family === address.family)) continue;
       const isOfSamePool =
         pool !== undefined && adopted.every((other) => this.poolOf(other) === pool);
-      const fits = isOfSamePool && this.#canStay(address, service, sharing);
-      if (former !== undefined || fits) adopted.push(address);
+      const isFree = mayConflict || this.#canStay(address, service, sharing);
+      if ((former !== undefined || isOfSamePool) && isFree) adopted.push(address);
     }
     this.#hold(service, adopted, sharing, former);
   }

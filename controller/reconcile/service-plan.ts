@@ -19,9 +19,9 @@ import {
   type IpAddress,
   rangeContains,
 } from "../../lib/net/ip-address.ts";
-import type { AllocationRequest, Holding, KeepRequest, Refusal } from "../allocator/allocation.ts";
+import type { AllocationRequest, KeepRequest, Refusal } from "../allocator/allocation.ts";
 import type { Allocator } from "../allocator/allocator.ts";
-import { addressList } from "../allocator/refusals.ts";
+import { assignmentCondition } from "./assignment-condition.ts";
 import {
   ADDRESS_ASSIGNED,
   clipMessage,
@@ -206,7 +206,7 @@ function conclude(
     (address) => includesAddress(shown, address) || !allocator.isLeftByOthers(address, key),
   );
   const hint = unknownAnnotation(service.metadata);
-  const condition = withHint(conditionFor(held, problem), hint);
+  const condition = withHint(assignmentCondition(held, problem), hint);
   const patch = statusPatch(
     service,
     { addresses, condition, ...(held === undefined ? {} : { pool: held.pool }) },
@@ -232,24 +232,6 @@ function withHint(condition: NewCondition, hint: string | undefined): NewConditi
   if (hint === undefined) return condition;
   const sentence = condition.message.replace(/\.?$/, ".");
   return { ...condition, message: clipMessage(`${sentence} ${hint}`) };
-}
-
-function conditionFor(held: Holding | undefined, problem: Problem | undefined): NewCondition {
-  const type = ADDRESS_ASSIGNED;
-  const assignment =
-    held === undefined ? "" : `${addressList(held.addresses)} from pool "${held.pool}"`;
-  if (problem === undefined) {
-    return { type, status: "True", reason: "Assigned", message: assignment };
-  }
-  if (held === undefined) {
-    return { type, status: "False", reason: problem.reason, message: clipMessage(problem.message) };
-  }
-  return {
-    type,
-    status: "True",
-    reason: "RequestRefused",
-    message: clipMessage(`The Service keeps ${assignment}. ${problem.message}`),
-  };
 }
 
 /** A Service that gives up an address at its own request needs no event. */

@@ -4,7 +4,7 @@ import { test } from "vitest";
 import { ipAddressPools, type Service, services } from "../../lib/kube/objects.ts";
 import { findViolations } from "../../test/controller/end-state-checker.ts";
 import { Scene } from "../../test/controller/sequence-scene.ts";
-import { step } from "../../test/controller/sequence-steps.ts";
+import { chosenSeed, step } from "../../test/controller/sequence-steps.ts";
 
 /** Timeout of one sequence (milliseconds). fast-check reports the steps of one that hangs. */
 const TIMEOUT_MS = 60_000;
@@ -37,8 +37,7 @@ test("converges to a correct state after any changes and failures", async () => 
       assert.deepEqual(writes(scene), calls, "a restart writes nothing");
     }),
     {
-      // A fixed seed, because others find rare counterexamples: docs/contributing/test-coverage.md.
-      seed: Number(globalThis.process.env["CHAOS_SEED"] ?? 1),
+      ...chosenSeed(),
       numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 150),
       timeout: TIMEOUT_MS,
       interruptAfterTimeLimit: 4 * TIMEOUT_MS,

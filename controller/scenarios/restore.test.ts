@@ -104,3 +104,51 @@ it("a deleted Service that an etcd restore brings back keeps its address", async
   await world.settle();
   expect([world.ip("old"), world.ip("new")]).toEqual(["10.0.0.1", "10.0.0.2"]);
 });
+
+describe("an IP that another program copies to a second Service while no controller runs", () => {
+  const sharing = (key: string): Record<string, string> => ({ "metallb.io/allow-shared-ip": key });
+  const cases = {
+    "plain Services": [{}, {}],
+    "Services with different sharing keys": [sharing("a"), sharing("b")],
+    "an owner with a refused request": [{ "metallb.io/address-pool": "missing" }, {}],
+    "a copy with a refused request": [{}, { "metallb.io/address-pool": "missing" }],
+  };
+
+  describe.each(["older", "newer"])("if the owner is %s", (age) => {
+    it.each(Object.entries(cases))("stays with its owner alone: %s", async (_, annotations) => {
+      const world = new World();
+      world.pool("p", ["10.0.0.1-10.0.0.9"]);
+      world.service("owner", { created: age === "older" ? 1 : 3, ingress: ["10.0.0.1"] });
+      world.service("copy", { created: 2 });
+      const controller = await world.lead();
+      for (const [index, name] of ["owner", "copy"].entries()) {
+        world.change(name, ({ metadata }) => {
+          metadata.annotations = { ...metadata.annotations, ...annotations[index] };
+        });
+      }
+      await world.settle(5_000);
+      await controller.stop();
+      world.change("copy", (service) => {
+        service.status = { ...service.status, loadBalancer: { ingress: [{ ip: "10.0.0.1" }] } };
+      });
+      await world.lead();
+      expect(world.ip("copy")).not.toBe("10.0.0.1");
+      await world.settle(60_000);
+      expect(world.ip("owner")).toBe("10.0.0.1");
+    });
+  });
+
+  it("stays with the older Service if the whole status is a copy", async () => {
+    const world = new World();
+    world.pool("p", ["10.0.0.1-10.0.0.9"]);
+    world.service("owner");
+    await (await world.lead()).stop();
+    const { metadata, status = {} } = world.get("owner");
+    world.service("copy", { annotations: { ...metadata.annotations } });
+    world.change("copy", (service) => {
+      service.status = status;
+    });
+    await world.lead();
+    expect([world.ip("owner"), world.ip("copy")]).toEqual(["10.0.0.1", "10.0.0.2"]);
+  });
+});

@@ -8,7 +8,7 @@ import { test } from "vitest";
 import { type CoreEvent, events, type Service, services } from "../../lib/kube/objects.ts";
 import { entitled, findViolations, overtaken } from "../../test/controller/end-state-checker.ts";
 import { Scene } from "../../test/controller/sequence-scene.ts";
-import { calmStep, type Step } from "../../test/controller/sequence-steps.ts";
+import { calmStep, chosenSeed, type Step } from "../../test/controller/sequence-steps.ts";
 import { CONDITION } from "./world-fake.ts";
 
 const PROBLEMS: readonly string[] = [
@@ -114,7 +114,7 @@ async function follow(steps: readonly Step[]): Promise<void> {
     const uids = new Map([...chronicle.refresh()].map(([name, { uid }]) => [name, uid]));
     chronicle.patched.clear();
     const done = scene.perform(each);
-    scene.mendPools();
+    const changes = scene.mendPools() + (each.kind === "rename" || each.kind === "split" ? 2 : 1);
     for (const [name, { uid }] of chronicle.refresh()) {
       if (uids.get(name) !== uid) before.delete(name);
     }
@@ -135,15 +135,15 @@ async function follow(steps: readonly Step[]): Promise<void> {
       chronicle.expected,
       `events, ${at}`,
     );
-    const busy = [...chronicle.patched].filter(([, patches]) => patches > 3);
+    // For each changed object, a Service can start a grace period, lose its IP, and get another.
+    const busy = [...chronicle.patched].filter(([, patches]) => patches > 3 * changes);
     assert.deepEqual(busy, [], `patches, ${at}`);
   }
 }
 
 test("every step has a correct result, no needless move, and one event per change", async () => {
   await fc.assert(fc.asyncProperty(fc.array(calmStep, { minLength: 10, maxLength: 40 }), follow), {
-    // A fixed seed, because others find rare counterexamples: docs/contributing/test-coverage.md.
-    seed: Number(globalThis.process.env["CHAOS_SEED"] ?? 1),
+    ...chosenSeed(),
     numRuns: Number(globalThis.process.env["CHAOS_RUNS"] ?? 40),
   });
 }, 300_000);

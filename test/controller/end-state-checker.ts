@@ -62,8 +62,8 @@ export function entitled(
 }
 
 /**
- * Returns the Services that got an address although an older Service, which still waits, could have
- * it. Services that need two addresses don't count.
+ * Returns the Services that got an address although a Service that comes first still waits, and
+ * could have it. Services that need two addresses don't count.
  */
 export function overtaken(
   world: World,
@@ -132,7 +132,7 @@ class EndStateChecker {
     const lucky = waited.filter((service) => shownBy(service).length === 1);
     return lucky.flatMap((winner) =>
       hungry
-        .filter((loser) => isOlder(loser, winner) && this.#couldHaveInstead(loser, winner))
+        .filter((loser) => comesBefore(loser, winner) && this.#couldHaveInstead(loser, winner))
         .map(
           (loser) =>
             `${winner.metadata.name} got ${shownBy(winner).join()} before ${loser.metadata.name}`,
@@ -471,7 +471,13 @@ function ipRequestOf({ spec, metadata }: Pick<Service, "spec" | "metadata">): Ip
   };
 }
 
-function isOlder(a: Service, b: Service): boolean {
+/** Services that request an address are served first, and otherwise the older one. */
+function comesBefore(a: Service, b: Service): boolean {
+  const [aRequests, bRequests] = [a, b].map((service) => {
+    const request = ipRequestOf(service);
+    return typeof request !== "string" && request.addresses.length > 0;
+  });
+  if (aRequests !== bRequests) return aRequests === true;
   return (a.metadata.creationTimestamp ?? "") < (b.metadata.creationTimestamp ?? "");
 }
 

@@ -1,0 +1,52 @@
+/** The condition metallb.io/AddressAssigned: the controller's record of what it gave a Service. */
+import type { Service } from "../../lib/kube/objects.ts";
+import type { IpAddress } from "../../lib/net/ip-address.ts";
+import type { Holding } from "../allocator/allocation.ts";
+import { addressList } from "../allocator/refusals.ts";
+import { ADDRESS_ASSIGNED, clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
+import { statusAddresses } from "./service-status.ts";
+
+/**
+ * A Service's claims to the addresses in its status, the strongest first.
+ *
+ * - `assigned`: Herald gave them to it.
+ * - `kept`: the same, but Herald has refused a later change of the Service.
+ * - `shown`: another program wrote them, such as MetalLB or a backup tool.
+ */
+export const CLAIMS = ["assigned", "kept", "shown"] as const;
+export type Claim = (typeof CLAIMS)[number];
+
+/** @param problem why the Service has no address, or not the one that it requests */
+export function assignmentCondition(
+  held: Holding | undefined,
+  problem: Pick<NewCondition, "reason" | "message"> | undefined,
+): NewCondition {
+  const type = ADDRESS_ASSIGNED;
+  if (held === undefined && problem !== undefined) {
+    return { type, status: "False", reason: problem.reason, message: clipMessage(problem.message) };
+  }
+  const assignment = held === undefined ? "" : `${opening(held.addresses)} "${held.pool}"`;
+  if (problem === undefined) {
+    return { type, status: "True", reason: "Assigned", message: assignment };
+  }
+  const message = clipMessage(`${KEEPS} ${assignment}. ${problem.message}`);
+  return { type, status: "True", reason: "RequestRefused", message };
+}
+
+/**
+ * Compares the condition with the one that Herald would write for the addresses in the status. A
+ * condition has no other field for them, and tenants can write annotations. If the wording changes
+ * in an upgrade, all claims are `shown`, which matters only for an address that two Services show.
+ */
+export function claimOf(service: Service): Claim {
+  const message = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";
+  const expected = opening(statusAddresses(service));
+  if (message.startsWith(expected)) return "assigned";
+  return message.startsWith(`${KEEPS} ${expected}`) ? "kept" : "shown";
+}
+
+const KEEPS = "The Service keeps";
+
+function opening(addresses: readonly IpAddress[]): string {
+  return `${addressList(addresses)} from pool`;
+}
