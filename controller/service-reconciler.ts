@@ -13,6 +13,7 @@ import { versionOf, wasRestored } from "../lib/kube/resource-version.ts";
 import { type WorkResult, WorkQueue } from "../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { STATUS_CONTESTED } from "../lib/placement/contested-services.ts";
+import { externalIpsOf } from "../lib/placement/external-ips.ts";
 import { warningOf } from "../lib/placement/network-faults.ts";
 import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
@@ -157,6 +158,7 @@ export class ServiceReconciler {
     const { allocator, lbClass } = this.#options;
     const parsed = readServiceRequest(service, lbClass, {});
     allocator.noteRequest(keyOf(service), parsed.kind === "wanted" ? parsed.request.addresses : []);
+    allocator.noteOtherUse(keyOf(service), externalIpsOf(service));
   }
 
   /** Their keys by age, but requests for an address first: the others can take any address. */

@@ -26,6 +26,7 @@ export class Term {
       ...options,
       services: controller.services,
       pools: controller.pools,
+      nodes: controller.nodes,
       speakerStatuses: controller.speakerStatuses,
       isBusy: () => controller.isBusy,
     });

@@ -23,7 +23,7 @@ const OWN_CONTAINERS = new Set(["controller", "speaker"]);
 
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   const services = snapshot.services
-    .filter(({ spec }) => spec.type === "LoadBalancer")
+    .filter(({ spec }) => spec.type === "LoadBalancer" || spec.externalIPs !== undefined)
     .map(withStrippedMetadata);
   const keys = new Set(
     services.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`),

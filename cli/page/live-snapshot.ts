@@ -9,7 +9,7 @@ import { ApiFreshness } from "../../lib/kube/api-freshness.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import type { KubeObject } from "../../lib/kube/objects.ts";
-import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 
@@ -60,10 +60,9 @@ export class LiveSnapshot {
     for (const informer of this.#informers.values()) informer.start();
     this.#freshness.start();
     await Promise.all(this.#required().map((informer) => informer.whenSynced()));
-    await Promise.race([
-      Promise.all([...this.#informers.values()].map((informer) => informer.whenSynced())),
-      sleep(this.#options.clock, OPTIONAL_WITHIN_MS),
-    ]);
+    await Promise.all(
+      this.#informers.values().map((informer) => informer.whenSyncedWithin(OPTIONAL_WITHIN_MS)),
+    );
   }
 
   /** The informers of the kinds that every cluster has. */

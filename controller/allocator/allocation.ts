@@ -71,3 +71,10 @@ export interface AdoptOptions {
   /** The Service may be in its grace period, in which it stays beside other holders. */
   readonly mayConflict?: boolean;
 }
+
+/** Whether the pool's spec has the IP families that the request needs. */
+export function hasFamilies(pool: Pool, { families, oneIsEnough }: KeepRequest): boolean {
+  const ranges = pool.declared ?? pool.ranges;
+  const has = (family: IpFamily): boolean => ranges.some((range) => range.family === family);
+  return oneIsEnough ? families.some(has) : families.every(has);
+}

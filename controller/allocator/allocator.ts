@@ -16,17 +16,18 @@ import {
   includesAddress,
   type IpAddress,
   type IpFamily,
+  sameAddresses,
 } from "../../lib/net/ip-address.ts";
-import type {
-  AdoptOptions,
-  AllocationRequest,
-  AllocationResult,
-  Holding,
-  KeepRequest,
-  Refusal,
+import { AddressUses } from "./address-uses.ts";
+import {
+  type AdoptOptions,
+  type AllocationRequest,
+  type AllocationResult,
+  hasFamilies,
+  type Holding,
+  type KeepRequest,
+  type Refusal,
 } from "./allocation.ts";
-import { Avoided } from "./avoided.ts";
-import { Occupancy } from "./occupancy.ts";
 import { type AddressCount, PoolSet } from "./pool-set.ts";
 import {
   refuseDifferentPools,
@@ -39,7 +40,6 @@ import {
   refuseUnknownPool,
   refuseWithoutPools,
 } from "./refusals.ts";
-import { Requested } from "./requested.ts";
 import { sameTerms, type SharingTerms } from "./sharing.ts";
 
 const FAMILIES: readonly IpFamily[] = ["IPv4", "IPv6"];
@@ -49,11 +49,11 @@ export class Allocator {
   readonly #holdings = new Map<string, Holding>();
   /** By Service: addresses that it gave up, but may still show in its status. */
   readonly #leaving = new Map<string, readonly IpAddress[]>();
-  readonly #occupancy = new Occupancy();
+  readonly #uses = new AddressUses();
+  readonly #occupancy = this.#uses.occupancy;
   /** The Services whose addresses are no longer in any pool. They will need new ones. */
   readonly #orphans = new Set<string>();
-  readonly #requested = new Requested();
-  readonly avoided = new Avoided();
+  readonly avoided = this.#uses.avoided;
 
   /** Replaces the pools. Services keep their addresses until their next request. */
   setPools(pools: ReadonlyMap<string, Pool>): void {
@@ -153,14 +153,26 @@ export class Allocator {
   /** Notes the addresses that a Service requests, so that others don't get them by chance. */
   noteRequest(service: string, addresses: readonly IpAddress[]): void {
     const missing = addresses.filter((address) => !includesAddress(this.#held(service), address));
-    for (const former of this.#requested.replace(service, missing)) {
+    for (const former of this.#uses.requested.replace(service, missing)) {
       this.#pools.rangeOf(former)?.reconsider(former.value);
     }
   }
 
+  /** Notes the external IPs of a Service ("namespace/name"), or the addresses of a Node. */
+  noteOtherUse(user: string, addresses: readonly IpAddress[]): void {
+    for (const former of this.#uses.others.replace(user, addresses)) {
+      this.#pools.rangeOf(former)?.reconsider(former.value);
+    }
+  }
+
+  /** A Service or Node that uses the address, except for this Service and those that hold it. */
+  otherUserOf(address: IpAddress, service: string): string | undefined {
+    return this.#uses.otherUserOf(address, service);
+  }
+
   /** Whether the Service requests an address that it doesn't hold, according to `noteRequest`. */
   hasOpenRequest(service: string): boolean {
-    return this.#requested.isWaiting(service);
+    return this.#uses.requested.isWaiting(service);
   }
 
   /** Why the Service can't have these addresses (by default its own), or undefined if it can. */
@@ -244,6 +256,7 @@ export class Allocator {
   /** The Service was deleted: frees all its addresses at once and returns them. */
   release(service: string): readonly IpAddress[] {
     this.noteRequest(service, []);
+    this.noteOtherUse(service, []);
     this.leave(service);
     return this.settle(service);
   }
@@ -438,10 +451,13 @@ export class Allocator {
         : [families];
     for (const group of groups) {
       for (const choice of choices) {
+        let lastResort: readonly IpAddress[] | undefined;
         for (const pool of group) {
           const found = this.#findInPool(pool, request, choice);
-          if (found !== undefined) return found;
+          if (found?.every((each) => !this.otherUserOf(each, request.service))) return found;
+          lastResort ??= found;
         }
+        if (lastResort !== undefined) return lastResort;
       }
     }
     return this.#exhausted(request, groups.flat());
@@ -464,11 +480,7 @@ export class Allocator {
     return found;
   }
 
-  /**
-   * The lowest address that can be shared, or else a free one. The last resort is an address that
-   * another Service requests, and then an avoided one. So a request that can't be met never makes
-   * another Service wait.
-   */
+  /** The lowest address that can be shared, or else a free one, or else an avoided one. */
   #lowest(
     pool: Pool,
     family: IpFamily,
@@ -479,20 +491,15 @@ export class Allocator {
     const [shared] = this.#sharedIn(pool, family, sharing)
       .filter((address) => !this.avoided.has(address) && canJoin(address))
       .sort(compareIpAddresses);
-    if (shared !== undefined) return shared;
+    if (shared !== undefined && this.otherUserOf(shared, service) === undefined) return shared;
     // Services that had an address come before those that never had one.
     const orphans = this.#orphans.has(service) ? 0 : this.#orphansFor(pool);
-    if (orphans > 0 && this.#pools.count(pool, family).available <= orphans) return undefined;
-    const isTaken = (address: IpAddress): boolean =>
-      this.#occupancy.isInUse(address) || this.avoided.has(address);
-    for (const range of this.#pools.rangesIn(pool, family)) {
-      const free = range.lowestFree((address) => isTaken(address) || this.#requested.has(address));
-      if (free !== undefined) return free;
-    }
-    const isInPool = (address: IpAddress): boolean =>
-      address.family === family && this.poolOf(address) === pool.name;
+    if (orphans > 0 && this.#pools.count(pool, family).available <= orphans) return shared;
+    const ranges = this.#pools.rangesIn(pool, family);
+    const isInPool = (address: IpAddress): boolean => ranges.some((range) => range.owns(address));
     return (
-      this.#requested.list().find((address) => isInPool(address) && !isTaken(address)) ??
+      this.#uses.firstFree(ranges, service) ??
+      shared ??
       this.avoided.list().find((address) => isInPool(address) && canJoin(address))
     );
   }
@@ -528,16 +535,4 @@ export class Allocator {
     }
     return refusal;
   }
-}
-
-/** Whether both lists have the same addresses, in any order. */
-function sameAddresses(a: readonly IpAddress[], b: readonly IpAddress[]): boolean {
-  return a.length === b.length && a.every((address) => includesAddress(b, address));
-}
-
-/** Whether the pool's spec has the IP families that the request needs. */
-function hasFamilies(pool: Pool, { families, oneIsEnough }: KeepRequest): boolean {
-  const ranges = pool.declared ?? pool.ranges;
-  const has = (family: IpFamily): boolean => ranges.some((range) => range.family === family);
-  return oneIsEnough ? families.some(has) : families.every(has);
 }

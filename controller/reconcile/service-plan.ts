@@ -218,6 +218,7 @@ function conclude(
   const events = [
     ...lossEvents(lost, allocator, request),
     ...gainEvents(gained, addresses),
+    ...otherUseEvents(gained, allocator, request),
     ...problemEvents(service, condition, problem),
     ...deprecations(service),
   ];
@@ -273,6 +274,25 @@ function gainEvents(gained: readonly IpAddress[], addresses: readonly IpAddress[
       ? `Assigned additional IP ${JSON.stringify(formatIpAddress(first))}`
       : `Assigned IP [${quoted.join(" ")}]`;
   return [{ type: "Normal", reason: "IPAllocated", message }];
+}
+
+/** Warns if automatic assignment had to take an address that a Service or Node uses. */
+function otherUseEvents(
+  gained: readonly IpAddress[],
+  allocator: Allocator,
+  { service = "", addresses: requested = [] }: Partial<AllocationRequest> = {},
+): EventBody[] {
+  return gained.flatMap((address): EventBody[] => {
+    const user = allocator.otherUserOf(address, service);
+    if (user === undefined || includesAddress(requested, address)) return [];
+    const use = user.includes("/")
+      ? `Service ${user} has it in spec.externalIPs`
+      : `it's an address of Node ${user}`;
+    const message =
+      `Assigned ${formatIpAddress(address)} because no other IP is free, but ${use}. ` +
+      "Clients can reach the wrong destination. Replace this IP in the pool with an unused one.";
+    return [{ type: "Warning", reason: "AddressUsedElsewhere", message }];
+  });
 }
 
 /** One event when the reason or its message changes, and none for a retry. */

@@ -56,6 +56,7 @@ class Scene {
     const common = { client, clock, log, random: seededRandom(1) };
     const shared = {
       services: new Informer({ ...common, type: services }),
+      nodes: new Informer({ ...common, type: nodes }),
       pools: new Informer({ ...common, namespace, type: ipAddressPools }),
       speakerStatuses: new Informer({ ...common, namespace, type: speakerStatuses }),
     };
@@ -131,6 +132,19 @@ describe("the condition metallb.io/Announced", () => {
     );
     await scene.pass(10 * TRANSIENT_MS);
     expect(scene.patches).toBe(1);
+  });
+
+  it("is false for as long as another Service has the IP and port in externalIPs", async () => {
+    const { client } = await begin();
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(2 * SETTLE_MS);
+    const gateway = service("gateway", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.1"] });
+    client.put(services, gateway);
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^False ExternalIpConflict: Service default\/gateway has/);
+    client.remove(services, gateway.metadata);
+    await scene.pass(2 * SETTLE_MS);
+    expect(scene.condition).toMatch(/^True Reachable/);
   });
 
   it("stays the same when another node takes over the tests", async () => {

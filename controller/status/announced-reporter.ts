@@ -38,7 +38,6 @@ import {
   type KubeObject,
   l2Advertisements,
   type Node,
-  nodes,
   NOT_HEADLESS,
   type Pod,
   pods,
@@ -49,6 +48,7 @@ import {
 } from "../../lib/kube/objects.ts";
 import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
+import { externalIpUsers } from "../../lib/placement/external-ips.ts";
 import { isNextHop } from "../../lib/placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import { speakerStatusOf } from "../../lib/placement/speaker-status.ts";
@@ -90,6 +90,7 @@ export interface AnnouncedReporterOptions {
   readonly namespace: string;
   readonly services: Informer<Service>;
   readonly pools: Informer<CustomResource>;
+  readonly nodes: Informer<Node>;
   readonly speakerStatuses: Informer<CustomResource>;
   /** More urgent work is waiting. */
   readonly isBusy: () => boolean;
@@ -110,7 +111,6 @@ export class AnnouncedReporter {
     (object) => leaderStatus(object).service,
   );
   readonly #routes = new ObjectsByService<CustomResource>((object) => routeStatus(object).service);
-  readonly #nodes: Informer<Node>;
   readonly #pods: Informer<Pod>;
   readonly #l2Advertisements: Informer<CustomResource>;
   readonly #bgpAdvertisements: Informer<CustomResource>;
@@ -135,11 +135,6 @@ export class AnnouncedReporter {
     this.#queue = new WorkQueue({ name: "announced", clock, random, log });
     this.#turns = new Turns(clock);
     const own = { ...common, namespace };
-    this.#nodes = new Informer({
-      ...common,
-      type: nodes,
-      onChange: this.#onChangeOf((node) => [nodeInfo(node), isNotReady(node)]),
-    });
     this.#pods = new Informer({
       ...own,
       type: pods,
@@ -167,7 +162,6 @@ export class AnnouncedReporter {
       onChange: (change) => this.#enqueue(this.#routes.apply(change)),
     });
     this.#informers = [
-      this.#nodes,
       this.#pods,
       this.#l2Advertisements,
       this.#bgpAdvertisements,
@@ -186,6 +180,9 @@ export class AnnouncedReporter {
         onChange: (change) => this.#leaderChanged(change),
       }),
     ];
+    options.nodes.listen({
+      onChange: this.#onChangeOf((node) => [nodeInfo(node), isNotReady(node)]),
+    });
     options.pools.listen({
       onChange: this.#onChangeOf(({ metadata, spec }) => [metadata.labels, spec]),
     });
@@ -205,11 +202,8 @@ export class AnnouncedReporter {
     // ServiceBGPStatus too.
     const optional = new Set<object>([this.#sessions, this.#announcers]);
     const required = this.#informers.filter((informer) => !optional.has(informer));
-    await Promise.all(required.map((informer) => informer.whenSynced()));
-    await Promise.race([
-      this.#announcers.whenSynced(),
-      sleep(this.#options.clock, ANNOUNCERS_WITHIN_MS),
-    ]);
+    await Promise.all([...required, this.#options.nodes].map((informer) => informer.whenSynced()));
+    await this.#announcers.whenSyncedWithin(ANNOUNCERS_WITHIN_MS);
     if (this.#isStopped) return;
     this.#readCluster();
     this.#queue.run((key) => this.#process(key), { concurrency: CONCURRENCY });
@@ -244,8 +238,11 @@ export class AnnouncedReporter {
   }
 
   #serviceChanged(change: Change<Service>): void {
-    const { kind, object } = change;
+    const { kind, object, previous } = change;
     const key = keyOf(object);
+    const useBefore = previous === undefined ? "" : externalUseOf(previous);
+    const use = kind === "deleted" ? "" : externalUseOf(object);
+    if (use !== useBefore) this.#queue.addAfter(CLUSTER, GATHER_MS);
     if (wasRestored(change)) this.#written.delete(key);
     if (kind === "deleted") {
       this.#pending.delete(key);
@@ -356,7 +353,7 @@ export class AnnouncedReporter {
   }
 
   #readCluster(): void {
-    const all = this.#nodes.list();
+    const all = this.#options.nodes.list();
     const pools = this.#options.pools.list();
     this.#config = parseConfig(
       { pools, l2Advertisements: this.#l2Advertisements.list() },
@@ -375,6 +372,7 @@ export class AnnouncedReporter {
       config: this.#config,
       bgp: this.#bgp,
       sessions: this.#sessions.list().map(sessionStatus),
+      externalIpUsers: externalIpUsers(this.#options.services.list()),
       speakers: speakersOf(this.#pods.list()),
       nextHops: nextHopsIn(this.#config, (key) => this.#leaderOf(key)),
     });
@@ -383,4 +381,9 @@ export class AnnouncedReporter {
       if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
     }
   }
+}
+
+/** The external IPs of a Service with their ports, as text. "" if it has none. */
+function externalUseOf({ spec: { externalIPs, ports } }: Service): string {
+  return externalIPs === undefined ? "" : JSON.stringify([externalIPs, ports]);
 }

@@ -118,6 +118,13 @@ export class Informer<T extends KubeObject> {
     return this.#synced;
   }
 
+  /** The same, but resolves after `ms` milliseconds at the latest. For kinds that are optional. */
+  async whenSyncedWithin(ms: number): Promise<void> {
+    const waiting = new AbortController();
+    await Promise.race([this.#synced, sleep(this.#options.clock, ms, waiting.signal)]);
+    waiting.abort();
+  }
+
   /** Whether the cache holds the first list. Stays true during an outage. */
   get isSynced(): boolean {
     return this.#isSynced;

@@ -61,6 +61,7 @@ interface ServiceSpec extends Fields<
   k8s.V1ServiceSpec,
   | "clusterIP"
   | "clusterIPs"
+  | "externalIPs"
   | "loadBalancerIP"
   | "loadBalancerClass"
   | "loadBalancerSourceRanges"

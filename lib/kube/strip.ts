@@ -33,6 +33,8 @@ export function stripFor<T extends KubeObject>(type: ResourceType<T>): (object: 
 
 /** The API server accepts any text as loadBalancerIP, up to 1.5 MiB. */
 const MAX_ADDRESS_LENGTH = 64;
+/** It also accepts any number of external IPs. */
+const MAX_EXTERNAL_IPS = 256;
 
 const bodies: Readonly<Record<string, (object: AnyObject) => object>> = {
   "/pods": stripPod,
@@ -183,6 +185,10 @@ function stripService(object: KubeObject): object {
     kept.loadBalancerIP = "(a text that is too long for an address)";
   }
   if (isLoadBalancer) Object.assign(kept, portsOf(spec));
+  if (spec.externalIPs !== undefined) {
+    const externalIPs = spec.externalIPs.slice(0, MAX_EXTERNAL_IPS);
+    Object.assign(kept, defined(spec, ["clusterIP"]), portsOf(spec), { externalIPs });
+  }
   return { spec: kept, ...(status === undefined ? {} : { status }) };
 }
 

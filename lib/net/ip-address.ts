@@ -267,3 +267,8 @@ export function compareIpAddresses(a: IpAddress, b: IpAddress): number {
 export function includesAddress(addresses: readonly IpAddress[], address: IpAddress): boolean {
   return addresses.some((other) => compareIpAddresses(other, address) === 0);
 }
+
+/** Whether both lists have the same addresses, in any order. */
+export function sameAddresses(a: readonly IpAddress[], b: readonly IpAddress[]): boolean {
+  return a.length === b.length && a.every((address) => includesAddress(b, address));
+}

@@ -2,6 +2,7 @@
 import type { Config } from "../../config/config.ts";
 import type { BgpConfig } from "../../config/parse-bgp.ts";
 import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
+import type { ExternalIpUser } from "../../placement/external-ips.ts";
 import type { NextHop } from "../reachability/next-hops.ts";
 import type { Speakers } from "./speaker-settings.ts";
 import type { SessionStatus } from "./speaker-statuses.ts";
@@ -17,6 +18,8 @@ export interface ClusterParts {
   readonly bgp: BgpConfig;
   readonly sessions: readonly SessionStatus[];
   readonly speakers: Speakers;
+  /** By IP. */
+  readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;
   readonly nextHops: readonly NextHop[];
 }
 

@@ -7,6 +7,7 @@ import { keyOf, type Service } from "../../kube/objects.ts";
 import { AddressTable, type TableChange } from "../../placement/address-table.ts";
 import { type DownNodes, downNodesOf } from "../../placement/down-nodes.ts";
 import { eligibilityOf } from "../../placement/eligibility.ts";
+import { externalIpUsers } from "../../placement/external-ips.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
@@ -81,6 +82,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     bgp: bgp.config,
     sessions,
     speakers,
+    externalIpUsers: externalIpUsers(snapshot.services),
     nextHops: nextHopsIn(config.config, (key) => leaders.get(key)),
   });
   const services = entriesOf(snapshot, cluster, leaders);

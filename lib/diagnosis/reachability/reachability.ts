@@ -8,6 +8,7 @@ import type { RouteStatus } from "../cluster/speaker-statuses.ts";
 import type { Explanation } from "../explanation.ts";
 import { countOf } from "../wording.ts";
 import { showPorts, verdictOf } from "./connection-result.ts";
+import { explainExternalIpConflict } from "./external-ip-conflict.ts";
 import { type Reachability, unreachable } from "./result.ts";
 import { type ServiceState, poolOfService, addressesOf } from "./service-state.ts";
 import { explainUnannounced } from "./unannounced.ts";
@@ -35,6 +36,8 @@ export function reachabilityOf(
   const leader = state.leader !== undefined && isAlive(state.leader) ? state.leader : undefined;
   const routes = state.routes.filter((route) => isAlive(route) && hasSession(route, cluster));
   if (leader === undefined && routes.length === 0) return explainUnannounced(state, cluster);
+  const conflict = explainExternalIpConflict(state, cluster);
+  if (conflict !== undefined) return { ...conflict, isAnnounced: true };
   if (state.lacksPort) {
     return {
       ...unreachable(

@@ -6,6 +6,7 @@ export type UnreachableReason =
   | TestFailure
   | "OtherLoadBalancerClass"
   | "AddressNotInPool"
+  | "ExternalIpConflict"
   | "NoPods"
   | "NoTargetPort"
   | "NoReadyEndpoint"

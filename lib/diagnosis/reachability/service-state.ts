@@ -8,6 +8,7 @@ import {
   type Serving,
   servingOf,
 } from "../../placement/eligibility.ts";
+import { portsOf } from "../../placement/external-ips.ts";
 import { endpointInfo, serviceInfo } from "../../placement/object-info.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { LeaderStatus, RouteStatus } from "../cluster/speaker-statuses.ts";
@@ -16,6 +17,8 @@ import { listOf } from "../wording.ts";
 /** A Service, and what the speakers report about it. */
 export interface ServiceState {
   readonly info: ServiceInfo;
+  /** For example "80/TCP". */
+  readonly ports: readonly string[];
   readonly serving: Serving;
   /** The Service has pods, ready or not. */
   readonly hasPods: boolean;
@@ -32,7 +35,7 @@ export interface ServiceState {
 export function backendsOf(
   service: Service,
   slices: readonly EndpointSlice[],
-): Pick<ServiceState, "info" | "serving" | "hasPods" | "lacksPort" | "selector"> {
+): Pick<ServiceState, "info" | "ports" | "serving" | "hasPods" | "lacksPort" | "selector"> {
   const endpoints = slices.flatMap(endpointInfo);
   const used = slices.filter((slice) => (slice.endpoints ?? []).length > 0);
   // Informers keep only empty lists.
@@ -43,6 +46,7 @@ export function backendsOf(
     .join(",");
   return {
     info: serviceInfo(service),
+    ports: portsOf(service),
     serving: servingOf(endpoints),
     hasPods: endpoints.length > 0,
     lacksPort,
@@ -64,7 +68,7 @@ export function addressesOf({ ingress }: ServiceInfo): string {
 }
 
 /** `service`: how kubectl names the Service. */
-export function named({ key }: ServiceInfo): {
+export function named({ key }: Pick<ServiceInfo, "key">): {
   readonly namespace: string;
   readonly name: string;
   readonly service: string;

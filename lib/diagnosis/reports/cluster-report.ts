@@ -7,6 +7,7 @@ import { annotationProblems } from "../checks/annotation-problems.ts";
 import { classProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
+import { externalIpProblems } from "../checks/external-ip-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
 import { nextHopProblems } from "../checks/next-hop-problems.ts";
 import { poolProblems } from "../checks/pool-problems.ts";
@@ -60,6 +61,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...selectorProblems(view),
     ...classProblems(view),
     ...annotationProblems(view),
+    ...externalIpProblems(view),
   ];
   const unique = withoutDuplicates(problems);
   const isError = ({ severity }: Problem): boolean => severity === "error";

@@ -25,6 +25,7 @@ const INDEPENDENT = new Set([
   "AddressConflict",
   "BgpSessionDown",
   "ConfigurationError",
+  "ExternalIpConflict",
   "NextHopFails",
   "UnknownAnnotation",
 ]);

@@ -1,0 +1,48 @@
+/** Everything that uses or wants addresses, and the order in which free ones are assigned. */
+import { compareIpAddresses, type IpAddress } from "../../lib/net/ip-address.ts";
+import { Avoided } from "./avoided.ts";
+import { Occupancy } from "./occupancy.ts";
+import { OtherUses } from "./other-uses.ts";
+import type { PoolRange } from "./pool-range.ts";
+import { Requested } from "./requested.ts";
+
+export class AddressUses {
+  readonly occupancy = new Occupancy();
+  readonly requested = new Requested();
+  readonly others = new OtherUses();
+  readonly avoided = new Avoided();
+
+  /** A Service or Node that uses the address, except for this Service and those that hold it. */
+  otherUserOf(address: IpAddress, service: string): string | undefined {
+    return this.others
+      .usersOf(address)
+      .find((user) => user !== service && !this.occupancy.on(address).isHeldBy(user));
+  }
+
+  /**
+   * The lowest address that nothing uses or requests. Otherwise, one that another Service requests,
+   * and then one that a Service or Node uses, so that neither can make a Service wait. Never an
+   * avoided one.
+   */
+  firstFree(ranges: readonly PoolRange[], service: string): IpAddress | undefined {
+    const { occupancy, requested, others, avoided } = this;
+    const isTaken = (address: IpAddress): boolean =>
+      occupancy.isInUse(address) || avoided.has(address);
+    const isWanted = (address: IpAddress): boolean => isTaken(address) || requested.has(address);
+    // The Service's own external IPs are as good for it as any other address.
+    const own = others
+      .of(service)
+      .filter((address) => !isWanted(address) && this.otherUserOf(address, service) === undefined);
+    for (const range of ranges) {
+      const free = range.lowestFree((address) => isWanted(address) || others.has(address));
+      const choices = own.filter((address) => range.owns(address)).concat(free ?? []);
+      if (choices.length > 0) return choices.sort(compareIpAddresses)[0];
+    }
+    const isFree = (address: IpAddress): boolean =>
+      ranges.some((range) => range.owns(address)) && !isTaken(address);
+    return (
+      requested.list().find((address) => isFree(address) && !others.has(address)) ??
+      others.list().find(isFree)
+    );
+  }
+}

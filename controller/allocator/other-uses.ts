@@ -1,0 +1,43 @@
+/**
+ * Addresses that the cluster uses although Herald didn't assign them: the `externalIPs` of
+ * Services, and the addresses in the status of Nodes. Automatic assignment takes them last.
+ */
+import { formatIpAddress, type IpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
+
+/** A user is a Service ("namespace/name"), or a Node (its name, which has no slash). */
+export class OtherUses {
+  readonly #byUser = new Map<string, readonly IpAddress[]>();
+  readonly #byAddress = new Map<string, Set<string>>();
+
+  /** Replaces the addresses of a user, and returns the former ones. */
+  replace(user: string, addresses: readonly IpAddress[]): readonly IpAddress[] {
+    const former = this.of(user);
+    for (const text of former.map(formatIpAddress)) {
+      const users = this.#byAddress.get(text);
+      users?.delete(user);
+      if (users?.size === 0) this.#byAddress.delete(text);
+    }
+    for (const text of addresses.map(formatIpAddress)) {
+      this.#byAddress.set(text, (this.#byAddress.get(text) ?? new Set<string>()).add(user));
+    }
+    if (addresses.length > 0) this.#byUser.set(user, addresses);
+    else this.#byUser.delete(user);
+    return former;
+  }
+
+  of(user: string): readonly IpAddress[] {
+    return this.#byUser.get(user) ?? [];
+  }
+
+  usersOf(address: IpAddress): IteratorObject<string> {
+    return (this.#byAddress.get(formatIpAddress(address)) ?? []).values();
+  }
+
+  has(address: IpAddress): boolean {
+    return this.#byAddress.has(formatIpAddress(address));
+  }
+
+  list(): IteratorObject<IpAddress> {
+    return this.#byAddress.keys().map(parseIpAddress);
+  }
+}

@@ -1,0 +1,100 @@
+/** IPs of a pool that the cluster uses in another way. */
+import { describe, expect, it } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
+import { nodes } from "../../lib/kube/objects.ts";
+import { World } from "./world-fake.ts";
+
+const externalIPs = ["10.0.0.1"];
+const SHARING = { "metallb.io/allow-shared-ip": "key" };
+
+function withPool(range = "10.0.0.1-10.0.0.2"): World {
+  const world = new World();
+  world.pool("p", [range]);
+  return world;
+}
+
+function putNode(world: World, address: string): void {
+  const addresses = [
+    { type: "Hostname", address: "node1" },
+    { type: "ExternalIP", address },
+  ];
+  world.client.put(nodes, { metadata: { name: "node1" }, status: { addresses } });
+}
+
+describe.each([
+  {
+    user: "Service default/gateway",
+    use: (world: World) => world.service("gateway", { spec: { type: "ClusterIP", externalIPs } }),
+    end: (world: World) => world.drop("gateway"),
+  },
+  {
+    user: "Node node1",
+    use: (world: World) => putNode(world, "10.0.0.1"),
+    end: (world: World) => putNode(world, "10.9.9.9"),
+  },
+])("an IP that $user uses", ({ user, use, end }) => {
+  it("is assigned last, with a warning that names the user", async () => {
+    const world = withPool();
+    world.service("first");
+    world.service("last");
+    use(world);
+    await world.lead();
+    expect([world.ip("first"), world.ip("last")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+    expect(world.events("first").join()).not.toContain("AddressUsedElsewhere");
+    expect(world.events("last").at(-1)).toMatch(new RegExp(`^AddressUsedElsewhere: .*${user}`));
+  });
+
+  it("comes after the IPs of other pools", async () => {
+    const world = withPool("10.0.0.1/32");
+    world.pool("q", ["10.0.1.1/32"]);
+    await world.lead();
+    use(world);
+    await world.settle();
+    world.service("shop");
+    await world.settle();
+    expect(world.ip("shop")).toBe("10.0.1.1");
+  });
+
+  it("is an ordinary IP again when that use ends", async () => {
+    const world = withPool("10.0.0.1-10.0.0.9");
+    use(world);
+    world.service("before");
+    await world.lead();
+    end(world);
+    await world.settle();
+    world.service("after");
+    await world.settle();
+    expect([world.ip("before"), world.ip("after")]).toEqual(["10.0.0.2", "10.0.0.1"]);
+  });
+
+  it.each([{ ingress: ["10.0.0.1"] }, { spec: { loadBalancerIP: "10.0.0.1" } }])(
+    "goes to a Service that has or requests it: %j",
+    async (shop) => {
+      const world = withPool();
+      use(world);
+      world.service("shop", shop);
+      await world.lead();
+      await world.settle(60_000);
+      expect(world.ip("shop")).toBe("10.0.0.1");
+      expect(world.events("shop").join()).not.toContain("AddressUsedElsewhere");
+    },
+  );
+});
+
+it("a Service can get its own external IP, and share it", async () => {
+  const world = withPool();
+  world.service("tcp", { annotations: SHARING, spec: { externalIPs } });
+  world.service("udp", { annotations: SHARING });
+  await world.lead();
+  expect([world.ip("tcp"), world.ip("udp")]).toEqual(["10.0.0.1", "10.0.0.1"]);
+});
+
+it("Services get IPs even if the Nodes can't be read", async () => {
+  const world = withPool();
+  const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
+  world.client.failNext({ plural: "nodes", times: Infinity, error });
+  world.service("shop");
+  await world.lead();
+  await world.settle(2_000);
+  expect(world.ip("shop")).toBe("10.0.0.1");
+});

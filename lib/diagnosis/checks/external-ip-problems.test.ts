@@ -1,0 +1,38 @@
+import { expect, it } from "vitest";
+import type { Service } from "../../kube/objects.ts";
+import { service, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { explainCluster } from "../reports/cluster-report.ts";
+import { problemsOf } from "../reports/report-fake.ts";
+
+function withGateway(ip: string, spec: Partial<Service["spec"]> = {}): { services: Service[] } {
+  const gateway = service("gateway", undefined, { type: "ClusterIP", externalIPs: [ip], ...spec });
+  return { services: [service("web", "10.0.0.1"), gateway] };
+}
+
+it("a Service isn't reachable if another one has its IP and port in externalIPs", () => {
+  const [web] = explainCluster(snapshotWith(withGateway("10.0.0.1"))).services;
+  expect(web).toMatchObject({ state: "unreachable", problem: { reason: "ExternalIpConflict" } });
+  expect(web?.summary).toContain("Service default/gateway has 10.0.0.1 in spec.externalIPs");
+});
+
+it("names the annotation for an external IP of a pool that nothing announces", () => {
+  expect(explainCluster(snapshotWith(withGateway("10.0.0.2"))).problems).toMatchObject([
+    {
+      reason: "ExternalIpNotAnnounced",
+      subject: { name: "gateway" },
+      nextStep: expect.stringContaining("metallb.io/loadBalancerIPs: 10.0.0.2"),
+    },
+  ]);
+});
+
+it.each([
+  ["another port of a VIP", withGateway("10.0.0.1", { ports: [{ port: 80, protocol: "UDP" }] })],
+  ["an IP outside the pools", withGateway("192.0.2.1")],
+  ["a headless Service", withGateway("10.0.0.1", { clusterIP: "None" })],
+  [
+    "the Service's own VIP",
+    { services: [service("web", "10.0.0.1", { externalIPs: ["10.0.0.1"] })] },
+  ],
+])("has nothing to say about %s", (_, changes) => {
+  expect(problemsOf(changes)).toEqual([]);
+});

@@ -1,0 +1,36 @@
+/** Services that list an IP of a pool in `spec.externalIPs`, and expect Herald to announce it. */
+import { formatIpAddress, rangeContains } from "../../net/ip-address.ts";
+import { externalIpsOf } from "../../placement/external-ips.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Problem } from "../problem.ts";
+
+export function externalIpProblems({ snapshot: { services }, cluster }: ClusterView): Problem[] {
+  const pools = [...cluster.parts.config.pools.values()];
+  const assigned = new Set(
+    services.flatMap(({ status }) => status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip),
+  );
+  return services.flatMap((service): Problem[] => {
+    const { namespace = "", name } = service.metadata;
+    for (const address of externalIpsOf(service)) {
+      const ip = formatIpAddress(address);
+      const pool = pools.find(({ ranges }) => ranges.some((each) => rangeContains(each, address)));
+      if (pool === undefined || assigned.has(ip)) continue;
+      const type = service.spec.type === "LoadBalancer" ? "" : " set the type to LoadBalancer, and";
+      return [
+        {
+          severity: "warning",
+          subject: { kind: "Service", namespace, name },
+          reason: "ExternalIpNotAnnounced",
+          message:
+            `The Service has ${ip} of pool "${pool.name}" in spec.externalIPs. ` +
+            "Herald doesn't announce the IPs in that field.",
+          nextStep:
+            `To have Herald announce it,${type} add the annotation ` +
+            `metallb.io/loadBalancerIPs: ${ip}. If something else announces it, remove it from ` +
+            "the pool.",
+        },
+      ];
+    }
+    return [];
+  });
+}
