@@ -18,6 +18,7 @@ import { type LogFields, silentLogger } from "../lib/runtime/log.ts";
 import { seededRandom } from "../lib/runtime/random.ts";
 import { createSharedMetrics } from "../lib/server/metrics.ts";
 import type { BfdPeer } from "./bfd/bfd-peer.ts";
+import { FakeNftables } from "./draining/nftables-fake.ts";
 import type { ClusterInput } from "./election/election-protocol.ts";
 import { FakeRouter } from "./io/bgp/router-fake.ts";
 import type { FromPacketThread, ToPacketThread } from "./io/packet/thread-protocol.ts";
@@ -206,6 +207,8 @@ export class Cluster {
         loadBalancerClass: undefined,
         ignoreExcludeLb: false,
         connectionDraining: false,
+        answerPing: false,
+        nftables: new FakeNftables(),
         membership: this.membership
           ? { labels: "app.kubernetes.io/component=speaker", family: "IPv4" }
           : undefined,

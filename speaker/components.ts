@@ -26,6 +26,8 @@ import { isApiService, stripServiceForSpeaker } from "../lib/kube/strip.ts";
 import type { IpFamily } from "../lib/net/ip-address.ts";
 import { AddressTable } from "../lib/placement/address-table.ts";
 import { countResults, registerFreshness } from "../lib/server/metrics.ts";
+import { Firewall } from "./draining/firewall.ts";
+import { registerDrainingMetrics } from "./draining/metrics.ts";
 import { GatewayReader } from "./io/packet/gateway-reader.ts";
 import type { PacketThreadHandle } from "./io/packet/thread-handle.ts";
 import { BgpAnnouncer } from "./peering/bgp-announcer.ts";
@@ -146,7 +148,8 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const eventLog = new EventLog(log, metrics.registry);
   const downNodes = new DownNodeReporter(options.clock, reporters.speakerStatus);
   listeners.push(downNodes, eventLog, networkEvents, announced, tester, counters, bgp);
-  listeners.push(hooks, ...options.listeners);
+  const firewall = createFirewall(context, reporters);
+  listeners.push(...firewall, hooks, ...options.listeners);
 
   return {
     ...reconcilers,
@@ -160,7 +163,14 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     bgp,
     metalLbSpeakers,
     watchers: [metalLbSpeakers, ...createElectionWatchers(context)],
-    stoppables: [reconcilers.configReconciler, poolWarnings, networkEvents, announced, tester],
+    stoppables: [
+      reconcilers.configReconciler,
+      poolWarnings,
+      networkEvents,
+      announced,
+      tester,
+      ...firewall,
+    ],
   };
 }
 
@@ -349,6 +359,26 @@ function createMetalLbSpeakers(
     tableReconciler.setMetalLbNodes(names);
   };
   return new MetalLbSpeakers({ namespace, client, clock, random, log, onNodes });
+}
+
+/** Empty by default, so that the speaker doesn't touch nftables. */
+function createFirewall(
+  { options, informers, leaders, table }: Context,
+  { speakerReports }: Reporters,
+): Firewall[] {
+  if (!options.connectionDraining && !options.answerPing) return [];
+  const firewall = new Firewall({
+    ...options,
+    table,
+    nodes: informers.nodes,
+    leaders,
+    hasKubeProxy: () => options.forwarding.hasKubeProxy(),
+    report: (status) => speakerReports.update(status),
+  });
+  informers.nodes.listen({ onChange: () => firewall.changed() });
+  leaders.listen({ onChange: () => firewall.changed() });
+  if (options.connectionDraining) registerDrainingMetrics(options.metrics.registry, firewall);
+  return [firewall];
 }
 
 /** Registers the speaker's metrics. Returns the listener for the packet thread's counters. */

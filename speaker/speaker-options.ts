@@ -5,6 +5,7 @@ import type { Clock } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { SharedMetrics } from "../lib/server/metrics.ts";
+import type { Nftables } from "./draining/nftables.ts";
 import type { PacketThreadHandle } from "./io/packet/thread-handle.ts";
 import type { FromPacketThread } from "./io/packet/thread-protocol.ts";
 import type { DefaultGateway } from "./linux/network/routes.ts";
@@ -24,6 +25,9 @@ export interface SpeakerOptions {
   readonly loadBalancerClass: string | undefined;
   readonly ignoreExcludeLb: boolean;
   readonly connectionDraining: boolean;
+  readonly answerPing: boolean;
+  /** Only used with one of these two options. */
+  readonly nftables: Nftables;
   /** How to find the pods of the other speakers. Undefined without membership. */
   readonly membership: { readonly labels: string; readonly family: IpFamily } | undefined;
   readonly client: KubeClient;

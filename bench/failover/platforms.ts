@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
 import { eventually } from "../../test/lab/eventually.ts";
-import { type BondMode, GUEST, Guest, HERALD_WITH_GUEST } from "../../test/lab/guest/guest.ts";
+import { type BondMode, GUEST, Guest, heraldWithGuest } from "../../test/lab/guest/guest.ts";
 import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
 import { metricOf } from "../../test/lab/observers/metrics.ts";
 import { WITHIN, leaderOf } from "../../test/lab/observers/observe.ts";
@@ -124,7 +124,7 @@ async function measureAll(): Promise<void> {
   try {
     const guest = new Guest(lab);
     await guest.boot();
-    await lab.startHerald(HERALD_WITH_GUEST);
+    await lab.startHerald(heraldWithGuest());
     const ranges = Object.values(VIPS).map((address) => `${address}-${address}`);
     const service = app({ ...BUSY, serviceSpec: ["ipFamilyPolicy: RequireDualStack"] });
     await lab.apply(`${pool("bench", ranges)}${service}`);

@@ -37,6 +37,7 @@ interface ServiceDetails extends ServiceReport {
   readonly downNodes: readonly DownNode[];
   readonly backup?: BackupReport;
   readonly tcpPort?: number;
+  readonly answersPing?: true;
 }
 
 export const explainCommand = buildCommand<ClusterFlags & WatchFlag, [wanted: string], CliContext>({
@@ -74,11 +75,13 @@ function detailsOf(report: ServiceReport, view: ClusterView): ServiceDetails {
   const backup = backupOf(report.service, view);
   const sample = view.services.get(report.service)?.info.sample;
   const hasTcpPort = sample?.protocol === "TCP" && report.addresses.length > 0;
+  const answersPing = view.cluster.parts.speakers.answerPing && report.layer2 !== undefined;
   return {
     ...report,
     ...(backup === undefined ? {} : { backup }),
     downNodes: [...view.downNodes].map(([node, since]) => ({ node, since })),
     ...(hasTcpPort ? { tcpPort: sample.port } : {}),
+    ...(answersPing ? { answersPing } : {}),
   };
 }
 
@@ -114,6 +117,10 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
     blocks.push(...describeLeader(layer2, now));
     blocks.push(field("Backup:", describeBackup(layer2.node, details.backup)));
   }
+  if (layer2?.drainsThrough !== undefined) {
+    const text = `Connections from before the move continue through ${layer2.drainsThrough}.`;
+    blocks.push(field("Drain:", text));
+  }
   for (const { node, peers } of details.bgp) {
     blocks.push(field("BGP:", `${node} announces it to ${listOf(peers)}`));
   }
@@ -122,7 +129,10 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
   }
   if (tcpPort !== undefined) {
     blocks.push(command(`nc -vz ${addresses[0] ?? ""} ${tcpPort}`, labelOf("Try it:")));
-    blocks.push(field("", "Service addresses don't answer ping."));
+    const ping = details.answersPing
+      ? "The leader answers ping, even if the pods don't work."
+      : "Service addresses don't answer ping.";
+    blocks.push(field("", ping));
   }
   return blocks;
 }

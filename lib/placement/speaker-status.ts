@@ -21,6 +21,8 @@ export interface SpeakerStatus {
   readonly poolWarnings?: readonly PoolWarning[];
   /** The failover history: the latest moves of VIPs to this node, the oldest first. */
   readonly moves?: readonly ServiceMoves[];
+  readonly draining?: readonly DrainingVip[];
+  readonly firewallProblems?: readonly FirewallProblem[];
 }
 
 export interface DownNode {
@@ -40,6 +42,23 @@ export interface PoolWarning {
   readonly pool: string;
   readonly reason: "NodeAddressInPool" | "GatewayInPool" | "PoolOutsideNetwork";
   readonly address: string;
+}
+
+/** A VIP that this node leads, and whose older connections it forwards to the former leader. */
+export interface DrainingVip {
+  readonly address: string;
+  readonly formerLeader: string;
+}
+
+/** The options that need nftables, by the names of their Helm values. */
+export type FirewallFeature = "connectionDraining" | "answerPing";
+
+/** Why such an option doesn't work on this node. */
+export interface FirewallProblem {
+  readonly feature: FirewallFeature;
+  readonly reason: "NftablesFailed" | "NoKubeProxy" | "NoNodeAddress";
+  /** The error of `nft`, or the address that is missing. */
+  readonly detail?: string;
 }
 
 /** How a node became the leader of a VIP. */

@@ -49,6 +49,8 @@ export function runNodeProgram(options: {
 export interface ProgramOptions {
   readonly command: string;
   readonly args: readonly string[];
+  /** For its standard input. */
+  readonly input?: string;
   readonly timeoutMs: number;
   /** The rest of a longer output is ignored. 1 MiB by default. */
   readonly maxOutput?: number;
@@ -63,6 +65,7 @@ export interface ProgramOptions {
 export function runProgram({
   command,
   args,
+  input,
   timeoutMs,
   maxOutput = MAX_OUTPUT,
 }: ProgramOptions): Promise<string> {
@@ -73,7 +76,7 @@ export function runProgram({
       killSignal: "SIGKILL",
       maxBuffer: maxOutput,
     } as const;
-    execFile(command, args, options, (error, output, stderr) => {
+    const child = execFile(command, args, options, (error, output, stderr) => {
       if (error === null || error.code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER") {
         resolve(output);
         return;
@@ -84,6 +87,8 @@ export function runProgram({
           : stderr.trim().slice(0, MAX_STDERR);
       reject(new Error(why === "" ? error.message : why));
     });
+    // A child that ends before it has read everything reports this with its exit code.
+    if (input !== undefined) child.stdin?.on("error", () => {}).end(input);
   });
 }
 

@@ -12,6 +12,7 @@ import {
 import type { FlagTable } from "../../lib/runtime/flags.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
 import { createSharedMetrics, registerFreshness } from "../../lib/server/metrics.ts";
+import { registerDrainingMetrics } from "../../speaker/draining/metrics.ts";
 import { registerBgpMetrics } from "../../speaker/status/bgp-metrics.ts";
 import { EventLog } from "../../speaker/status/event-log.ts";
 import { registerSpeakerMetrics, registerTestDurations } from "../../speaker/status/metrics.ts";
@@ -72,6 +73,10 @@ export function speakerMetrics(): Registry {
   });
   registerBgpMetrics(registry, () => []);
   registerTestDurations(registry);
+  registerDrainingMetrics(registry, {
+    draining: () => [],
+    forwardedPackets: () => Promise.resolve(0),
+  });
   void new EventLog(createLogger("none"), registry);
   registerFreshness(registry, () => true);
   return registry;

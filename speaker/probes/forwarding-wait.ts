@@ -80,7 +80,7 @@ export class ForwardingWait {
   /** This node has taken the address. It must wait if `isWaiting` is true afterwards. */
   begin(address: string, sample: ClientSample, now: Instant): void {
     const connection = connectionTo(address, sample);
-    if (this.#system.isForwarded(connection) || !this.#hasKubeProxy()) return;
+    if (this.#system.isForwarded(connection) || !this.hasKubeProxy()) return;
     const until = now + WAIT_AT_MOST_MS;
     this.#probed.set(address, { connection, until, timeoutsBefore: this.#timeouts });
     this.#probeAt ??= now + PROBE_INTERVAL_MS;
@@ -148,7 +148,8 @@ export class ForwardingWait {
     return { address, warning: `${what} ${next}` };
   }
 
-  #hasKubeProxy(): boolean {
+  /** Whether this node has rules of kube-proxy. */
+  hasKubeProxy(): boolean {
     if (this.apiService === undefined) return false;
     const { address, port } = this.apiService;
     return this.#system.isForwarded(connectionTo(address, { protocol: "TCP", port, clients: [] }));

@@ -194,6 +194,17 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     }
   });
 
+  it.each([
+    ["connectionDraining", "--connection-draining=true"],
+    ["answerPing", "--answer-ping=true"],
+  ])("adds NET_ADMIN with speaker.%s", (name, flag) => {
+    const objects = renderedObjects({ values: JSON.stringify({ speaker: { [name]: true } }) });
+    expect(containerOf(find(objects, "DaemonSet", "herald-speaker"))).toMatchObject({
+      args: expect.arrayContaining([flag]),
+      securityContext: { capabilities: { add: ["NET_RAW", "NET_ADMIN"] } },
+    });
+  });
+
   it("gives the speaker one capability, and the controller none", () => {
     const objects = renderedObjects();
     const common = {

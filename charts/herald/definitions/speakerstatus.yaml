@@ -117,6 +117,46 @@ spec:
                         description: The IP address.
                         type: string
                         pattern: ^[0-9a-f.:]{2,45}$
+                draining:
+                  description: >-
+                    With connection draining, the VIPs that this node leads, and whose older
+                    connections it forwards to the former leader.
+                  type: array
+                  maxItems: 500
+                  items:
+                    type: object
+                    required: [address, formerLeader]
+                    properties:
+                      address:
+                        description: The VIP.
+                        type: string
+                        pattern: ^[0-9a-f.:]{2,45}$
+                      formerLeader:
+                        description: Name of the node that led the VIP before.
+                        type: string
+                        pattern: ^[a-z0-9.-]{1,253}$
+                firewallProblems:
+                  description: Why an option that needs nftables doesn't work on this node.
+                  type: array
+                  maxItems: 10
+                  items:
+                    type: object
+                    required: [feature, reason]
+                    properties:
+                      feature:
+                        description: The option, by the name of its Helm value.
+                        type: string
+                        enum: [connectionDraining, answerPing]
+                      reason:
+                        description: >-
+                          The rules can't be installed, the node doesn't use kube-proxy, or another
+                          Node has no address in a subnet of this one.
+                        type: string
+                        enum: [NftablesFailed, NoKubeProxy, NoNodeAddress]
+                      detail:
+                        description: The error of nft, or the address that is missing.
+                        type: string
+                        maxLength: 300
                 moves:
                   description: >-
                     The failover history: the latest moves of VIPs to this node since its speaker

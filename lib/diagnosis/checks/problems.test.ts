@@ -205,6 +205,11 @@ describe("problems", () => {
       reported({ unreachableNodes: ["node2"] }),
       ["error SpeakersUnreachable Node/node1"],
     ],
+    [
+      "a node on which connection draining doesn't work",
+      reported({ firewallProblems: [{ feature: "connectionDraining", reason: "NoKubeProxy" }] }),
+      ["warning NoKubeProxy Node/node1"],
+    ],
     ["no speakers that can reach each other again", reported({ unreachableNodes: [] }), []],
     [
       "nothing that a former speaker reported",

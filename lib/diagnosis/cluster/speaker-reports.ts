@@ -3,6 +3,8 @@ import { compareText } from "../../compare-text.ts";
 import type { CustomResource } from "../../kube/objects.ts";
 import {
   type AddressConflict,
+  type DrainingVip,
+  type FirewallProblem,
   type PoolWarning,
   speakerStatusOf,
 } from "../../placement/speaker-status.ts";
@@ -16,6 +18,9 @@ export interface SpeakerReports {
   /** By node: the nodes whose speakers it can't reach. Never empty. */
   readonly unreachable: ReadonlyMap<string, readonly string[]>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
+  /** By address. `node` is the leader that reports it. */
+  readonly draining: ReadonlyMap<string, DrainingVip & { readonly node: string }>;
+  readonly firewallProblems: readonly (FirewallProblem & { readonly node: string })[];
 }
 
 export function speakerReportsOf(
@@ -44,6 +49,14 @@ export function speakerReportsOf(
     ),
     poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
       poolWarnings.map((warning) => ({ ...warning, node })),
+    ),
+    draining: new Map(
+      statuses.flatMap(({ node, draining = [] }) =>
+        draining.map((vip) => [vip.address, { ...vip, node }]),
+      ),
+    ),
+    firewallProblems: statuses.flatMap(({ node, firewallProblems = [] }) =>
+      firewallProblems.map((problem) => ({ ...problem, node })),
     ),
   };
 }

@@ -15,6 +15,8 @@ export interface Speakers {
   readonly settings: Omit<EligibilityOptions, "node">;
   /** Failback is on: a VIP always goes to its highest-ranked node, even if it has a leader. */
   readonly movesToFirst: boolean;
+  /** Leaders answer ping for their VIPs. */
+  readonly answerPing: boolean;
 }
 
 /** Herald's pods of one kind. */
@@ -53,6 +55,7 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
     ready: nodesOf(speakers.filter(isReady)),
     all: nodesOf(speakers),
     movesToFirst: flag("failback") === "rank",
+    answerPing: isOn("answer-ping"),
     settings: {
       loadBalancerClass: lbClass === "" ? undefined : lbClass,
       ignoreExcludeLb: isOn("ignore-exclude-lb"),

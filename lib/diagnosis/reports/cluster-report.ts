@@ -8,6 +8,7 @@ import { classProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
 import { externalIpProblems } from "../checks/external-ip-problems.ts";
+import { firewallProblems } from "../checks/firewall-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
 import { nextHopProblems } from "../checks/next-hop-problems.ts";
 import { poolProblems } from "../checks/pool-problems.ts";
@@ -56,6 +57,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...serviceProblems(view, services),
     ...sessionProblems(view),
     ...networkProblems(view),
+    ...firewallProblems(view),
     ...nextHopProblems(view),
     ...poolProblems(view, pools),
     ...selectorProblems(view),

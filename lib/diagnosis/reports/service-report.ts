@@ -4,6 +4,7 @@ import type { Condition, Service } from "../../kube/objects.ts";
 import { describeLeaderReason } from "../../placement/leader-reasons.ts";
 import { unreachableSpeakers } from "../checks/network-problems.ts";
 import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
+import { reportAbout } from "../cluster/speaker-reports.ts";
 import { listPods } from "../cluster/speaker-settings.ts";
 import type { LeaderStatus } from "../cluster/speaker-statuses.ts";
 import type { Explanation } from "../explanation.ts";
@@ -52,6 +53,8 @@ export interface Layer2Report {
   readonly mac: string;
   /** Empty means all interfaces. */
   readonly interfaces: readonly string[];
+  /** With connection draining: the former leader, through which older connections continue. */
+  readonly drainsThrough?: string;
 }
 
 /** New pods need this time to start (milliseconds). */
@@ -70,7 +73,9 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
     ...withLostPods(stateOf(entry, view), lostPods),
-    ...(leader === undefined ? {} : { layer2: layer2Report(leader, history) }),
+    ...(leader === undefined
+      ? {}
+      : { layer2: { ...layer2Report(leader, history), ...drainingOf(entry, view) } }),
     bgp: routes.map(({ node, peers }) => ({ node, peers })),
     history,
   };
@@ -144,6 +149,15 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
 /** The controller's condition about the address. */
 export function assignmentOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
+}
+
+function drainingOf(
+  { info, leader }: ServiceEntry,
+  { reports }: ClusterView,
+): Pick<Layer2Report, "drainsThrough"> {
+  const draining = reportAbout(info.ingress, reports.draining);
+  const isCurrent = draining !== undefined && draining.node === leader?.node;
+  return isCurrent ? { drainsThrough: draining.formerLeader } : {};
 }
 
 function layer2Report(leader: LeaderStatus, history: readonly TimelineEntry[]): Layer2Report {

@@ -1,7 +1,7 @@
 import { describe } from "vitest";
 import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
 import type { Lab } from "../lab.ts";
-import { Guest, HERALD_WITH_GUEST, canBoot } from "./guest.ts";
+import { Guest, canBoot, heraldWithGuest } from "./guest.ts";
 
 /**
  * Like `describeOnLab`, but node1 is a guest. It has one network card, and no kube-proxy yet.
@@ -9,12 +9,13 @@ import { Guest, HERALD_WITH_GUEST, canBoot } from "./guest.ts";
  */
 export function describeWithGuest(
   title: string,
-  options: Pick<OnLabOptions, "name" | "nodes">,
+  options: Pick<OnLabOptions, "name" | "nodes"> & { readonly connectionDraining?: true },
   define: (lab: () => Lab, guest: () => Guest) => void,
 ): void {
   const prepare = (lab: Lab): Promise<void> => new Guest(lab).boot();
+  const herald = heraldWithGuest(options.connectionDraining);
   describe.skipIf(!canBoot())("on Debian's kernel (needs kernel support)", () => {
-    describeOnLab(title, { ...options, herald: HERALD_WITH_GUEST, prepare }, (lab) =>
+    describeOnLab(title, { ...options, herald, prepare }, (lab) =>
       define(lab, () => new Guest(lab())),
     );
   });

@@ -39,14 +39,16 @@ const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
 
 const SPEAKER = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
 
-/** Starts the speaker of node1 in the guest, with the one capability that it has in a pod. */
-export const HERALD_WITH_GUEST: HeraldOptions = {
-  controllers: 1,
-  controllersOnBackend: true,
-  speakerOverrides: {
-    [GUEST]: { command: [...ENTER, "setpriv", "--bounding-set=-all,+net_raw", ...SPEAKER] },
-  },
-};
+/** Starts the speaker of node1 in the guest, with the capabilities that it has in a pod. */
+export function heraldWithGuest(connectionDraining = false): HeraldOptions {
+  const capabilities = `--bounding-set=-all,+net_raw${connectionDraining ? ",+net_admin" : ""}`;
+  return {
+    controllers: 1,
+    controllersOnBackend: true,
+    speakerArgs: connectionDraining ? ["--connection-draining"] : [],
+    speakerOverrides: { [GUEST]: { command: [...ENTER, "setpriv", capabilities, ...SPEAKER] } },
+  };
+}
 
 /** The options of each mode of bond, and whether the switch needs a bond too. */
 const BONDS = {

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, onTestFinished, test } from "vitest";
 import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { Conversations } from "../draining/conversations.ts";
 import { eventually } from "../eventually.ts";
 import { CLIENT } from "../lab.ts";
 import { answererOtherThan } from "../observers/leaders.ts";
@@ -48,7 +49,9 @@ function urlOf(address: string): string {
   return address.includes(":") ? `http://[${address}]/` : `http://${address}/`;
 }
 
-describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
+const LAB = { name: "kernel", nodes: 3, connectionDraining: true } as const;
+
+describeWithGuest("a node", LAB, (lab, guest) => {
   const until = <T>(what: string, assertion: () => Promise<T>): Promise<T> =>
     eventually(assertion, { ...WITHIN, what });
 
@@ -190,7 +193,24 @@ describeWithGuest("a node", { name: "kernel", nodes: 3 }, (lab, guest) => {
       assert.deepEqual(log.match(/.*notForwarded.*/g), null);
     });
 
-    test("gets no complaint from doctor", async () => {
+    test("keeps its connections when another node drains them", async () => {
+      await moveWebTo(GUEST);
+      const conversations = await Conversations.open(lab(), VIPS.web);
+      onTestFinished(() => conversations.close());
+      await moveWebTo("node2");
+      await conversations.expectToContinue();
+    });
+
+    // The tests above have moved VIPs to this node.
+    test("can't drain connections without nftables, and doctor says why", async () => {
+      await until("doctor's warning", async () => {
+        const text = (await lab().herald(["doctor"])).stdout.replaceAll(/\s+/g, " ");
+        assert.match(text, /draining doesn't work on node node1, because nft failed.*nft_dup_ipv4/);
+        assert.doesNotMatch(text, /draining doesn't work on node node2/);
+      });
+    });
+
+    test("gets no other complaint from doctor", async () => {
       await until("doctor to report no wrong reply", async () => {
         const { stdout } = await lab().herald(["doctor"]);
         assert.match(stdout, /Checked \d+ Services/);

@@ -130,6 +130,12 @@ function Nodes({ service, details: { layer2, backup } }: PanelProps): JSX.Elemen
             : `If it fails, ${backup} takes over.`}
         </p>
       )}
+      {layer2?.drainsThrough !== undefined && (
+        <p>
+          Connection draining: connections from before the move continue through{" "}
+          <Link kind="Node" name={layer2.drainsThrough} />.
+        </p>
+      )}
       {routed.length > 0 && (
         <p class="names">
           Routed to

@@ -1,0 +1,12 @@
+/** The nodes on which connection draining or ping is turned on, but doesn't work. */
+import { describeFirewallProblem } from "../../placement/firewall-problems.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import type { Problem } from "../problem.ts";
+
+export function firewallProblems({ reports }: ClusterView): Problem[] {
+  return reports.firewallProblems.map(({ node, ...problem }) => ({
+    severity: "warning",
+    subject: { kind: "Node", name: node },
+    ...describeFirewallProblem(node, problem),
+  }));
+}

@@ -1,0 +1,42 @@
+/** Explains why connection draining or ping doesn't work, for the speaker's log and the plugin. */
+import type { FirewallProblem } from "./speaker-status.ts";
+
+const FEATURES = {
+  connectionDraining: {
+    subject: "Connection draining doesn't work",
+    effect: "VIPs still move to this node, but their connections break.",
+    modules: "nft_dup_ipv4 and nft_dup_ipv6, which Talos doesn't have",
+  },
+  answerPing: {
+    subject: "VIPs don't answer ping",
+    effect: "Services aren't affected.",
+    modules: "nft_ct and nft_redir",
+  },
+} as const;
+
+export function describeFirewallProblem(
+  node: string,
+  { feature, reason, detail = "" }: FirewallProblem,
+): { readonly reason: string; readonly message: string; readonly nextStep: string } {
+  const { subject, effect, modules } = FEATURES[feature];
+  const turnOff = `set the Helm value speaker.${feature} to false`;
+  const { cause, nextStep } = {
+    NftablesFailed: {
+      cause: `nft failed: ${detail}`,
+      nextStep:
+        "Check that the speaker has the NET_ADMIN capability, and that the node's kernel has " +
+        `nftables with the modules ${modules}. Otherwise, ${turnOff}.`,
+    },
+    NoKubeProxy: {
+      cause: "the node has no rules of kube-proxy",
+      nextStep: `Check its kube-proxy. If you have replaced it, as with Cilium, ${turnOff}.`,
+    },
+    NoNodeAddress: {
+      cause: `it knows no ${detail} in one of its own subnets`,
+      nextStep:
+        "Check that each Node lists its address in the local network, for each IP family of your " +
+        "VIPs. The kubelet's flag --node-ip sets these addresses.",
+    },
+  }[reason];
+  return { reason, message: `${subject} on node ${node}, because ${cause}. ${effect}`, nextStep };
+}

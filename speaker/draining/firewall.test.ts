@@ -1,0 +1,223 @@
+import { describe, expect, it } from "vitest";
+import type { CustomResource, Node } from "../../lib/kube/objects.ts";
+import { AddressTable } from "../../lib/placement/address-table.ts";
+import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { silentLogger } from "../../lib/runtime/log.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import { serviceStatus } from "../status/status-objects.ts";
+import { Firewall } from "./firewall.ts";
+import { FakeNftables } from "./nftables-fake.ts";
+import { REWRITE_MS } from "./rule-reconciler.ts";
+import { ELEMENT_LIFETIME_SECONDS } from "./rules.ts";
+
+const VIP = "10.0.0.100";
+const ADDRESSES = { a: "10.0.0.1", b: "10.0.0.2", c: "10.0.0.3", remote: "10.9.0.1" };
+const ETH0 = {
+  name: "eth0",
+  index: 2,
+  mac: "02:00:00:00:00:03",
+  usable: true,
+  addresses: [{ address: ADDRESSES.c, prefixLength: 24 }],
+};
+
+/** The speaker of node c. */
+class Scene {
+  readonly clock = new FakeClock();
+  readonly table = new AddressTable();
+  readonly nftables: FakeNftables;
+  readonly firewall: Firewall;
+  readonly nodes: Node[] = Object.entries(ADDRESSES).map(([name, address]) => ({
+    metadata: { name },
+    status: {
+      addresses: [
+        { type: "Hostname", address: name },
+        { type: "InternalIP", address },
+      ],
+    },
+  }));
+  statuses: CustomResource[] = [];
+  status: SpeakerStatus = {};
+  warnings = 0;
+  hasKubeProxy = true;
+
+  constructor(nftables = new FakeNftables()) {
+    this.nftables = nftables;
+    const candidates = [{ node: "c", score: 0 }];
+    this.table.apply([
+      ["default/web", { kind: "announce", addresses: [VIP], candidates, interfaces: "all" }],
+    ]);
+    this.firewall = new Firewall({
+      node: "c",
+      connectionDraining: true,
+      answerPing: true,
+      clock: this.clock,
+      log: { ...silentLogger, warn: () => void (this.warnings += 1) },
+      nftables,
+      table: this.table,
+      nodes: {
+        list: () => this.nodes,
+        get: (name) => this.nodes.find(({ metadata }) => metadata.name === name),
+      },
+      leaders: { list: () => this.statuses },
+      hasKubeProxy: () => this.hasKubeProxy,
+      report: (status) => (this.status = status),
+    });
+    this.firewall.take({ kind: "started", interfaces: [ETH0] });
+    this.firewall.take({ kind: "tableApplied" });
+  }
+
+  async take(message: FromPacketThread): Promise<void> {
+    this.firewall.take(message);
+    await this.clock.advance(100);
+  }
+
+  lead(previous?: string): Promise<void> {
+    const leads = { kind: "leads", address: VIP, sinceUnixMs: 0, reason: "HandedOver" } as const;
+    return this.take({ ...leads, previous, interfaces: [ETH0] });
+  }
+
+  /** The ServiceL2Statuses name these nodes, the newest first. */
+  async leadersAre(...nodes: string[]): Promise<void> {
+    this.statuses = nodes.map((node, age) => {
+      const since = `2026-01-01T00:00:0${9 - age}Z`;
+      const { labels, status } = serviceStatus(node, "default/web", { since });
+      return { metadata: { name: node, labels }, status };
+    });
+    this.firewall.changed();
+    await this.clock.advance(100);
+  }
+
+  /** The VIP's elements in the maps `latest` and `predecessor`. */
+  async nextHops(): Promise<(string | undefined)[]> {
+    const maps = (["latest", "predecessor"] as const).map((name) =>
+      this.nftables.readMap("IPv4", name),
+    );
+    return (await Promise.all(maps)).map((map) => map.get(VIP));
+  }
+
+  get answersPing(): boolean {
+    return this.nftables.scripts.findLast((each) => each.includes("led"))?.includes(VIP) === true;
+  }
+}
+
+describe("connection draining", () => {
+  it("has the rule in place before the VIP arrives", async () => {
+    const scene = new Scene();
+    await scene.leadersAre("a");
+    expect(await scene.nextHops()).toEqual([ADDRESSES.a, undefined]);
+    expect(scene.status.draining).toEqual([]);
+    await scene.leadersAre("b", "a");
+    await scene.leadersAre();
+    expect(await scene.nextHops()).toEqual([ADDRESSES.b, undefined]);
+    await scene.lead();
+    expect(scene.status.draining).toEqual([{ address: VIP, formerLeader: "b" }]);
+  });
+
+  it("believes the election, and not a status that is late", async () => {
+    const scene = new Scene();
+    await scene.leadersAre("a");
+    await scene.lead("b");
+    expect(await scene.nextHops()).toEqual([ADDRESSES.b, ADDRESSES.b]);
+  });
+
+  it("remembers its predecessor after the VIP has moved on, and after a restart", async () => {
+    const scene = new Scene();
+    await scene.lead("a");
+    await scene.take({ kind: "lost", address: VIP, reason: "HandedOver" });
+    await scene.leadersAre("b", "c");
+    scene.firewall.stop();
+    const next = new Scene(scene.nftables);
+    const written = scene.nftables.scripts.length;
+    await next.leadersAre();
+    expect(next.nftables.scripts.length).toBeGreaterThan(written);
+    expect(await next.nextHops()).toEqual([ADDRESSES.b, ADDRESSES.a]);
+  });
+
+  it("forgets a node that is down for good, but not one whose speaker is away", async () => {
+    const scene = new Scene();
+    await scene.lead("a");
+    await scene.take({ kind: "member", node: "a", state: "away", before: "alive" });
+    expect(await scene.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
+    await scene.take({ kind: "member", node: "a", state: "down", before: "away" });
+    await scene.take({ kind: "member", node: "a", state: "alive", before: "down" });
+    expect(await scene.nextHops()).toEqual([undefined, undefined]);
+  });
+
+  it("without membership, forgets a Node that isn't ready", async () => {
+    const scene = new Scene();
+    await scene.lead("a");
+    Object.assign(scene.nodes[0]?.status ?? {}, {
+      conditions: [{ type: "Ready", status: "Unknown" }],
+    });
+    await scene.leadersAre("c");
+    expect(await scene.nextHops()).toEqual([undefined, undefined]);
+  });
+
+  it("forgets a VIP that is gone", async () => {
+    const scene = new Scene();
+    await scene.leadersAre("a");
+    scene.table.apply([["default/web", undefined]]);
+    await scene.take({ kind: "tableApplied" });
+    expect(await scene.nextHops()).toEqual([undefined, undefined]);
+  });
+
+  it("doesn't forward through a router, and says so", async () => {
+    const scene = new Scene();
+    await scene.lead("remote");
+    expect(await scene.nextHops()).toEqual([undefined, undefined]);
+    expect(scene.status).toMatchObject({
+      draining: [],
+      firewallProblems: [{ reason: "NoNodeAddress", detail: "IPv4 address of remote" }],
+    });
+  });
+
+  it("reports a node without kube-proxy until it has one", async () => {
+    const scene = new Scene();
+    scene.hasKubeProxy = false;
+    await scene.lead("a");
+    expect(scene.status.firewallProblems).toMatchObject([{ reason: "NoKubeProxy" }]);
+    scene.hasKubeProxy = true;
+    await scene.clock.advance(REWRITE_MS);
+    expect(scene.status.firewallProblems).toEqual([]);
+  });
+
+  it("warns once about a missing module, answers ping anyway, and recovers", async () => {
+    const scene = new Scene();
+    scene.nftables.unsupported = "dup";
+    await scene.lead("a");
+    await scene.clock.advance(3 * REWRITE_MS);
+    const detail = "Could not process rule: No such file";
+    expect(scene.status).toEqual({
+      draining: [],
+      firewallProblems: [{ feature: "connectionDraining", reason: "NftablesFailed", detail }],
+    });
+    expect([scene.warnings, scene.answersPing]).toEqual([1, true]);
+    scene.nftables.unsupported = undefined;
+    await scene.clock.advance(REWRITE_MS);
+    expect(scene.status.firewallProblems).toEqual([]);
+  });
+
+  it("renews the elements of the families in use until it stops", async () => {
+    const scene = new Scene();
+    await scene.lead("a");
+    scene.nftables.scripts.length = 0;
+    await scene.clock.advance((ELEMENT_LIFETIME_SECONDS * 1000) / 2);
+    expect(await scene.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
+    expect(scene.nftables.scripts.join("")).not.toContain("ip6");
+    scene.firewall.stop();
+    expect(scene.clock.timers).toBe(0);
+  });
+});
+
+describe("ping", () => {
+  it("is answered only while this node leads", async () => {
+    const scene = new Scene();
+    await scene.leadersAre("a");
+    expect(scene.answersPing).toBe(false);
+    await scene.lead("a");
+    expect(scene.answersPing).toBe(true);
+    await scene.take({ kind: "lost", address: VIP, reason: "HandedOver" });
+    expect(scene.answersPing).toBe(false);
+  });
+});

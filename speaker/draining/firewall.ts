@@ -1,0 +1,252 @@
+/**
+ * The two options that need nftables: connection draining, and VIPs that answer ping. This
+ * component only listens to the leader election, which never waits for it.
+ */
+import type { Informer } from "../../lib/kube/informer.ts";
+import type { CustomResource, Node } from "../../lib/kube/objects.ts";
+import type { IpFamily } from "../../lib/net/ip-address.ts";
+import type { AddressTable } from "../../lib/placement/address-table.ts";
+import { describeFirewallProblem } from "../../lib/placement/firewall-problems.ts";
+import { isNotReady } from "../../lib/placement/object-info.ts";
+import {
+  type DrainingVip,
+  type FirewallFeature,
+  type FirewallProblem,
+  MAX_REPORTS,
+  type SpeakerStatus,
+} from "../../lib/placement/speaker-status.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { PeerState } from "../election/election-protocol.ts";
+import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
+import type { NetworkInterface } from "../layer2/network-interface.ts";
+import { serviceOf } from "../status/leader-statuses.ts";
+import { FormerLeaders } from "./former-leaders.ts";
+import { neighborAddresses } from "./next-hops.ts";
+import type { Nftables } from "./nftables.ts";
+import { RuleReconciler } from "./rule-reconciler.ts";
+import { drainingRules, familyOf, type NextHops, pingRules } from "./rules.ts";
+
+const FAMILIES = ["IPv4", "IPv6"] as const;
+/** VIPs move in bursts. Changes within this time become one write (milliseconds). */
+const GATHER_MS = 5;
+
+export interface FirewallOptions {
+  readonly node: string;
+  readonly connectionDraining: boolean;
+  readonly answerPing: boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly nftables: Nftables;
+  readonly table: Pick<AddressTable, "rows" | "row" | "addressesOf">;
+  readonly nodes: Pick<Informer<Node>, "list" | "get">;
+  /** The ServiceL2Statuses of all nodes. */
+  readonly leaders: Pick<Informer<CustomResource>, "list">;
+  readonly hasKubeProxy: () => boolean;
+  readonly report: (status: SpeakerStatus) => void;
+}
+
+/** The rules of one feature for one family. */
+interface RuleSet {
+  readonly feature: FirewallFeature;
+  readonly family: IpFamily;
+  readonly rules: RuleReconciler;
+}
+
+export class Firewall {
+  readonly #options: FirewallOptions;
+  readonly #former = new FormerLeaders();
+  readonly #members = new Map<string, PeerState>();
+  /** Separate transactions, because a kernel can support one feature or family and not another. */
+  readonly #ruleSets: RuleSet[] = [];
+  #interfaces: readonly NetworkInterface[] = [];
+  /** By node. See `neighborAddresses`. */
+  #neighbors = new Map<string, string[]>();
+  #state: "new" | "restoring" | "running" | "stopped" = "new";
+  #timer: Timer | undefined;
+  #reported = "";
+  #warnings = new Set<string>();
+
+  constructor(options: FirewallOptions) {
+    this.#options = options;
+    const { clock, nftables } = options;
+    for (const feature of ["connectionDraining", "answerPing"] as const) {
+      if (!options[feature]) continue;
+      for (const family of FAMILIES) {
+        const rules = new RuleReconciler({ clock, nftables, onWritten: () => this.#report() });
+        this.#ruleSets.push({ feature, family, rules });
+      }
+    }
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#timer?.cancel();
+    for (const { rules } of this.#ruleSets) rules.stop();
+  }
+
+  take(message: FromPacketThread): void {
+    switch (message.kind) {
+      case "started":
+      case "interfaces":
+        this.#interfaces = message.interfaces;
+        break;
+      case "tableApplied":
+        if (this.#state === "new") void this.#restore();
+        break;
+      case "leads":
+        this.#former.gained(message.address, message.previous);
+        break;
+      case "lost":
+      case "blocked":
+        this.#former.lost(message.address);
+        break;
+      case "member":
+        this.#members.set(message.node, message.state);
+        break;
+      default:
+        return;
+    }
+    this.changed();
+  }
+
+  /** A Node or a ServiceL2Status has changed. */
+  changed(): void {
+    if (this.#state !== "running") return;
+    this.#timer ??= this.#options.clock.after(GATHER_MS, () => {
+      this.#timer = undefined;
+      this.#reconcile();
+    });
+  }
+
+  /** The VIPs that this node leads, and whose older connections it forwards. */
+  draining(): DrainingVip[] {
+    const families = this.#inUse("connectionDraining")
+      .filter(({ rules }) => rules.error === undefined)
+      .map(({ family }) => family);
+    return [...this.#former.latest]
+      .filter(([vip]) => this.#former.led.has(vip) && families.includes(familyOf(vip)))
+      .filter(([vip, node]) => this.#addressOf(node, familyOf(vip)) !== undefined)
+      .map(([address, formerLeader]) => ({ address, formerLeader }));
+  }
+
+  async forwardedPackets(): Promise<number> {
+    const counts = await Promise.all(
+      this.#inUse("connectionDraining").map(({ family }) =>
+        this.#options.nftables.readCounter(family),
+      ),
+    );
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** After a restart of the speaker, only the kernel knows the former leaders. */
+  async #restore(): Promise<void> {
+    const { nftables, nodes } = this.#options;
+    this.#state = "restoring";
+    const neighbors = [...neighborAddresses(nodes.list(), this.#interfaces)];
+    const names = new Map(neighbors.flatMap(([node, all]) => all.map((each) => [each, node])));
+    const restore = async (family: IpFamily, map: "latest" | "predecessor"): Promise<void> => {
+      for (const [vip, address] of await nftables.readMap(family, map)) {
+        const node = names.get(address);
+        if (node !== undefined && !this.#former[map].has(vip)) this.#former[map].set(vip, node);
+      }
+    };
+    await Promise.all(
+      FAMILIES.flatMap((family) => [restore(family, "latest"), restore(family, "predecessor")]),
+    );
+    if (this.#state !== "restoring") return;
+    this.#state = "running";
+    this.#reconcile();
+  }
+
+  #reconcile(): void {
+    const { table, nodes } = this.#options;
+    this.#neighbors = neighborAddresses(nodes.list(), this.#interfaces);
+    this.#readStatuses();
+    this.#former.keep((vip, node) => table.row(vip) !== undefined && this.#isUp(node));
+    const families = new Set(table.rows().map(({ address }) => familyOf(address)));
+    for (const { feature, family, rules } of this.#ruleSets) {
+      if (families.has(family) || rules.isInUse) rules.set(this.#scriptFor(feature, family));
+    }
+    this.#report();
+  }
+
+  #readStatuses(): void {
+    const { node: own, leaders, table } = this.#options;
+    const statuses = leaders.list().map((object) => {
+      const { node = own, since = "" } = (object.status ?? {}) as { node?: string; since?: string };
+      return { service: serviceOf(object) ?? "", node, since: Date.parse(since) || 0 };
+    });
+    // During a move, a Service has two statuses. The newer one comes last, and wins.
+    for (const { service, node } of statuses.sort((a, b) => a.since - b.since)) {
+      if (node === own) continue;
+      for (const vip of table.addressesOf(service)) this.#former.reported(vip, node);
+    }
+  }
+
+  /** Packets to a node that is down would get no answer. Without its entries, they get a reset. */
+  #isUp(name: string): boolean {
+    const node = this.#options.nodes.get(name);
+    if (node === undefined) return false;
+    const state = this.#members.get(name);
+    return state === undefined ? !isNotReady(node) : state !== "down";
+  }
+
+  #scriptFor(feature: FirewallFeature, family: IpFamily): string {
+    const { led, latest, predecessor } = this.#former;
+    const isOfFamily = (vip: string): boolean => familyOf(vip) === family;
+    if (feature === "answerPing") return pingRules(family, [...led].filter(isOfFamily));
+    const nextHops = (nodes: ReadonlyMap<string, string>): NextHops =>
+      new Map(
+        [...nodes].flatMap(([vip, node]) => {
+          const address = isOfFamily(vip) ? this.#addressOf(node, family) : undefined;
+          return address === undefined ? [] : [[vip, address]];
+        }),
+      );
+    return drainingRules(family, { latest: nextHops(latest), predecessor: nextHops(predecessor) });
+  }
+
+  #addressOf(node: string, family: IpFamily): string | undefined {
+    return this.#neighbors.get(node)?.find((address) => familyOf(address) === family);
+  }
+
+  #inUse(feature: FirewallFeature): RuleSet[] {
+    return this.#ruleSets.filter((set) => set.feature === feature && set.rules.isInUse);
+  }
+
+  #report(): void {
+    const { node, log, report } = this.#options;
+    const firewallProblems = this.#problems();
+    const status = { draining: this.draining().slice(0, MAX_REPORTS), firewallProblems };
+    const text = JSON.stringify(status);
+    if (text === this.#reported) return;
+    this.#reported = text;
+    report(status);
+    const warnings = firewallProblems.map((problem) => {
+      const { message, nextStep } = describeFirewallProblem(node, problem);
+      return `${message} ${nextStep}`;
+    });
+    const before = this.#warnings;
+    this.#warnings = new Set(warnings);
+    for (const msg of this.#warnings.difference(before)) log.warn("firewallProblem", { msg });
+  }
+
+  #problems(): FirewallProblem[] {
+    const problems = this.#ruleSets.flatMap(({ feature, rules: { error } }): FirewallProblem[] =>
+      error === undefined ? [] : [{ feature, reason: "NftablesFailed", detail: error }],
+    );
+    const feature = "connectionDraining";
+    const ruleSets = this.#inUse(feature);
+    if (ruleSets.length > 0 && !this.#options.hasKubeProxy()) {
+      problems.push({ feature, reason: "NoKubeProxy" });
+    }
+    for (const { family } of ruleSets) {
+      const isUnreachable = ([vip, node]: [string, string]): boolean =>
+        familyOf(vip) === family && this.#addressOf(node, family) === undefined;
+      const [, node] = this.#former.latest.entries().find(isUnreachable) ?? [];
+      if (node === undefined) continue;
+      problems.push({ feature, reason: "NoNodeAddress", detail: `${family} address of ${node}` });
+    }
+    return problems;
+  }
+}

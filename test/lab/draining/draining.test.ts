@@ -1,0 +1,256 @@
+/**
+ * Connection draining and ping, for both IP families and both traffic policies. node2 runs
+ * kube-proxy in nftables mode, and the others in iptables mode. test/lab/guest/kernel.test.ts has
+ * IPVS, and a kernel without the modules.
+ */
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { beforeAll, beforeEach, onTestFinished, test } from "vitest";
+import { drainingRules, pingRules } from "../../../speaker/draining/rules.ts";
+import { kubeProxyArgv } from "../cluster/control-plane.ts";
+import { nsenterArgv, ProcessTable } from "../cluster/processes.ts";
+import { labFolder } from "../cluster/state.ts";
+import { describeOnLab } from "../describe-on-lab.ts";
+import { eventually } from "../eventually.ts";
+import { CLIENT, type Lab, whyNoLab } from "../lab.ts";
+import { metricsOf } from "../observers/metrics.ts";
+import { l2StatusesOf, untilCaptured, WITHIN } from "../observers/observe.ts";
+import { searchPath } from "../programs.ts";
+import { advertisement, nodeNamed, pool } from "../resources.ts";
+import { deployment, service } from "../walkthrough/manifests.ts";
+import { Conversations } from "./conversations.ts";
+
+const CLUSTER = ["172.20.250.1", "fd00:20::250:1"] as const;
+const LOCAL = ["172.20.250.2", "fd00:20::250:2"] as const;
+const VIPS = [...CLUSTER, ...LOCAL];
+
+async function useNftablesMode(lab: Lab): Promise<void> {
+  const folder = labFolder(lab.name);
+  await lab.stopKubeProxy("node2");
+  await lab.exec("node2", ["nft", "flush", "ruleset"]);
+  new ProcessTable(folder.path).start({
+    name: "kube-proxy-node2",
+    namespace: lab.namespace("node2"),
+    env: { PATH: searchPath() },
+    argv: [...kubeProxyArgv(folder, "node2"), "--proxy-mode=nftables"],
+  });
+}
+
+function dualStack(policy: "Cluster" | "Local", addresses: readonly string[]): string {
+  return service({
+    name: policy.toLowerCase(),
+    backend: "web",
+    externalTrafficPolicy: policy,
+    annotations: { "metallb.io/loadBalancerIPs": addresses.join(",") },
+    serviceSpec: ["ipFamilyPolicy: RequireDualStack"],
+  });
+}
+
+const OPTIONS = {
+  name: "draining",
+  nodes: 3,
+  nodeGraceSeconds: 3600,
+  herald: {
+    controllers: 1,
+    controllersOnBackend: true,
+    // With the calm profile, a busy machine doesn't make a node seem to be down.
+    speakerArgs: ["--connection-draining", "--answer-ping", "--profile=calm"],
+  },
+  prepare: useNftablesMode,
+};
+
+describeOnLab("connection draining", OPTIONS, (lab) => {
+  const until = <T>(what: string, assertion: () => Promise<T>): Promise<T> =>
+    eventually(assertion, { ...WITHIN, what });
+
+  async function run(host: string, command: string): Promise<string> {
+    const { code, stdout, stderr } = await lab().exec(host, ["sh", "-ec", command]);
+    assert.equal(code, 0, `${command}: ${stdout}${stderr}`);
+    return stdout;
+  }
+
+  /** Waits until this node alone leads both Services, and the client knows that. */
+  async function untilLeads(node: string): Promise<void> {
+    const mac = await lab().nodeMac(node);
+    await until(`${node} to lead`, async () => {
+      const leaders = (await l2StatusesOf(lab())).map(({ status }) => status?.node);
+      assert.deepEqual(leaders, [node, node]);
+      const neighbors = await run(CLIENT, "ip neighbor show");
+      for (const line of neighbors.split("\n").filter((each) => /250[.:].*lladdr/.test(each))) {
+        assert.ok(line.includes(mac), line);
+      }
+    });
+  }
+
+  /** Afterwards, the other nodes are backups. */
+  async function moveTo(node: string): Promise<void> {
+    await lab().apply(advertisement("all", { nodeSelectors: [nodeNamed(node)] }));
+    await untilLeads(node);
+    await lab().apply(advertisement("all", { nodeSelectors: [] }));
+  }
+
+  async function talk(addresses: readonly string[] = VIPS): Promise<Conversations> {
+    for (const address of addresses) {
+      const url = address.includes(":") ? `http://[${address}]/` : `http://${address}/`;
+      await until(`a connection to ${address}`, () => lab().curl(CLIENT, url));
+    }
+    const conversations = await Conversations.open(lab(), addresses);
+    onTestFinished(() => conversations.close());
+    return conversations;
+  }
+
+  async function forwardedPackets(): Promise<number> {
+    let sum = 0;
+    for (const node of lab().nodes) {
+      const metrics = await metricsOf(lab(), { node, program: "speaker" });
+      sum += Number(/^herald_draining_packets_total (\d+)/m.exec(metrics)?.[1]);
+    }
+    return sum;
+  }
+
+  const untilForwards = (node: string, to: string): Promise<void> =>
+    until(`${node} to forward to ${to}`, async () => {
+      for (const family of ["ip", "ip6"]) {
+        const map = await run(node, `nft list map ${family} herald latest`);
+        assert.equal(map.match(new RegExp(`expires \\S+ : \\S+1${to.at(-1)}\\b`, "g"))?.length, 2);
+      }
+    });
+
+  beforeAll(async () => {
+    const manifests = [
+      pool("main", ["172.20.250.0/24", "fd00:20::250:0/120"]) +
+        deployment({ name: "web", replicas: 3 }),
+      dualStack("Cluster", CLUSTER),
+      dualStack("Local", LOCAL),
+    ];
+    await lab().apply(manifests.join("---\n"));
+    await lab().kubectl(["rollout", "status", "deployment/web"]);
+  });
+
+  beforeEach(() => moveTo("node1"));
+
+  test("keeps connections from A to B to C, and shows it", async () => {
+    const onFirst = await talk();
+    await moveTo("node2");
+    const onSecond = await talk();
+    await moveTo("node3");
+    await onFirst.expectToContinue();
+    await onSecond.expectToContinue();
+
+    const metrics = await metricsOf(lab(), { node: "node3", program: "speaker" });
+    assert.match(metrics, /^herald_draining\{ip="172.20.250.1",former_leader="node2"\} 1$/m);
+    assert.match(metrics, /^herald_draining_packets_total [1-9]/m);
+    await until("explain to show it", async () => {
+      assert.match((await lab().herald(["explain", "local"])).stdout, /continue through node2/);
+    });
+    assert.doesNotMatch((await lab().herald(["doctor"])).stdout, /draining|ping/);
+  });
+
+  test("keeps connections from A to B to A", async () => {
+    const onFirst = await talk();
+    await moveTo("node2");
+    const onSecond = await talk();
+    await moveTo("node1");
+    await onFirst.expectToContinue();
+    await onSecond.expectToContinue();
+  });
+
+  test("resets a connection that no node knows, without a loop", async () => {
+    await moveTo("node2");
+    await moveTo("node1");
+    // Now the two nodes point to each other.
+    await untilForwards("node1", "node2");
+    await untilForwards("node2", "node1");
+    const conversations = await talk(CLUSTER);
+    const before = await forwardedPackets();
+    await run("node1", CLUSTER.map((address) => `conntrack -D -d ${address}`).join("; "));
+    await conversations.expectReset();
+    // A few packets per connection, three times each. In a loop, the TTL would allow 64 times.
+    const forwarded = (await forwardedPackets()) - before;
+    assert.ok(forwarded >= 6 && forwarded < 60, `${forwarded} packets were forwarded`);
+  });
+
+  test("keeps connections while all speakers are replaced", async () => {
+    const conversations = await talk();
+    await moveTo("node2");
+    await moveTo("node3");
+    const speakers = ["-n", "metallb-system"];
+    await lab().kubectl(["rollout", "restart", "daemonset/speaker", ...speakers]);
+    await lab().kubectl(["rollout", "status", "daemonset/speaker", ...speakers]);
+    // Only a speaker that has read the kernel's maps knows the former leader.
+    await until("the new speaker to drain", async () => {
+      const metrics = await metricsOf(lab(), { node: "node3", program: "speaker" });
+      assert.match(metrics, /^herald_draining\{.*former_leader="node2"/m);
+    });
+    await conversations.expectToContinue();
+  });
+
+  test("keeps connections when the leader's speaker stops, until its node is down", async () => {
+    const conversations = await talk(LOCAL);
+    onTestFinished(() => lab().restore("node1"));
+    await lab().stopSpeaker("node1");
+    await until("another leader", async () => {
+      const leaders = (await l2StatusesOf(lab())).map(({ status }) => status?.node);
+      assert.ok(leaders.length === 2 && !leaders.includes("node1"));
+    });
+    await conversations.expectToContinue();
+    await lab().powerOff("node1");
+    await conversations.expectReset();
+  });
+
+  test("makes only the leader answer ping, also one that runs during a move", async () => {
+    const [first, second] = [await lab().nodeMac("node1"), await lab().nodeMac("node2")];
+    for (const address of CLUSTER) {
+      for (const host of [CLIENT, "node1", "node3"]) {
+        await until(`an answer to ${host}`, () => run(host, `ping -c 1 -W 5 ${address}`));
+      }
+      // The requests reach node2 before it leads, as they can during a move.
+      const entry = `${address} dev eth0`;
+      await run(CLIENT, `ip neighbor replace ${entry} lladdr ${second} nud permanent`);
+      onTestFinished(async () => void (await run(CLIENT, `ip neighbor delete ${entry}`)));
+    }
+    const capture = await lab().capture(CLIENT, "icmp or icmp6");
+    const untilReplies = async (mac: string): Promise<void> => {
+      for (const address of CLUSTER) {
+        const reply = new RegExp(`^\\S+ ${mac} > .* ${address} > .*echo reply`);
+        await untilCaptured(capture, (line) => reply.test(line), 2, `replies from ${mac}`);
+      }
+    };
+    for (const address of CLUSTER) {
+      const argv = ["ping", "-i", "0.2", "-c", "1000", address];
+      const ping = spawn("nsenter", nsenterArgv(lab().namespace(CLIENT), argv), {
+        stdio: "ignore",
+      });
+      onTestFinished(() => void ping.kill());
+    }
+    await untilReplies(first);
+    const early = new RegExp(`^\\S+ ${second} > .*250.* > .*echo reply`);
+    assert.ok(!(await capture.frames()).some((line) => early.test(line)), "a backup answered");
+    await moveTo("node2");
+    await untilReplies(second);
+  });
+
+  test("repairs its rules after nft flush ruleset", async () => {
+    const conversations = await talk();
+    await run("node3", "nft flush ruleset");
+    await untilForwards("node3", "node1");
+    await moveTo("node3");
+    await conversations.expectToContinue();
+  });
+});
+
+test.skipIf(whyNoLab())("the rules match nothing after their elements expire", () => {
+  const hops = new Map([["192.0.2.1", "192.0.2.2"]]);
+  const input =
+    drainingRules("IPv4", { latest: hops, predecessor: hops }, 1) +
+    pingRules("IPv4", ["192.0.2.1"], 1);
+  const script = "nft -f -; sleep 1.5; nft list table ip herald";
+  const table = execFileSync("unshare", ["--net", "sh", "-ec", script], {
+    input,
+    encoding: "utf8",
+    env: { PATH: searchPath() },
+  });
+  assert.doesNotMatch(table, /elements/);
+  const rules = table.split("\n").filter((line) => /goto|dup|redirect|zone set/.test(line));
+  assert.ok(rules.length > 0 && rules.every((rule) => rule.includes("daddr @")));
+});
