@@ -6,6 +6,7 @@
 import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { ByteReader } from "../wire/byte-reader.ts";
 import { ByteWriter } from "../wire/byte-writer.ts";
+import { DecodeError } from "../wire/decode-error.ts";
 import { BgpError, Reason } from "./notification-message.ts";
 
 export interface OpenMessage {
@@ -37,6 +38,10 @@ const VERSION = 4;
 export const AS_TRANS = 23_456;
 const MAX_TWO_OCTET_ASN = 0xffff;
 const CAPABILITIES_PARAMETER = 2;
+/** In place of the first parameter's type: all lengths have two octets. RFC 9072 section 2. */
+const EXTENDED_LENGTHS = 255;
+/** Where the type of the first parameter is in the body. */
+const FIRST_TYPE_OFFSET = 10;
 const Capability = {
   multiprotocol: 1,
   routeRefresh: 2,
@@ -119,7 +124,10 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   if (identifier === 0) {
     throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
   }
-  const parameters = reader.within(reader.u8());
+  const length = reader.u8();
+  const isExtended = length > 0 && body[FIRST_TYPE_OFFSET] === EXTENDED_LENGTHS;
+  if (isExtended) reader.skip(1);
+  const parameters = reader.within(isExtended ? reader.u16() : length);
   const found: Capabilities = {
     families: undefined,
     fourOctetAsn: undefined,
@@ -128,18 +136,14 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
   };
   while (parameters.remaining > 0) {
     const type = parameters.u8();
-    const value = parameters.within(parameters.u8());
+    const value = parameters.within(isExtended ? parameters.u16() : parameters.u8());
     if (type !== CAPABILITIES_PARAMETER) {
       throw new BgpError(
         `the router's OPEN has the unknown parameter ${type}`,
         Reason.unsupportedParameter,
       );
     }
-    while (value.remaining > 0) {
-      const code = value.u8();
-      const length = value.u8();
-      readCapability(code, value.within(length), found);
-    }
+    readCapabilities(value, found);
   }
   // Without the multiprotocol capability, a peer accepts IPv4 only. RFC 4760 section 8.
   return {
@@ -157,6 +161,20 @@ interface Capabilities {
   fourOctetAsn: number | undefined;
   extendedNextHop: boolean;
   gracefulRestart: GracefulRestart | undefined;
+}
+
+/** All capabilities are optional, so one that is malformed counts as absent. */
+function readCapabilities(list: ByteReader, found: Capabilities): void {
+  while (list.remaining >= 2) {
+    const code = list.u8();
+    const length = list.u8();
+    if (length > list.remaining) return;
+    try {
+      readCapability(code, list.within(length), found);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+    }
+  }
 }
 
 /** Unknown capabilities are ignored. RFC 5492 section 3. */
