@@ -60,14 +60,12 @@ describe("a speaker with a BGP peer and a BFD profile", () => {
   it("ends the BGP session at once when the path fails, and connects again", async () => {
     thread().tell({ kind: "bfd", session: { ...session, state: "Down" }, isFailure: true });
     expect(cluster.router.connections).toHaveLength(1);
-    await cluster.clock.advance(1_000);
-    expect(states()[0]).toMatchObject({
-      bgpStatus: "Idle",
-      bfdStatus: "Down",
-      lastError: "BFD reports that the path to the router is down.",
+    expect(cluster.logged.find(({ event }) => event === "bgpSessionDown")?.fields).toMatchObject({
+      reason: "BFD reports that the path to the router is down.",
     });
-    await cluster.clock.advance(10_000);
+    await cluster.clock.advance(1_000);
     expect(cluster.router.connections).toHaveLength(2);
+    expect(states()[0]).toMatchObject({ bgpStatus: "Established", bfdStatus: "Down" });
   });
 
   it("watches the former router until the node has replaced its session", async () => {

@@ -178,15 +178,14 @@ describe("a speaker with a BGP peer", () => {
     const [first, second] = cluster.router.connections;
     // As if a function had a bug.
     first?.events.onReceived(undefined as unknown as Uint8Array);
+    cluster.router.refusal = "connection refused";
     await cluster.clock.advance(2_000);
     expect(cluster.router.connections).toEqual([second]);
-    expect(states()[0]).toMatchObject({
-      bgpStatus: "Idle",
-      lastError: expect.stringMatching(
-        /^Herald ended the session because of an unexpected error: /,
-      ),
-    });
     expect(cluster.logged.map(({ event }) => event)).toContain("bgpSessionFailed");
+    expect(cluster.logged.find(({ event }) => event === "bgpSessionDown")?.fields).toMatchObject({
+      reason: expect.stringMatching(/^Herald ended the session because of an unexpected error: /),
+    });
+    cluster.router.refusal = undefined;
     await cluster.clock.advance(10_000);
     expect(cluster.router.connections).toHaveLength(2);
   });
@@ -439,10 +438,12 @@ describe("a speaker with a BGP peer", () => {
     );
     expect(sent).toBeGreaterThanOrEqual(10);
     cluster.router.connections.pop()?.events.onEnd("connection reset");
-    // Twice the time, because the session was short.
-    await cluster.clock.advance(29_000);
+    cluster.router.refusal = "connection refused";
+    await cluster.clock.advance(1_000);
+    cluster.router.refusal = undefined;
+    await cluster.clock.advance(14_000);
     expect(cluster.router.connections).toEqual([]);
-    await cluster.clock.advance(12_000);
+    await cluster.clock.advance(6_000);
     expect(cluster.router.connections).toHaveLength(1);
   });
 

@@ -21,7 +21,7 @@ describe("a BGPPeer", () => {
       routerId: undefined,
       holdTimeSeconds: 90,
       keepaliveTimeSeconds: 30,
-      connectTimeSeconds: 5,
+      connectTimeSeconds: undefined,
       nodeSelectors: [],
       password: undefined,
       bfdProfile: undefined,

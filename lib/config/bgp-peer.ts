@@ -57,8 +57,8 @@ export interface BgpPeer {
   readonly holdTimeSeconds: number;
   /** At most holdTimeSeconds. */
   readonly keepaliveTimeSeconds: number;
-  /** Time between two attempts to connect. */
-  readonly connectTimeSeconds: number;
+  /** The ConnectRetryTime of RFC 4271. Undefined: the session chooses it. */
+  readonly connectTimeSeconds: number | undefined;
   /** ORed; empty means every node. */
   readonly nodeSelectors: readonly LabelSelector[];
   readonly password: BgpPassword | undefined;
@@ -82,7 +82,6 @@ const DEFAULT_PORT = 179;
 const MAX_SECONDS = 65_535;
 const MIN_HOLD_SECONDS = 3;
 const DEFAULT_KEEPALIVE_SECONDS = 30;
-const DEFAULT_CONNECT_SECONDS = 5;
 /** Keepalives per HoldTime. RFC 4271 section 10. */
 const KEEPALIVES_PER_HOLD = 3;
 /** Longest name of an interface on Linux (IFNAMSIZ without the final zero byte). */
@@ -277,8 +276,9 @@ function readTimers(
   return { holdTimeSeconds: hold, keepaliveTimeSeconds: keepalive };
 }
 
-function readConnectTime(field: Field): number {
-  const seconds = readSeconds(field) ?? DEFAULT_CONNECT_SECONDS;
+function readConnectTime(field: Field): number | undefined {
+  const seconds = readSeconds(field);
+  if (seconds === undefined) return undefined;
   if (!Number.isInteger(seconds) || seconds < 1 || seconds > MAX_SECONDS) {
     field.errors.add(
       field.path,

@@ -69,6 +69,11 @@ class Scene {
     };
   }
 
+  /** Time until the session's next timer. */
+  get waitMs(): number {
+    return (this.session.nextTimeout() ?? Number.NaN) - this.now;
+  }
+
   /** Lets time pass until the session's next timer. */
   timeout(): ReturnType<Scene["handle"]> {
     this.now = this.session.nextTimeout() ?? Number.NaN;
@@ -401,30 +406,58 @@ describe("the end of a BGP session", () => {
     );
   });
 
-  it("backs off exponentially while the session flaps", () => {
-    const scene = new Scene();
-    const waits = Array.from({ length: 7 }, () => {
+  it.each([undefined, 120])("connects again within a second, with connectTime %s", (seconds) => {
+    const scene = new Scene({ connectTimeSeconds: seconds });
+    const ends = [
+      () => scene.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 4 })),
+      () => scene.handle({ kind: "disconnected", reason: "connection reset" }),
+      () => scene.handle({ kind: "bfdDown" }),
+    ];
+    for (const end of [...ends, ...ends, ...ends]) {
       scene.establish();
-      const end = scene.now;
-      scene.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 1 }));
-      return ((scene.session.nextTimeout() ?? 0) - end) / 1000;
-    });
-    expect(waits).toEqual([10, 20, 40, 80, 120, 120, 120]);
-    scene.establish();
-    scene.now += 60_000;
-    scene.handle({ kind: "disconnected", reason: "connection reset" });
-    expect((scene.session.nextTimeout() ?? 0) - scene.now).toBe(5_000);
+      scene.now += 3_000;
+      end();
+      expect(scene.waitMs).toBe(500);
+    }
   });
 
-  it("backs off only after a flap, and not while the router is unreachable", () => {
+  it("connects once a second to a router that ends each session at once", () => {
     const scene = new Scene();
     for (let count = 0; count < 7; count++) {
       scene.establish();
       scene.receive(MessageType.notification, encodeNotification({ code: 6, subcode: 1 }));
+      expect(scene.waitMs).toBe(1_000);
     }
+  });
+
+  it("uses the connect time if the attempt after a session fails", () => {
+    const scene = new Scene();
+    scene.establish();
+    scene.handle({ kind: "disconnected", reason: "connection reset" });
     scene.timeout();
     scene.handle({ kind: "disconnected", reason: "connection refused" });
-    expect((scene.session.nextTimeout() ?? 0) - scene.now).toBe(5_000);
+    expect(scene.waitMs).toBe(5_000);
+  });
+
+  it("by default, tries each second while a router restarts, and later less often", () => {
+    const scene = new Scene({ connectTimeSeconds: undefined });
+    for (let restart = 0; restart < 2; restart++) {
+      const waits = Array.from({ length: 60 }, () => {
+        scene.timeout();
+        scene.handle({ kind: "disconnected", reason: "connection refused" });
+        return scene.waitMs;
+      });
+      expect([waits[0], waits[40], waits[59]]).toEqual([1_000, 1_000, 5_000]);
+      scene.establish();
+      scene.handle({ kind: "disconnected", reason: "connection reset" });
+    }
+  });
+
+  it("counts the time without an answer towards the connect time", () => {
+    const scene = new Scene();
+    scene.timeout();
+    scene.timeout();
+    expect([scene.now, scene.waitMs]).toEqual([10_000, 500]);
   });
 
   it("applies a shorter connect time at once", () => {
@@ -432,7 +465,7 @@ describe("the end of a BGP session", () => {
     scene.timeout();
     scene.handle({ kind: "disconnected", reason: "connection refused" });
     scene.handle({ kind: "timers", settings });
-    expect((scene.session.nextTimeout() ?? 0) - scene.now).toBe(5_000);
+    expect(scene.waitMs).toBe(5_000);
   });
 
   it("still says why when the router then refuses connections without a reason", () => {

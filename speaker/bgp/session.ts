@@ -8,9 +8,9 @@
  * - OpenConfirm: has accepted the peer's OPEN, and waits for its KEEPALIVE.
  * - Established: has sent its routes, and expects a message within each hold time.
  *
- * Any error leads back to Idle, and to another attempt after `connectTimeSeconds`. This time
- * doubles with each short-lived session in a row, because a flapping session changes the routes of
- * the whole network.
+ * Any error leads back to Idle. The ConnectRetryTimer then starts the next attempt: within a second
+ * if the session was established, and otherwise after the ConnectRetryTime. Herald doesn't damp a
+ * session that flaps. All nodes would stay away together, so that is the router's job.
  */
 
 import type { PeerAsn } from "../../lib/config/bgp-peer.ts";
@@ -41,8 +41,8 @@ export interface SessionSettings {
   /** 0: no hold timer. */
   readonly holdTimeSeconds: number;
   readonly keepaliveTimeSeconds: number;
-  /** Time between two attempts. */
-  readonly connectTimeSeconds: number;
+  /** The ConnectRetryTime: from the start of a failed attempt to the next. Undefined: default. */
+  readonly connectTimeSeconds: number | undefined;
   /** The families of routes to announce. */
   readonly families: readonly IpFamily[];
   /** The peer may keep our routes while this process restarts. */
@@ -100,10 +100,16 @@ export interface SessionStatus {
 const ESTABLISH_TIMEOUT_MS = 10_000;
 /** How long a router keeps our routes while the speaker restarts. FRR has the same default. */
 const RESTART_SECONDS = 120;
-/** A session that ends earlier doesn't count as stable. */
-const STABLE_MS = 60_000;
-/** The longest time between two attempts, unless `connectTimeSeconds` is longer. */
-const MAX_RETRY_MS = 120_000;
+/**
+ * Time from the end of a connection to the next attempt, at least. FRR can lose a connection that
+ * arrives while it deletes the dynamic neighbor of the last one.
+ */
+const RECONNECT_MS = 500;
+/**
+ * The default ConnectRetryTime. It's short for as many attempts as a router needs to restart, and
+ * then longer, so that a wrong BGPPeer doesn't fill the router's log.
+ */
+const CONNECT_RETRY = { shortMs: 1_000, shortAttempts: 45, longMs: 5_000 } as const;
 /** ROUTE-REFRESH requests within this time are served together. */
 const REFRESH_MS = 1_000;
 /** Keepalives within one hold time. RFC 4271 section 10. */
@@ -141,16 +147,18 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   #rib: AdjRibOut | undefined;
   /** The negotiated hold time. 0: no hold timer. */
   #holdTimeSeconds = 0;
-  #establishedAt: Instant | undefined;
-  /** Number of sessions in a row that weren't stable. */
-  #unstable = 0;
+  #wasEstablished = false;
+  /** When the last attempt started. */
+  #attemptAt: Instant = -Infinity;
+  /** The ConnectRetryCounter: attempts since a session was established. */
+  #connectRetryCounter = 0;
   readonly #deadlines: {
-    attempt?: Instant;
+    connectRetry?: Instant;
     establish?: Instant;
     hold?: Instant;
     keepalive?: Instant;
     refresh?: Instant;
-  } = { attempt: 0 };
+  } = { connectRetry: 0 };
   readonly #sent = { ...NO_MESSAGES };
   readonly #received = { ...NO_MESSAGES };
   #outputs: SessionOutput[] = [];
@@ -235,7 +243,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
         break;
       case "stop":
         this.#end(undefined, now, input.keepsRoutes ? undefined : Reason.shutdown);
-        delete this.#deadlines.attempt;
+        delete this.#deadlines.connectRetry;
         break;
       case "timeout":
         this.#timeout(now);
@@ -252,13 +260,14 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     }
   }
 
-  /** A shorter connect time also applies to the attempt that is already planned. */
+  /** A shorter ConnectRetryTime also applies to the attempt that is already planned. */
   #changeTimers(settings: SessionSettings, now: Instant): void {
-    const { attempt } = this.#deadlines;
-    if (attempt !== undefined && settings.connectTimeSeconds < this.#settings.connectTimeSeconds) {
-      this.#deadlines.attempt = Math.min(attempt, now + settings.connectTimeSeconds * 1000);
-    }
+    const hasChanged = settings.connectTimeSeconds !== this.#settings.connectTimeSeconds;
     this.#settings = settings;
+    const { connectRetry } = this.#deadlines;
+    if (connectRetry !== undefined && hasChanged) {
+      this.#deadlines.connectRetry = Math.min(connectRetry, this.#nextAttempt(now));
+    }
   }
 
   #onUnexpectedError(error: unknown, now: Instant): void {
@@ -268,9 +277,11 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   #timeout(now: Instant): void {
-    const { attempt, establish, hold, keepalive, refresh } = this.#deadlines;
-    if (isDue(attempt, now)) {
-      delete this.#deadlines.attempt;
+    const { connectRetry, establish, hold, keepalive, refresh } = this.#deadlines;
+    if (isDue(connectRetry, now)) {
+      delete this.#deadlines.connectRetry;
+      this.#attemptAt = now;
+      this.#connectRetryCounter += 1;
       this.#deadlines.establish = now + ESTABLISH_TIMEOUT_MS;
       this.#outputs.push({ kind: "connect" });
       this.#enter("Connect");
@@ -302,7 +313,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     if (this.#state === "OpenSent" && type === MessageType.open) {
       this.#accept(decodeOpen(body), now);
     } else if (this.#state === "OpenConfirm" && type === MessageType.keepalive) {
-      this.#establish(now);
+      this.#establish();
     } else if (this.#state !== "Established" || type === MessageType.open) {
       throw new BgpError(
         `the router sent a message of type ${type} in state ${this.#state}`,
@@ -329,9 +340,10 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     this.#enter("OpenConfirm");
   }
 
-  #establish(now: Instant): void {
+  #establish(): void {
     delete this.#deadlines.establish;
-    this.#establishedAt = now;
+    this.#wasEstablished = true;
+    this.#connectRetryCounter = 0;
     this.#refusal = undefined;
     this.#enter("Established");
     this.#announceAll();
@@ -406,7 +418,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       fourOctetAsn: true,
       extendedNextHop: this.#local.family === "IPv6" && families.includes("IPv4"),
       gracefulRestart: gracefulRestart
-        ? { isRestarting: this.#establishedAt === undefined, seconds: RESTART_SECONDS }
+        ? { isRestarting: !this.#wasEstablished, seconds: RESTART_SECONDS }
         : undefined,
     };
   }
@@ -421,11 +433,6 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
 
   /** Closes the connection, if there is one, and plans the next attempt. */
   #end(problem: string | undefined, now: Instant, notification?: Notification): void {
-    let retryMs = this.#settings.connectTimeSeconds * 1000;
-    if (this.#state === "Established" && this.#establishedAt !== undefined) {
-      this.#unstable = now - this.#establishedAt < STABLE_MS ? this.#unstable + 1 : 0;
-      retryMs = Math.max(retryMs, Math.min(retryMs * 2 ** this.#unstable, MAX_RETRY_MS));
-    }
     const isConnected = this.#state !== "Idle" && this.#state !== "Connect";
     if (isConnected && notification !== undefined) {
       this.#send(MessageType.notification, encodeNotification(notification));
@@ -437,9 +444,25 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     for (const name of ["establish", "hold", "keepalive", "refresh"] as const) {
       delete this.#deadlines[name];
     }
-    this.#deadlines.attempt = now + this.#jitter(retryMs);
+    this.#deadlines.connectRetry = this.#nextAttempt(now);
     this.#problem = problem;
     this.#enter("Idle");
+  }
+
+  /** Attempts start about a second apart at least, even if the router ends each session at once. */
+  #nextAttempt(now: Instant): Instant {
+    return Math.max(
+      now + this.#jitter(RECONNECT_MS),
+      this.#attemptAt + this.#jitter(this.#connectRetryMs()),
+    );
+  }
+
+  #connectRetryMs(): number {
+    const { shortMs, shortAttempts, longMs } = CONNECT_RETRY;
+    const { connectTimeSeconds } = this.#settings;
+    if (this.#connectRetryCounter === 0) return shortMs;
+    if (connectTimeSeconds !== undefined) return connectTimeSeconds * 1000;
+    return this.#connectRetryCounter < shortAttempts ? shortMs : longMs;
   }
 
   #enter(state: SessionState): void {

@@ -83,7 +83,7 @@ const TURN_MS = 8_000;
 const TURNS = 10;
 /** BFD starts after BGP. If it isn't up after this time, the user should know (milliseconds). */
 const BFD_START_MS = 10_000;
-/** Longest wait for the first sessions. It includes three attempts to connect (milliseconds). */
+/** Longest wait for the first sessions (milliseconds). */
 export const READY_WITHIN_MS = 15_000;
 /** Number of nodes that report a dead one. It allows for many nodes failing together. */
 const MAX_REPORTERS = 10;

@@ -189,7 +189,10 @@ spec:
                   type: string
                 connectTime:
                   description: >-
-                    Interval between connection attempts, in whole seconds from 1s to 65535s.
+                    Interval between failed connection attempts (the ConnectRetryTime), in whole
+                    seconds from 1s to 65535s. By default, 1s for the first 45 attempts, and then
+                    5s. When an established session ends, the first attempt always starts within a
+                    second.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) >= duration('1s') && duration(self) <= duration('65535s')
@@ -341,7 +344,10 @@ spec:
                   type: string
                 connectTime:
                   description: >-
-                    Interval between connection attempts, in whole seconds from 1s to 65535s.
+                    Interval between failed connection attempts (the ConnectRetryTime), in whole
+                    seconds from 1s to 65535s. By default, 1s for the first 45 attempts, and then
+                    5s. When an established session ends, the first attempt always starts within a
+                    second.
                   type: string
                   x-kubernetes-validations:
                     - rule: duration(self) >= duration('1s') && duration(self) <= duration('65535s')

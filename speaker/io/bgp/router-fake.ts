@@ -37,6 +37,9 @@ export class FakeRouter {
   /** Resolves when the router has noticed that a node closed its connection. */
   closing: Promise<void> = Promise.resolve();
 
+  /** While it's set, new connections fail for this reason. */
+  refusal: string | undefined;
+
   /** Reads the addresses of a node that has a connection. */
   localEnd = (): LocalEnd => LOCAL_END;
 
@@ -45,6 +48,11 @@ export class FakeRouter {
   }
 
   readonly connect: ConnectToRouter = (target, events) => {
+    const { refusal } = this;
+    if (refusal !== undefined) {
+      queueMicrotask(() => events.onEnd(refusal));
+      return { localEnd: () => undefined, send: () => {}, close: () => Promise.resolve() };
+    }
     const connection: Connection = { target, events, routes: new Set() };
     this.connections.push(connection);
     const stream = new MessageStream();
