@@ -3,10 +3,11 @@
  * isn't the client served? Both labs run at the same time, so both have the same load.
  *
  * `--only=NAME,...` selects situations, and `--with=MetalLB` one load balancer. `--runs=N` repeats
- * each situation, and reports the median.
+ * each situation, and reports the median. `--only=bgp` selects all situations with BGP.
  */
 import { join } from "node:path";
 import { PROGRAM_ANNOTATION } from "../test/lab/kubelet/pods.ts";
+import { BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";
 import { NODES, SITUATIONS } from "../test/lab/situations/situations.ts";
@@ -40,7 +41,8 @@ const METALLB: LoadBalancer = {
   rejoinsSlowly: true,
 };
 
-const selected = listOption("only")?.map(situationNamed) ?? SITUATIONS;
+const all = [...SITUATIONS, ...BGP_SITUATIONS];
+const selected = listOption("only")?.flatMap(situationsNamed) ?? all;
 const names = listOption("with") ?? [HERALD.name, METALLB.name];
 const loadBalancers = [HERALD, METALLB].filter(({ name }) => names.includes(name));
 const results = await Promise.allSettled(loadBalancers.map(measureAll));
@@ -48,10 +50,11 @@ for (const result of results) {
   if (result.status === "rejected") throw result.reason;
 }
 
-function situationNamed(name: string): Situation {
-  const situation = SITUATIONS.find((each) => each.name === name);
-  if (situation) return situation;
-  const known = SITUATIONS.map((each) => each.name).join(", ");
+function situationsNamed(name: string): readonly Situation[] {
+  if (name === "bgp") return BGP_SITUATIONS;
+  const situation = all.find((each) => each.name === name);
+  if (situation) return [situation];
+  const known = all.map((each) => each.name).join(", ");
   throw new Error(`There is no situation '${name}'. Choose from: ${known}.`);
 }
 
@@ -60,6 +63,7 @@ async function measureAll(loadBalancer: LoadBalancer): Promise<void> {
   const testbed = await Testbed.up({ name, nodes: NODES, loadBalancer });
   let failed = false;
   for (const situation of selected) {
+    if (situation.isHeraldOnly === true && loadBalancer !== HERALD) continue;
     try {
       await measure(testbed, situation);
     } catch (error) {

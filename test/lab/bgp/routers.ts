@@ -85,13 +85,19 @@ export class Frr {
 
   /** The output of a command of vtysh. */
   show(command: string): Promise<string> {
-    return this.#vtysh(["-c", `show ${command}`]);
+    return this.run(`show ${command}`);
+  }
+
+  /** Runs these commands in one session of vtysh, and returns their output. */
+  run(...commands: string[]): Promise<string> {
+    return this.#vtysh(commands.flatMap((command) => ["-c", command]));
   }
 
   async stop(): Promise<void> {
-    for (const daemon of FRR_DAEMONS) {
-      await stopByPidFile(join("/var/run/frr", this.#name, `${daemon}.pid`));
-    }
+    // All at once, as FRR's own script does.
+    await Promise.all(
+      FRR_DAEMONS.map((daemon) => stopByPidFile(join("/var/run/frr", this.#name, `${daemon}.pid`))),
+    );
     for (const parent of ["/etc/frr", "/var/run/frr"]) {
       rmSync(join(parent, this.#name), { recursive: true, force: true });
     }
@@ -136,13 +142,17 @@ export class Bird {
   }
 
   /** The output of a command of birdc. */
-  async show(command: string): Promise<string> {
+  show(command: string): Promise<string> {
+    return this.run(`show ${command}`);
+  }
+
+  /** Runs a command of birdc, and returns its output. */
+  async run(command: string): Promise<string> {
     return (
       await this.#lab.exec(this.#host, [
         "/usr/sbin/birdc",
         "-s",
         `${this.#base}.ctl`,
-        "show",
         ...command.split(" "),
       ])
     ).stdout;
@@ -156,7 +166,8 @@ export class Bird {
 async function stopByPidFile(file: string): Promise<void> {
   if (!existsSync(file)) return;
   const pid = Number(readFileSync(file, "utf8"));
-  const isRunning = (): boolean => existsSync(`/proc/${pid}`);
+  // A zombie has no executable, and can stay for seconds.
+  const isRunning = (): boolean => existsSync(`/proc/${pid}/exe`);
   if (!isRunning()) return;
   process.kill(pid, "SIGTERM");
   await poll(() => !isRunning(), { timeoutMs: 60_000, what: `the router's process ${pid} to end` });

@@ -17,6 +17,10 @@ export interface Situation {
   readonly services?: ServiceOptions;
   /** The client's neighbor cache. The default is `keep`. */
   readonly cache?: NeighborCache;
+  /** The host of the client, if it isn't the nodes' gateway. `network` creates it. */
+  readonly client?: string;
+  /** MetalLB can't run it in the lab. */
+  readonly isHeraldOnly?: boolean;
   /** Sets up the network, before the Services exist. */
   readonly network?: (scene: Scene) => Promise<void>;
   /**
@@ -83,7 +87,8 @@ export function expectRecovered({ notServed, unmet }: Outcome): void {
 async function play(scene: Scene, situation: Situation, options: RunOptions): Promise<Outcome> {
   await situation.network?.(scene);
   await scene.createPool();
-  const client = await Client.start(scene.lab, sampleOf(scene.vips), situation.cache ?? "keep");
+  const { cache = "keep", client: host } = situation;
+  const client = await Client.start(scene.lab, sampleOf(scene.vips), cache, host);
   scene.onUndo(() => client.stop());
   scene.startClock();
   await scene.createServices();

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { namespaceOf } from "../../cluster/hosts.ts";
 import { eventually } from "../../eventually.ts";
-import type { Lab } from "../../lab.ts";
+import { CLIENT, type Lab } from "../../lab.ts";
 import { ClientProgram } from "../../observers/client-program.ts";
 import type { Round } from "./connect-program.ts";
 
@@ -19,9 +20,16 @@ export class Client {
     this.#program = program;
   }
 
-  static async start(lab: Lab, vips: readonly string[], cache: NeighborCache): Promise<Client> {
+  static async start(
+    lab: Lab,
+    vips: readonly string[],
+    cache: NeighborCache,
+    host = CLIENT,
+  ): Promise<Client> {
     const file = join(import.meta.dirname, "connect-program.ts");
-    return new Client(await ClientProgram.start(lab, file, [cache, ...vips]));
+    return new Client(
+      await ClientProgram.start(lab, file, [cache, ...vips], namespaceOf(lab.name, host)),
+    );
   }
 
   /**

@@ -16,8 +16,8 @@ export interface ServiceOptions {
   readonly prefixes?: { readonly ipv4: string; readonly ipv6: string };
   /** More fields for the spec of each Service. */
   readonly spec?: object;
-  /** The spec of the L2Advertisement. */
-  readonly advertisement?: Readonly<Record<string, unknown>>;
+  /** The spec of the L2Advertisement, or that there is none. */
+  readonly advertisement?: Readonly<Record<string, unknown>> | "none";
 }
 
 /** Time for a step of the setup on a busy machine. */
@@ -84,7 +84,7 @@ export class Scene {
   /** Creates the pool and the L2Advertisement. They stay until `deleteServices`. */
   async createPool(): Promise<void> {
     const cidrs = this.vips.map((vip) => (vip.includes(":") ? `${vip}/128` : `${vip}/32`));
-    await this.lab.apply(pool(NAME, cidrs) + advertisement(NAME, this.#options.advertisement));
+    await this.lab.apply(pool(NAME, cidrs) + this.#advertisement());
   }
 
   async createServices(): Promise<void> {
@@ -123,7 +123,7 @@ export class Scene {
 
   /** Replaces the spec of the L2Advertisement until `undo`. */
   async advertise(spec: Readonly<Record<string, unknown>>): Promise<void> {
-    this.onUndo(() => this.lab.apply(advertisement(NAME, this.#options.advertisement)));
+    this.onUndo(() => this.lab.apply(this.#advertisement()));
     await this.lab.apply(advertisement(NAME, spec));
   }
 
@@ -174,6 +174,11 @@ export class Scene {
   /** The node that leads the most VIPs. */
   async busiestNode(): Promise<string> {
     return mostFrequent([...(await this.leaders()).values()]);
+  }
+
+  #advertisement(): string {
+    const { advertisement: spec } = this.#options;
+    return spec === "none" ? "" : advertisement(NAME, spec);
   }
 
   async #undoFrom(index: number): Promise<void> {

@@ -1,0 +1,111 @@
+/** A router between the nodes and the client. Each change lasts until the scene is undone. */
+import assert from "node:assert/strict";
+import { Bird, fileOfGuide, Frr, nextHops } from "../../bgp/routers.ts";
+import { namespaceOf } from "../../cluster/hosts.ts";
+import { batch } from "../../cluster/topology.ts";
+import { eventually } from "../../eventually.ts";
+import { HERALD_NAMESPACE } from "../../kubelet/pods.ts";
+import { CLIENT } from "../../lab.ts";
+import { type Scene, SETUP_MS } from "../scene/scene.ts";
+
+/** The nodes' default gateway. */
+export const ROUTER = CLIENT;
+/** A host in another subnet. Only the router's routes lead from it to the VIPs. */
+export const REMOTE_CLIENT = "remote";
+
+/** A routing daemon on `ROUTER`. */
+export interface Router {
+  start(): Promise<void>;
+  stop(): Promise<void>;
+  /** Runs commands of the daemon's shell. */
+  run(...commands: string[]): Promise<unknown>;
+}
+
+/**
+ * The guide's configuration without its route maps. FRR applies those 5 seconds after its start,
+ * and then needs a route refresh, which MetalLB's native mode doesn't support.
+ */
+const FRR_CONFIGURATION = `router bgp 64513
+ no bgp ebgp-requires-policy
+ neighbor nodes peer-group
+ neighbor nodes remote-as 64512
+ bgp listen range 172.20.0.0/16 peer-group nodes
+exit
+`;
+
+/** FRR with dynamic neighbors, and then these lines. */
+export function frrOf({ lab }: Scene, more = ""): Router {
+  const frr = new Frr(lab, ROUTER);
+  return {
+    start: () => frr.start(FRR_CONFIGURATION + more),
+    stop: () => frr.stop(),
+    run: (...commands) => frr.run(...commands),
+  };
+}
+
+/** BIRD with the configuration of the guide. */
+export function birdOf({ lab }: Scene): Router {
+  const bird = new Bird(lab, ROUTER);
+  return {
+    start: () => bird.start(fileOfGuide("bird.conf")),
+    stop: () => bird.stop(),
+    run: async (...commands) => {
+      for (const command of commands) await bird.run(command);
+    },
+  };
+}
+
+/**
+ * Starts the router with the client behind it, and advertises all pools to it.
+ *
+ * @param bfd the BGPPeer has the guide's BFDProfile
+ */
+export async function routeOverBgp(scene: Scene, router: Router, bfd = false): Promise<void> {
+  const { lab } = scene;
+  await addRemoteClient(scene);
+  // Otherwise, Linux sends everything from one address over the same node.
+  await scene.sysctl(ROUTER, "net.ipv4.fib_multipath_hash_policy", 1);
+  scene.onUndo(() => router.stop());
+  await router.start();
+  const kinds = "bgppeers,bgpadvertisements,bfdprofiles";
+  scene.onUndo(() => lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]));
+  const metadata = { name: "router", namespace: HERALD_NAMESPACE };
+  const advertisement = { apiVersion: "metallb.io/v1beta1", kind: "BGPAdvertisement", metadata };
+  const spec = { myASN: 64_512, peerASN: 64_513, peerAddress: scene.testbed.addressOf(ROUTER) };
+  const peer = { apiVersion: "metallb.io/v1beta2", kind: "BGPPeer", metadata, spec };
+  await lab.apply(
+    [JSON.stringify(advertisement), bfd ? fileOfGuide("bfd.yaml") : JSON.stringify(peer)].join(
+      "\n---\n",
+    ),
+  );
+}
+
+/** @throws AssertionError unless the router has this many next hops for each VIP. */
+export async function expectNextHops({ lab, vips }: Scene, count: number): Promise<void> {
+  for (const vip of vips) {
+    const { length } = await nextHops(lab, ROUTER, vip);
+    assert.ok(length === count, `the route to ${vip} has ${length} of ${count} next hops`);
+  }
+}
+
+/** Waits until the router has this many next hops for each VIP. */
+export function untilNextHops(scene: Scene, count: number): Promise<void> {
+  return eventually(() => expectNextHops(scene, count), {
+    timeoutMs: SETUP_MS,
+    what: "the router's routes",
+  });
+}
+
+async function addRemoteClient(scene: Scene): Promise<void> {
+  const namespace = namespaceOf(scene.lab.name, REMOTE_CLIENT);
+  await batch(undefined, [`netns add ${namespace}`]);
+  scene.onUndo(() => batch(undefined, [`netns del ${namespace}`]));
+  await scene.shell(ROUTER, `ip link add lan up type veth peer name eth0 netns ${namespace}`);
+  scene.onUndo(() => scene.shell(ROUTER, "ip link del lan"));
+  await scene.shell(ROUTER, "ip addr add 198.51.100.1/24 dev lan");
+  await batch(namespace, [
+    "link set eth0 up",
+    "addr add 198.51.100.2/24 dev eth0",
+    "route add default via 198.51.100.1",
+  ]);
+}
