@@ -80,6 +80,7 @@ describe("a speaker whose BGP peer has a password", () => {
     });
     await cluster.clock.advance(3_000);
     expect(configurationState()).toMatchObject({ result: "Valid" });
+    expect(sessionStates(cluster)[0]).toMatchObject({ reason: "LoadingSecret", lastError: "" });
     await cluster.clock.advance(4_000);
     expect(configurationState()).toMatchObject({
       result: "Invalid",

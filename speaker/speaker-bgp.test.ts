@@ -40,6 +40,9 @@ describe("a speaker with a BGP peer", () => {
         peer: "172.20.0.1",
         bgpStatus: "Established",
         bfdStatus: "N/A",
+        bgpPeer: "router",
+        sourceAddress: "172.20.0.11",
+        addressFamilies: [{ family: "IPv4", nextHop: "172.20.0.11" }],
         prefixesSent: 1,
         lastError: "",
       })),
@@ -56,6 +59,48 @@ describe("a speaker with a BGP peer", () => {
       'metallb_speaker_announced{service="default/svc1",protocol="bgp",' +
         'node="node1",ip="172.20.255.200"} 1',
     );
+  });
+
+  it("reports a next hop only for the families that it sends", async () => {
+    cluster.api.put(bgpPeers, {
+      metadata: { name: "router", namespace },
+      spec: { ...spec, dualStackAddressFamily: true },
+    });
+    await cluster.clock.advance(15_000);
+    const addressFamilies = (): unknown => Reflect.get(Object(states()[0]), "addressFamilies");
+    expect(addressFamilies()).toEqual([
+      { family: "IPv4", nextHop: "172.20.0.11" },
+      { family: "IPv6" },
+    ]);
+    cluster.router.refusal = "connection refused";
+    for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+    await cluster.clock.advance(3_000);
+    expect(addressFamilies()).toEqual([{ family: "IPv4" }, { family: "IPv6" }]);
+  });
+
+  it("names the source address of a failing session if it isn't the InternalIP", async () => {
+    for (const [name, address] of Object.entries({ node1: "172.20.0.11", node2: "172.20.0.12" })) {
+      const addresses = [{ type: "InternalIP", address }];
+      cluster.api.put(nodes, { metadata: { name }, status: { addresses } });
+    }
+    cluster.router.refusal = "connection refused";
+    for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+    await cluster.clock.advance(3_000);
+    expect(states()).toMatchObject([
+      { lastError: "Can't connect: connection refused." },
+      { lastError: expect.stringContaining("This node connects from 172.20.0.11, which isn't") },
+    ]);
+  });
+
+  it("reports that another program has the session, until it has ended", async () => {
+    for (const { events } of cluster.router.connections.splice(0)) events.onEnd("connection reset");
+    cluster.router.refusal = "taken";
+    cluster.router.refusalReason = "OtherSpeaker";
+    await cluster.clock.advance(3_000);
+    expect(states()[0]).toMatchObject({ reason: "OtherSpeaker" });
+    cluster.router.refusal = undefined;
+    await cluster.clock.advance(3_000);
+    expect(states()[0]).not.toHaveProperty("reason");
   });
 
   it("withdraws a deleted Service, and a Local one without endpoints on the node", async () => {
@@ -123,6 +168,7 @@ describe("a speaker with a BGP peer", () => {
     });
     await cluster.clock.advance(4_000);
     expect([kept(), cluster.router.connections.length]).toEqual([[false, true], 2]);
+    expect(states()[1]).toMatchObject({ reason: "WaitingForTurn" });
     await cluster.clock.advance(8_000);
     expect([kept(), cluster.router.connections.length]).toEqual([[false, false], 2]);
     expect(cluster.router.connections.map(({ open }) => open?.holdTimeSeconds)).toEqual([30, 30]);

@@ -134,7 +134,7 @@ function fakeSessions(from: string, prefixesSent: number): CustomResource[] {
     return resource(
       `${from}-${name}`,
       {},
-      { ...(status as object), peer, prefixesSent, bfdStatus: "Up" },
+      { ...(status as object), bgpPeer: name, peer, prefixesSent, bfdStatus: "Up" },
     );
   });
 }

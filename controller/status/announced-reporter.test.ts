@@ -282,8 +282,8 @@ describe("the condition metallb.io/Announced", () => {
     });
     await scene.pass(2 * SETTLE_MS);
     expect(scene.condition).toMatch(/^False NoBgpSession: .*Connection refused\./);
-    client.put(bgpSessionStates, session("node1", "Established"));
     for (const name of ["node1", "node2", "node3"]) {
+      client.put(bgpSessionStates, session(name, "Established"));
       client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
     }
     await scene.pass(2 * SETTLE_MS);

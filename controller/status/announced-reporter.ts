@@ -154,7 +154,7 @@ export class AnnouncedReporter {
     this.#sessions = new Informer({
       ...own,
       type: bgpSessionStates,
-      onChange: this.#onChangeOf((session) => sessionStatus(session).state),
+      onChange: this.#onChangeOf(outcomeOfSession),
     });
     this.#announcers = new Informer({
       ...own,
@@ -386,4 +386,10 @@ export class AnnouncedReporter {
 /** The external IPs of a Service with their ports, as text. "" if it has none. */
 function externalUseOf({ spec: { externalIPs, ports } }: Service): string {
   return externalIPs === undefined ? "" : JSON.stringify([externalIPs, ports]);
+}
+
+/** Without the state of a session that is down, which changes with each attempt to connect. */
+function outcomeOfSession(session: CustomResource): unknown {
+  const { state, bgpPeer, families, nextHops, lastError } = sessionStatus(session);
+  return [state === "Established", bgpPeer, families, nextHops, lastError];
 }

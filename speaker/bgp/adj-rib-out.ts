@@ -16,6 +16,11 @@ export class AdjRibOut {
     return this.#sent.size;
   }
 
+  /** The peer has all routes of the families with a next hop, and none of the others. */
+  get nextHops(): UpdateContext["nextHops"] | undefined {
+    return this.#context?.nextHops;
+  }
+
   /**
    * The bodies of the UPDATE messages after which the peer has exactly these routes. Routes without
    * a next hop are left out. With a new context, all of them are sent again.

@@ -89,6 +89,10 @@ export interface SessionStatus {
   readonly state: SessionState;
   /** For the user: the last error, or why an established session omits some routes. */
   readonly problem: string | undefined;
+  /** The families of routes to announce. */
+  readonly families: readonly IpFamily[];
+  /** The next hop for each family whose routes the peer has from us. */
+  readonly nextHops: Partial<UpdateContext["nextHops"]>;
   /** Number of prefixes that the peer has from us. */
   readonly prefixesSent: number;
   /** Messages by type, as the metrics count them. */
@@ -177,6 +181,8 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     return {
       state: this.#state,
       problem: this.#problem,
+      families: this.#settings.families,
+      nextHops: this.#rib?.nextHops ?? {},
       prefixesSent: this.#rib?.size ?? 0,
       sent: { ...this.#sent },
       received: { ...this.#received },

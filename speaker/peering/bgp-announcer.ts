@@ -20,7 +20,7 @@ import {
   type ResourceType,
   serviceBgpStatuses,
 } from "../../lib/kube/objects.ts";
-import { formatIpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
 import { type BgpAnnouncement, type BgpContext, routesTo } from "../../lib/placement/bgp-routes.ts";
 import { parseIngress } from "../../lib/placement/eligibility.ts";
 import { rank } from "../../lib/placement/rank.ts";
@@ -42,9 +42,10 @@ import {
   type StatusObjectsOptions,
 } from "../status/status-objects.ts";
 import { STOP_STEPS_MS } from "../stop-times.ts";
-import { PeerPasswords } from "./peer-passwords.ts";
+import { type PeerPassword, PeerPasswords } from "./peer-passwords.ts";
 import { RouteTiming, type ServedService } from "./route-timing.ts";
 import { type LoggedSession, SessionLog } from "./session-log.ts";
+import { familiesOf, problemOf, sessionState } from "./session-state.ts";
 
 /** What the speaker knows of the cluster. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {
@@ -106,8 +107,8 @@ export class BgpAnnouncer {
   readonly #sessionStates: StatusObjects;
   readonly #serviceStatuses: StatusObjects;
   #config: BgpConfig | undefined;
-  /** The peers of this node, and why there is no session with some of them. */
-  #ownPeers = new Map<string, { readonly peer: BgpPeer; readonly problem?: string }>();
+  /** The peers of this node, by name. */
+  #ownPeers = new Map<string, { readonly peer: BgpPeer; readonly password: PeerPassword }>();
   /** By name of the peer. */
   #plans: ReadonlyMap<string, SessionPlan> = new Map();
   #announcements: readonly BgpAnnouncement[] = [];
@@ -292,16 +293,16 @@ export class BgpAnnouncer {
     this.#ownPeers = new Map();
     for (const peer of peers) {
       const password = this.#passwords.of(peer);
-      this.#ownPeers.set(peer.name, {
-        peer,
-        ...(password.problem === undefined ? {} : { problem: password.problem }),
-      });
+      this.#ownPeers.set(peer.name, { peer, password });
       const former = this.#plans.get(peer.name);
       if (password.problem !== undefined && former === undefined) continue;
       // While a Secret is replaced, the session continues with the password that it has.
       const text = password.problem === undefined ? password.text : former?.target.password;
       plans.set(peer.name, {
-        target: targetOf(peer, text),
+        target: {
+          ...targetOf(peer, text),
+          nodeAddresses: () => this.#internalIps().map(formatIpAddress),
+        },
         settings: settingsOf(peer, this.#identifierOf(peer)),
         routes: routesTo(peer.name, this.#announcements),
       });
@@ -317,18 +318,20 @@ export class BgpAnnouncer {
   /** The router ID: the same for all sessions of a node, and different on every node. */
   #identifierOf({ routerId }: BgpPeer): number {
     if (routerId !== undefined) return Number(routerId.value);
-    const { node, nodes } = this.#options;
-    const internal = (nodes.get(node)?.status?.addresses ?? []).filter(
-      ({ type }) => type === "InternalIP",
-    );
-    const address = internal
-      .flatMap((each) => parseIngress([each.address]) ?? [])
-      .find(({ family }) => family === "IPv4");
+    const { node } = this.#options;
+    const address = this.#internalIps().find(({ family }) => family === "IPv4");
     this.#identifier ??=
       address === undefined
         ? createHash("sha256").update(node).digest().readUInt32BE()
         : Number(address.value);
     return this.#identifier;
+  }
+
+  #internalIps(): IpAddress[] {
+    const { node, nodes } = this.#options;
+    return (nodes.get(node)?.status?.addresses ?? [])
+      .filter(({ type }) => type === "InternalIP")
+      .flatMap(({ address }) => parseIngress([address]) ?? []);
   }
 
   /** Delay (ms) that makes the nodes replace their sessions one by one, in order of name. */
@@ -373,31 +376,19 @@ export class BgpAnnouncer {
     );
     const states = new Map<string, StatusObject>();
     const logged: LoggedSession[] = [];
-    for (const [name, { peer, problem }] of this.#ownPeers) {
-      const status = this.#sessions.status(name);
-      const state = status?.state ?? "Idle";
-      const sessionProblem = problem ?? status?.problem;
-      logged.push({
-        name,
-        peer: describePeer(peer),
-        isUp: state === "Established",
-        problem: sessionProblem,
-      });
-      const bfd = this.#bfd.status(peer);
-      const needsBfd = state === "Established" && bfd.state !== "Up" && bfd.state !== "N/A";
-      const isSilent = this.#trackBfdSilence(name, needsBfd);
+    const nodeAddresses = this.#internalIps().map(formatIpAddress);
+    for (const [name, own] of this.#ownPeers) {
+      const facts = { ...own, status: this.#sessions.status(name), nodeAddresses };
+      const state = facts.status?.state ?? "Idle";
+      const isUp = state === "Established";
+      logged.push({ name, peer: describePeer(own.peer), isUp, problem: problemOf(facts) });
+      const bfd = this.#bfd.status(own.peer);
+      const isSilent = this.#trackBfdSilence(name, isUp && !["Up", "N/A"].includes(bfd.state));
+      const problem = bfd.problem ?? (isSilent ? BFD_SILENT : undefined);
+      const since = rfc3339Seconds(this.#sinceOf(name, state));
       states.set(objectName("bgp", node, name), {
         labels: {},
-        status: {
-          node,
-          peer: describePeer(peer),
-          vrf: peer.vrf ?? "",
-          bgpStatus: state,
-          bfdStatus: bfd.state,
-          since: rfc3339Seconds(this.#sinceOf(name, state)),
-          prefixesSent: status?.prefixesSent ?? 0,
-          lastError: sessionProblem ?? bfd.problem ?? (isSilent ? BFD_SILENT : ""),
-        },
+        status: { node, since, ...sessionState(facts, { ...bfd, problem }) },
       });
     }
     this.#sessionLog.take(logged);
@@ -458,7 +449,6 @@ function settingsOf(peer: BgpPeer, identifier: number): SessionSettings {
     myAsn,
     localAsn,
     peerAsn,
-    endpoint,
     holdTimeSeconds,
     keepaliveTimeSeconds,
     connectTimeSeconds,
@@ -471,10 +461,7 @@ function settingsOf(peer: BgpPeer, identifier: number): SessionSettings {
     holdTimeSeconds,
     keepaliveTimeSeconds,
     connectTimeSeconds,
-    families:
-      endpoint.kind === "interface" || peer.dualStackAddressFamily
-        ? ["IPv4", "IPv6"]
-        : [endpoint.address.family],
+    families: familiesOf(peer),
     gracefulRestart,
   };
 }

@@ -72,12 +72,35 @@ spec:
                 node:
                   description: Name of the node.
                   type: string
+                bgpPeer:
+                  description: Name of the BGPPeer.
+                  type: string
                 peer:
                   description: Address or interface of the peer.
                   type: string
                 vrf:
                   description: VRF of the session. Empty for the default VRF.
                   type: string
+                sourceAddress:
+                  description: Address from which the node connects to the peer.
+                  type: string
+                addressFamilies:
+                  description: The address families that the session is configured to carry.
+                  type: array
+                  maxItems: 2
+                  items:
+                    type: object
+                    required: [family]
+                    properties:
+                      family:
+                        description: The address family.
+                        type: string
+                        enum: [IPv4, IPv6]
+                      nextHop:
+                        description: >-
+                          Next hop of the routes of this family. Absent while the session sends
+                          none of them.
+                        type: string
                 bgpStatus:
                   description: >-
                     State of the BGP session. Routes are advertised only in the Established state.
@@ -93,6 +116,14 @@ spec:
                 prefixesSent:
                   description: Number of prefixes that this node advertises to the peer.
                   type: integer
+                reason:
+                  description: >-
+                    What the session waits for, if it isn't the router. OtherSpeaker means that
+                    another program on the node has the session. LoadingSecret lasts at most 5
+                    seconds. WaitingForTurn means that a change of the BGPPeer resets the session
+                    within 72 seconds, after those of other nodes.
+                  type: string
+                  enum: [OtherSpeaker, LoadingSecret, WaitingForTurn]
                 lastError:
                   description: >-
                     Human-readable description of the last error. Empty if all routes are

@@ -70,7 +70,8 @@ spec:
                 peers:
                   description: >-
                     Sorted names of the BGPPeers that the Service is advertised to, regardless of
-                    session state.
+                    session state. A peer has the route to an IP if its BGPSessionState has a next
+                    hop for that address family.
                   type: array
                   items:
                     type: string

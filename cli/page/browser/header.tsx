@@ -95,8 +95,7 @@ function LatestNews({ report }: { readonly report: PageReport }): JSX.Element {
 }
 
 function describeProblem(problem: Problem): string {
-  const name = subjectName(problem);
-  return problem.message.includes(name) ? problem.message : `${name}: ${problem.message}`;
+  return `${subjectName(problem)}: ${problem.message}`;
 }
 
 function describeSize({ nodes, routers, pools }: PageReport): string {

@@ -55,12 +55,16 @@ function lostSessions({ nodes, bgp }: ClusterParts, down: ReadonlySet<string>): 
 function lostSession(node: string, peer: BgpPeer): SessionStatus {
   return {
     node,
+    bgpPeer: peer.name,
     peer: describePeer(peer),
     vrf: peer.vrf ?? "",
     state: "Unknown",
     since: "",
+    families: [],
+    nextHops: {},
     prefixesSent: 0,
     bfd: "Unknown",
+    reason: "",
     lastError: "",
   };
 }

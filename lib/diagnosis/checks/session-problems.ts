@@ -1,8 +1,8 @@
 /** BGP sessions that aren't established, or that don't announce everything. */
-import { OTHER_SPEAKER, SHARE_THE_ROUTER } from "../../placement/session-errors.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { SessionStatus } from "../cluster/speaker-statuses.ts";
 import type { Problem } from "../problem.ts";
+import { fixForSession, listSessions } from "../reachability/bgp.ts";
 import { listOf } from "../wording.ts";
 
 /** One problem for each router. */
@@ -19,15 +19,17 @@ export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterVie
         subject: { kind: "Router", name: peer },
         reason: "BgpSessionDown",
         message: describeSessions(peer, faulty),
-        nextStep: nextStepFor(faulty, sessions),
-        command: `kubectl get bgpsessionstates --namespace ${namespace}`,
+        nextStep: fixForSession(firstWithError(faulty)) ?? nextStepFor(faulty, sessions),
+        command: listSessions(namespace),
       },
     ];
   });
 }
 
 function nextStepFor(faulty: readonly SessionStatus[], all: readonly SessionStatus[]): string {
-  if (firstError(faulty).includes(OTHER_SPEAKER)) return SHARE_THE_ROUTER;
+  if (faulty[0]?.state === "Established") {
+    return "Compare the BGPPeer with the configuration of the router.";
+  }
   if (faulty.length === all.length) {
     return "Check the BGPPeer, port 179, and the configuration of the router.";
   }
@@ -37,8 +39,8 @@ function nextStepFor(faulty: readonly SessionStatus[], all: readonly SessionStat
   );
 }
 
-function firstError(sessions: readonly SessionStatus[]): string {
-  return sessions.find(({ lastError }) => lastError !== "")?.lastError ?? "";
+function firstWithError(sessions: readonly SessionStatus[]): SessionStatus | undefined {
+  return sessions.find(({ lastError }) => lastError !== "");
 }
 
 /** @param sessions either all are established, or none is */
@@ -47,7 +49,7 @@ function describeSessions(peer: string, sessions: readonly SessionStatus[]): str
   const [noun, has, isNot] =
     sessions.length === 1 ? ["session", "has", "isn't"] : ["sessions", "have", "aren't"];
   const subject = `The BGP ${noun} of ${nodes} with ${peer}`;
-  const error = firstError(sessions);
+  const error = firstWithError(sessions)?.lastError ?? "";
   return sessions[0]?.state === "Established"
     ? `${subject} ${has} a problem: ${error}`
     : `${subject} ${isNot} established. ${error}`.trimEnd();

@@ -28,13 +28,20 @@ export class ClusterInfo {
   readonly parts: ClusterParts;
   /** The speakers use the same class to decide which nodes are eligible. */
   readonly coverage: Coverage;
+  readonly #sessions: ReadonlyMap<string, readonly SessionStatus[]>;
 
   constructor(parts: ClusterParts) {
     this.parts = parts;
+    this.#sessions = Map.groupBy(parts.sessions, ({ node }) => node);
     // Only the interfaces depend on the node, and diagnosis doesn't use them.
     this.coverage = new Coverage(parts.config, parts.nodes, {
       ...parts.speakers.settings,
       node: "",
     });
+  }
+
+  /** The BGP sessions of a node. */
+  sessionsOf(node: string): readonly SessionStatus[] {
+    return this.#sessions.get(node) ?? [];
   }
 }

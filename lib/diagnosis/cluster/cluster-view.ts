@@ -10,6 +10,7 @@ import { eligibilityOf } from "../../placement/eligibility.ts";
 import { externalIpUsers } from "../../placement/external-ips.ts";
 import { nextHopsOf } from "../../placement/next-hops.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { sentRoutes } from "../reachability/bgp.ts";
 import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
 import { movesOf, type TimelineEntry } from "../reports/timeline.ts";
@@ -31,6 +32,8 @@ export interface ServiceEntry extends ServiceState {
   readonly object: Service;
   readonly leader: LeaderStatus | undefined;
   readonly routes: readonly RouteStatus[];
+  /** The part of `routes` that routers have received. */
+  readonly sent: readonly RouteStatus[];
 }
 
 export interface ClusterView {
@@ -54,7 +57,13 @@ export interface ClusterView {
   readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
 }
 
-const UNKNOWN_SESSION = { state: "Unknown", bfd: "Unknown", lastError: "" };
+const UNKNOWN_SESSION = {
+  state: "Unknown",
+  nextHops: {},
+  bfd: "Unknown",
+  reason: "",
+  lastError: "",
+};
 
 export function viewOf(snapshot: Snapshot): ClusterView {
   const nodes = snapshot.nodes.map(nodeInfo);
@@ -164,15 +173,10 @@ function entriesOf(
     )
     .map((object): [string, ServiceEntry] => {
       const key = `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
-      return [
-        key,
-        {
-          object,
-          ...backendsOf(object, slices.get(key) ?? []),
-          leader: leaders.get(key),
-          routes: (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node)),
-        },
-      ];
+      const backends = backendsOf(object, slices.get(key) ?? []);
+      const planned = (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node));
+      const sent = sentRoutes(planned, backends.info.ingress, cluster);
+      return [key, { object, ...backends, leader: leaders.get(key), routes: planned, sent }];
     });
   return new Map(entries.sort(([a], [b]) => compareText(a, b)));
 }

@@ -170,19 +170,29 @@ export function bgpStatus(serviceName: string, from: string, ...peers: string[])
   );
 }
 
-export function session(from: string, bgpStatus: string, lastError = ""): CustomResource {
+/** An IPv4 session with the BGPPeer "router". `more` replaces fields of its status. */
+export function session(
+  from: string,
+  bgpStatus: string,
+  lastError = "",
+  more: object = {},
+): CustomResource {
+  const nextHop = bgpStatus === "Established" ? { nextHop: "10.0.0.11" } : {};
   return resource(
     `session-${from}`,
     {},
     {
       node: from,
+      bgpPeer: "router",
       peer: "10.0.0.254",
       vrf: "",
       bgpStatus,
       bfdStatus: "N/A",
       since: "2026-01-01T11:00:00Z",
+      addressFamilies: [{ family: "IPv4", ...nextHop }],
       prefixesSent: 0,
       lastError,
+      ...more,
     },
   );
 }

@@ -3,6 +3,7 @@
  * so nothing is assumed.
  */
 import type { CustomResource } from "../../kube/objects.ts";
+import type { IpFamily } from "../../net/ip-address.ts";
 import type { ConnectionCounts } from "../../placement/connection-counts.ts";
 
 /** A ServiceL2Status: the layer 2 leader of a Service. */
@@ -47,6 +48,8 @@ export interface RouteStatus {
 /** A BGPSessionState. */
 export interface SessionStatus {
   readonly node: string;
+  /** Name of the BGPPeer. */
+  readonly bgpPeer: string;
   /** Address or interface of the router. */
   readonly peer: string;
   readonly vrf: string;
@@ -54,9 +57,15 @@ export interface SessionStatus {
   readonly state: string;
   /** RFC 3339, or "" if unknown. */
   readonly since: string;
+  /** The families of routes that it's configured to carry. */
+  readonly families: readonly IpFamily[];
+  /** The next hop for each family whose routes the router has received. */
+  readonly nextHops: Readonly<Partial<Record<IpFamily, string>>>;
   readonly prefixesSent: number;
   /** "N/A" without BFD. */
   readonly bfd: string;
+  /** One word, such as "OtherSpeaker", or "". */
+  readonly reason: string;
   readonly lastError: string;
 }
 
@@ -106,14 +115,26 @@ export function routeStatus(resource: CustomResource): RouteStatus {
 
 export function sessionStatus(resource: CustomResource): SessionStatus {
   const status = fieldsOf(resource.status);
+  const listed = Array.isArray(status["addressFamilies"]) ? status["addressFamilies"] : [];
+  const families: IpFamily[] = [];
+  const nextHops: Partial<Record<IpFamily, string>> = {};
+  for (const { family, nextHop } of listed.map(fieldsOf)) {
+    if (family !== "IPv4" && family !== "IPv6") continue;
+    families.push(family);
+    if (typeof nextHop === "string") nextHops[family] = nextHop;
+  }
   return {
     node: textOf(status["node"]),
+    bgpPeer: textOf(status["bgpPeer"]),
     peer: textOf(status["peer"]),
     vrf: textOf(status["vrf"]),
     state: textOf(status["bgpStatus"]),
     since: textOf(status["since"]),
+    families,
+    nextHops,
     prefixesSent: numberOf(status["prefixesSent"]),
     bfd: textOf(status["bfdStatus"]),
+    reason: textOf(status["reason"]),
     lastError: textOf(status["lastError"]),
   };
 }

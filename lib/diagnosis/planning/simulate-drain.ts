@@ -107,8 +107,8 @@ function rowAfter(
  */
 function lostRoutes({ services }: ClusterView, node: string): Move[] {
   const only = [...services.values()].filter(
-    ({ leader, routes }) =>
-      leader === undefined && routes.length > 0 && routes.every((route) => route.node === node),
+    ({ leader, sent }) =>
+      leader === undefined && sent.length > 0 && sent.every((route) => route.node === node),
   );
   return only.map((entry) => ({
     ...subjectOf(entry),

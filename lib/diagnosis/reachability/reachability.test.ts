@@ -262,6 +262,75 @@ describe("a Service that no node announces", () => {
       }),
     ).toMatch(/^NoBgpSession: /);
   });
+
+  describe("over BGP, by what the sessions have sent", () => {
+    const ipv4 = { family: "IPv4", nextHop: "10.0.0.11" };
+    const ipv6 = { family: "IPv6", nextHop: "fd00::11" };
+    const up = (from: string, ...addressFamilies: object[]): ReturnType<typeof session> =>
+      session(from, "Established", "", { addressFamilies });
+    const second = { bgpPeer: "second", peer: "fd00::254", addressFamilies: [{ family: "IPv6" }] };
+    const dualStack = {
+      ...overBgp,
+      l2Statuses: [],
+      pools: [resource("pool", { addresses: ["10.0.0.0/24", "fd00:99::/64"] })],
+      services: [
+        {
+          ...service("web"),
+          status: { loadBalancer: { ingress: [{ ip: "10.0.0.1" }, { ip: "fd00:99::1" }] } },
+        },
+      ],
+      bgpStatuses: ["node1", "node2"].map((from) => bgpStatus("web", from, "router", "second")),
+    };
+
+    it.each<[string, Snapshot["bgpSessions"], RegExp]>([
+      [
+        "no peer gets IPv6 routes",
+        [up("node1", ipv4)],
+        /^NoBgpAddressFamily: No node announces fd00:99::1, .*"router" .*dualStackAddressFamily/,
+      ],
+      [
+        "the router doesn't accept them",
+        [
+          session("node1", "Established", "Activate it.", {
+            addressFamilies: [ipv4, { family: "IPv6" }],
+          }),
+        ],
+        /^NoBgpAddressFamily: No node announces fd00:99::1\. .* Activate it\./,
+      ],
+      [
+        "the IPv6 peer is down",
+        [up("node1", ipv4), session("node1", "Idle", "Refused.", second)],
+        /^NoBgpSession: .* announce fd00:99::1 is established\. .*fd00::254: Refused\./,
+      ],
+      [
+        "only a peer of other pools is up",
+        [
+          session("node1", "Idle", "Refused."),
+          session("node1", "Established", "", { bgpPeer: "other", addressFamilies: [ipv4, ipv6] }),
+        ],
+        /^NoBgpSession: .* announce 10.0.0.1 is established\. .*: Refused\./,
+      ],
+      [
+        "another program has the session",
+        [session("node1", "Idle", "Any words.", { reason: "OtherSpeaker" })],
+        /^NoBgpSession: .*Give Herald a session of its own/,
+      ],
+      [
+        "the nodes differ",
+        [up("node1", ipv4, ipv6), up("node2", ipv4)],
+        /2 nodes announce 10.0.0.1 over BGP\. 1 node announces fd00:99::1 over BGP\./,
+      ],
+    ])("%s", (_what, bgpSessions, expected) => {
+      expect(webWith({ ...dualStack, bgpSessions })).toMatch(expected);
+    });
+
+    it("names only the peers that have a route", () => {
+      const bgpSessions = [up("node1", ipv4, ipv6), session("node1", "Idle", "", second)];
+      expect(explainCluster(snapshotWith({ ...dualStack, bgpSessions })).services[0]?.bgp).toEqual([
+        { node: "node1", peers: ["router"] },
+      ]);
+    });
+  });
 });
 
 describe("commands", () => {

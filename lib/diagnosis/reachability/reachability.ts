@@ -4,9 +4,8 @@
  */
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
-import type { RouteStatus } from "../cluster/speaker-statuses.ts";
 import type { Explanation } from "../explanation.ts";
-import { countOf } from "../wording.ts";
+import { describeRoutes, sentRoutes } from "./bgp.ts";
 import { showPorts, verdictOf } from "./connection-result.ts";
 import { explainExternalIpConflict } from "./external-ip-conflict.ts";
 import { type Reachability, unreachable } from "./result.ts";
@@ -34,8 +33,12 @@ export function reachabilityOf(
   const isAlive = ({ node }: { readonly node: string }): boolean =>
     ready.has(node) || !notReady.has(node);
   const leader = state.leader !== undefined && isAlive(state.leader) ? state.leader : undefined;
-  const routes = state.routes.filter((route) => isAlive(route) && hasSession(route, cluster));
-  if (leader === undefined && routes.length === 0) return explainUnannounced(state, cluster);
+  const planned = state.routes.filter(isAlive);
+  const routes = sentRoutes(planned, info.ingress, cluster);
+  const isSent = info.ingress.every((each) => sentRoutes(routes, [each], cluster).length > 0);
+  if (leader === undefined && !isSent) {
+    return explainUnannounced({ ...state, routes: planned }, cluster);
+  }
   const conflict = explainExternalIpConflict(state, cluster);
   if (conflict !== undefined) return { ...conflict, isAnnounced: true };
   if (state.lacksPort) {
@@ -52,10 +55,7 @@ export function reachabilityOf(
   const address = addressesOf(info);
   const parts: string[] = [];
   if (leader !== undefined) parts.push(`${leader.node} announces ${address} over layer 2.`);
-  if (routes.length > 0) {
-    const verb = routes.length === 1 ? "announces" : "announce";
-    parts.push(`${countOf(routes.length, "node")} ${verb} ${address} over BGP.`);
-  }
+  parts.push(...describeRoutes(routes, info, cluster));
   if (leader === undefined) {
     return { kind: "announced", protocol: "bgp", message: parts.join(" "), proof: "untestable" };
   }
@@ -120,13 +120,4 @@ function effectOfClass(info: ServiceInfo, isForeign: boolean): string {
   if (isForeign) return `Another load balancer assigned ${addressesOf(info)}`;
   if (info.ingress.length === 0) return "The Service has no address";
   return `No node announces ${addressesOf(info)} anymore`;
-}
-
-/** Clusters with MetalLB's CRDs have no session states. */
-function hasSession(
-  { node }: Pick<RouteStatus, "node">,
-  { parts: { sessions } }: ClusterInfo,
-): boolean {
-  const own = sessions.filter((session) => session.node === node);
-  return own.length === 0 || own.some(({ state }) => state === "Established");
 }

@@ -18,6 +18,7 @@ export type UnreachableReason =
   | "NoSpeaker"
   | "NoUsableInterface"
   | "NoBgpSession"
+  | "NoBgpAddressFamily"
   | "NotAnnouncedYet";
 
 /**

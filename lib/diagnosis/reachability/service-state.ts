@@ -27,8 +27,8 @@ export interface ServiceState {
   /** As `--selector` of kubectl. "" if the Service has none. */
   readonly selector: string;
   readonly leader: Pick<LeaderStatus, "node" | "test"> | undefined;
-  /** The nodes that announce the Service over BGP. */
-  readonly routes: readonly Pick<RouteStatus, "node">[];
+  /** The nodes that plan to announce the Service over BGP, whatever their sessions do. */
+  readonly routes: readonly Pick<RouteStatus, "node" | "peers">[];
 }
 
 /** Reads a Service and its EndpointSlices. */
@@ -63,7 +63,7 @@ export function poolOfService(
   return addresses.length === 0 ? undefined : poolOf(config, info, addresses);
 }
 
-export function addressesOf({ ingress }: ServiceInfo): string {
+export function addressesOf({ ingress }: Pick<ServiceInfo, "ingress">): string {
   return listOf(ingress.map((address) => address ?? "a host name"));
 }
 

@@ -8,12 +8,12 @@ import {
   type WithdrawReason,
 } from "../../placement/eligibility.ts";
 import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
-import { OTHER_SPEAKER, SHARE_THE_ROUTER } from "../../placement/session-errors.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { mayBeProxied } from "../cluster/restarts.ts";
 import { listPods } from "../cluster/speaker-settings.ts";
 import type { Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
+import { explainUnplanned, explainUnsent } from "./bgp.ts";
 import { explainNextHops } from "./next-hops.ts";
 import { describeObstacles, obstacleOf, type NodeCriteria } from "./node-obstacles.ts";
 import { type Reachability, type Unreachable, unreachable } from "./result.ts";
@@ -53,7 +53,10 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
       `${listPods(namespace, "speaker")} --output wide`,
     );
   }
-  if (eligibility.kind === "withdraw") return explainSessions(running, state, cluster);
+  if (eligibility.kind === "withdraw") {
+    const unsent = state.routes.length > 0 ? explainUnsent(state.routes, info, cluster) : undefined;
+    return unsent ?? explainUnplanned(running, info, cluster);
+  }
   const { service } = named(info);
   return unreachable(
     "NotAnnouncedYet",
@@ -217,43 +220,6 @@ function explainNodes(
     message,
     "Change the nodeSelectors of the advertisement, the labels of a node, or where the pods run.",
     "kubectl get nodes --show-labels",
-  );
-}
-
-function explainSessions(
-  running: readonly string[],
-  { info }: ServiceState,
-  { parts: { namespace, sessions } }: ClusterInfo,
-): Unreachable {
-  const address = addressesOf(info);
-  const command = `kubectl get bgpsessionstates --namespace ${namespace}`;
-  const own = sessions.filter(({ node }) => running.includes(node));
-  if (own.length === 0) {
-    return unreachable(
-      "NoBgpSession",
-      `${listOf(running)} can announce ${address} over BGP, but there is no BGP session.`,
-      "Create a BGPPeer that selects these nodes.",
-      `kubectl get bgppeers --namespace ${namespace}`,
-    );
-  }
-  const broken = own.find(({ state, lastError }) => state !== "Established" && lastError !== "");
-  if (own.some(({ state }) => state === "Established") && broken === undefined) {
-    return unreachable(
-      "NotAnnouncedYet",
-      `${listOf(running)} can announce ${address} over BGP, but no speaker reports that it does.`,
-      "Check that the peers of the BGPAdvertisement include one with an established session.",
-      command,
-    );
-  }
-  const why =
-    broken === undefined
-      ? ""
-      : ` Last error between ${broken.node} and ${broken.peer}: ${broken.lastError}`;
-  return unreachable(
-    "NoBgpSession",
-    `No BGP session that could announce ${address} is established.${why}`,
-    why.includes(OTHER_SPEAKER) ? SHARE_THE_ROUTER : "Check the BGPPeer and the router.",
-    command,
   );
 }
 

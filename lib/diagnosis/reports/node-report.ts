@@ -30,7 +30,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
   const entries = [...services.values()];
   const led = Map.groupBy(entries, ({ leader }) => leader?.node);
   const routes = Map.groupBy(
-    entries.flatMap((entry) => entry.routes),
+    entries.flatMap((entry) => entry.sent),
     ({ node }) => node,
   );
   return snapshot.nodes.map((node) => {

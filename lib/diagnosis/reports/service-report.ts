@@ -63,7 +63,7 @@ const PODS_START_MS = 30_000;
 const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";
 
 export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceReport {
-  const { object, info, leader, routes } = entry;
+  const { object, info, leader, sent } = entry;
   const pool = poolNameOf(entry, view);
   const moves = view.moves.get(info.key) ?? [];
   const history = historyOf(moves, leader, object.metadata.creationTimestamp);
@@ -76,7 +76,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     ...(leader === undefined
       ? {}
       : { layer2: { ...layer2Report(leader, history), ...drainingOf(entry, view) } }),
-    bgp: routes.map(({ node, peers }) => ({ node, peers })),
+    bgp: sent.map(({ node, peers }) => ({ node, peers })),
     history,
   };
 }

@@ -4,6 +4,7 @@
  */
 
 import type { Routes } from "../../../lib/placement/route.ts";
+import type { SessionReason } from "../../../lib/placement/session-reason.ts";
 import { type Clock, sleep, type Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { Random } from "../../../lib/runtime/random.ts";
@@ -24,6 +25,12 @@ export interface SessionPlan {
   readonly target: RouterTarget;
   readonly settings: SessionSettings;
   readonly routes: Routes;
+}
+
+export interface PeerStatus extends SessionStatus {
+  /** This node's address in the last attempt to connect. */
+  readonly sourceAddress: string | undefined;
+  readonly reason: SessionReason | undefined;
 }
 
 export interface BgpSessionsOptions {
@@ -76,7 +83,7 @@ export class BgpSessions {
   }
 
   /** Undefined if there is no such session. */
-  status(peer: string): SessionStatus | undefined {
+  status(peer: string): PeerStatus | undefined {
     return this.#sessions.get(peer)?.status;
   }
 
@@ -122,6 +129,9 @@ class PeerSession {
   /** Set while a plan that needs another session waits for this node's turn. */
   #turn: Timer | undefined;
   #router: string | undefined;
+  #sourceAddress: string | undefined;
+  /** Why the last connection ended, until the next one has a result. */
+  #reason: SessionReason | undefined;
   /** Resolves when the router has closed the last connection. Undefined if there was none. */
   #closed: Promise<void> | undefined;
   #isPaused = false;
@@ -136,8 +146,9 @@ class PeerSession {
     this.#setTimer();
   }
 
-  get status(): SessionStatus {
-    return this.#machine.status;
+  get status(): PeerStatus {
+    const reason = this.#turn === undefined ? this.#reason : "WaitingForTurn";
+    return { ...this.#machine.status, sourceAddress: this.#sourceAddress, reason };
   }
 
   get isStopped(): boolean {
@@ -214,18 +225,27 @@ class PeerSession {
       switch (output.kind) {
         case "connect":
           this.#connection = this.#options.connect(this.#current.target, {
+            onSource: (address) => {
+              this.#sourceAddress = address;
+            },
             onConnected: (local, router) => {
               this.#router = router;
+              this.#reason = undefined;
               this.handle({ kind: "connected", local });
             },
             onReceived: (bytes) => this.handle({ kind: "received", bytes }),
-            onEnd: (reason) => this.handle({ kind: "disconnected", reason }),
+            onEnd: (why, reason) => {
+              this.handle({ kind: "disconnected", reason: why });
+              this.#reason = reason;
+              if (reason !== undefined) this.#options.onChanged(this.peer);
+            },
           });
           break;
         case "send":
           this.#connection?.send(output.bytes);
           break;
         case "close":
+          this.#reason = undefined;
           this.#closed = this.#connection?.close();
           this.#connection = undefined;
           break;

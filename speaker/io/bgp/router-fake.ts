@@ -5,6 +5,7 @@ import {
   ipAddressFromBytes,
   parseIpAddress,
 } from "../../../lib/net/ip-address.ts";
+import type { SessionReason } from "../../../lib/placement/session-reason.ts";
 import {
   encodeMessage,
   type Message,
@@ -39,6 +40,7 @@ export class FakeRouter {
 
   /** While it's set, new connections fail for this reason. */
   refusal: string | undefined;
+  refusalReason: SessionReason | undefined;
 
   /** Reads the addresses of a node that has a connection. */
   localEnd = (): LocalEnd => LOCAL_END;
@@ -49,8 +51,9 @@ export class FakeRouter {
 
   readonly connect: ConnectToRouter = (target, events) => {
     const { refusal } = this;
+    events.onSource?.("172.20.0.11");
     if (refusal !== undefined) {
-      queueMicrotask(() => events.onEnd(refusal));
+      queueMicrotask(() => events.onEnd(refusal, this.refusalReason));
       return { localEnd: () => undefined, send: () => {}, close: () => Promise.resolve() };
     }
     const connection: Connection = { target, events, routes: new Set() };

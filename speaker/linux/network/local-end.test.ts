@@ -2,6 +2,7 @@ import type { NetworkInterfaceInfo } from "node:os";
 import { expect, it } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { findLocalEnd } from "./local-end.ts";
+import { parseUnstableAddresses } from "./unstable-addresses.ts";
 
 function on(internal: boolean, ...cidrs: string[]): NetworkInterfaceInfo[] {
   return cidrs.map(
@@ -54,10 +55,43 @@ it.each([
 it("keeps the next hop while the node has it, whatever address comes first", () => {
   const before = findLocalEnd("10.0.0.2", "10.0.0.1", { eth0 });
   const more = on(false, "10.0.0.2/24", "fd00::3/64", "fe80::2/64", "fd00::2/64");
-  expect(findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more }, before)).toEqual(before);
+  expect(findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more }, { before })).toEqual(before);
   expect(
-    findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more.slice(0, 3) }, before)?.addresses.IPv6,
+    findLocalEnd("10.0.0.2", "10.0.0.1", { eth0: more.slice(0, 3) }, { before })?.addresses.IPv6,
   ).toEqual(parseIpAddress("fd00::3"));
+});
+
+it.each([
+  ["the InternalIP", "fd00::9/64", ["fd00::1/64", "2001:db8::1/48"], ["fd00::9"], []],
+  ["an InternalIP from DHCPv6", "fd00::9/128", ["fd69::2/112"], ["fd00::9"], []],
+  ["the widest subnet", "fd70::9/64", ["fd69::2/112", "fd00::1/128"], [], []],
+  [
+    "a stable address",
+    "fd00::9/64",
+    ["fd00::1/64", "fd00::2/64"],
+    ["fd00::1"],
+    ["fd00::1", "fd00::2"],
+  ],
+  ["the lowest of equal addresses", "fd00::1/64", ["fd00::2/64"], [], []],
+  ["any address before a link-local one", "fd00::1/128", ["fe80::2/64"], [], ["fd00::1"]],
+])("chooses %s, whatever the kernel's order", (_what, best, others, nodeAddresses, unstable) => {
+  for (const cidrs of [
+    [best, ...others],
+    [...others, best],
+  ]) {
+    const interfaces = { eth0: on(false, "10.0.0.2/24", ...cidrs) };
+    const hints = { nodeAddresses, unstable: new Set(unstable) };
+    expect(findLocalEnd("10.0.0.2", "10.0.0.1", interfaces, hints)?.addresses.IPv6).toEqual(
+      parseIpAddress(best.split("/", 1).join()),
+    );
+  }
+});
+
+it("reads which addresses are temporary or deprecated", () => {
+  const row = (last: number, flags: string): string =>
+    `fd00${"0".repeat(27)}${last} 02 40 00 ${flags}     eth0\n`;
+  const table = row(1, "80") + row(2, "01") + row(3, "a0") + row(4, "00");
+  expect([...parseUnstableAddresses(table)]).toEqual(["fd00::2", "fd00::3"]);
 });
 
 it("finds none while the interface is down", () => {

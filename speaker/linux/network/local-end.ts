@@ -1,10 +1,11 @@
 /** Finds the next hops for BGP routes: this node's addresses that a router can reach. Pure. */
 
-import type { networkInterfaces } from "node:os";
+import type { NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import {
   parseCidr,
   parseIpAddress,
   rangeContains,
+  formatIpAddress,
   type IpAddress,
   type IpFamily,
 } from "../../../lib/net/ip-address.ts";
@@ -18,55 +19,82 @@ export interface LocalEnd {
   readonly addresses: Readonly<Partial<Record<IpFamily, IpAddress>>>;
 }
 
+/** What makes an address a better or worse next hop than the others of its interface. */
+export interface NextHopHints {
+  /** The Node's InternalIPs, in canonical text. */
+  readonly nodeAddresses?: readonly string[];
+  /** Temporary and deprecated addresses, in canonical text. */
+  readonly unstable?: ReadonlySet<string>;
+  /** The last result. Among equals, the next hop stays. */
+  readonly before?: LocalEnd | undefined;
+}
+
 /** Addresses that only mean this node itself. */
 const LOOPBACK = /^(127\.|::1$)/;
 /** Only the same network can reach these, so they are the last choice. */
 const LINK_LOCAL = /^fe80:/;
 
 /**
+ * The next hop for the family of the connection is its own address. `rankOf` chooses the other.
+ *
  * @param own this node's address in the connection
  * @param router its other end. A link-local address needs its interface, as in "fe80::1%eth0"
- * @param before the result stays the same while the node has these addresses
  * @returns undefined if the interface is down
  */
 export function findLocalEnd(
   own: string,
   router: string,
   interfaces: ReturnType<typeof networkInterfaces>,
-  before?: LocalEnd,
+  hints: NextHopHints = {},
 ): LocalEnd | undefined {
   const [peer = "", interfaceName] = router.split("%");
   const { family, addresses } = onlyAddress(own);
-  const all = Object.entries(interfaces).map(([name, ofInterface = []]) => ({ name, ofInterface }));
   // Several interfaces can have the same link-local address.
-  const holder = all.find(
-    ({ name, ofInterface }) =>
-      (interfaceName ?? name) === name &&
-      ofInterface.some(({ address }) => address === withoutZone(own)),
+  const all = Object.entries(interfaces)
+    .filter(([name]) => (interfaceName ?? name) === name)
+    .map(([, ofInterface = []]) => ofInterface);
+  const holder = all.find((ofInterface) =>
+    ofInterface.some(({ address }) => address === withoutZone(own)),
   );
-  const towardsRouter = all.find(({ ofInterface }) =>
+  const towardsRouter = all.find((ofInterface) =>
     ofInterface.some(
       ({ cidr }) => cidr !== null && rangeContains(parseCidr(cidr), parseIpAddress(peer)),
     ),
   );
   if (holder === undefined && towardsRouter === undefined) return undefined;
-  // If the address of the connection is on `lo`, the router may not have a route to the others
-  // there.
   const candidates = [holder, towardsRouter]
-    .flatMap((each) => each?.ofInterface ?? [])
-    .toSorted((a, b) => Number(a.internal) - Number(b.internal));
-  const usable = candidates
-    .map(({ address }) => address)
-    .filter((address) => !LOOPBACK.test(address));
-  const routable = usable.filter((address) => !LINK_LOCAL.test(address)).map(parseIpAddress);
-  const known = routable.filter(
-    ({ family: each, value }) => before?.addresses[each]?.value === value,
-  );
+    .flatMap((each) => each ?? [])
+    .filter(({ address }) => !LOOPBACK.test(address))
+    .map((info) => ({ address: parseIpAddress(info.address), rank: rankOf(info, hints) }))
+    .toSorted((a, b) => compareRanks(a.rank, b.rank));
   const found: Partial<Record<IpFamily, IpAddress>> = { ...addresses };
-  for (const each of [...known, ...routable, ...usable.map(parseIpAddress)]) {
-    found[each.family] ??= each;
-  }
+  for (const { address } of candidates) found[address.family] ??= address;
   return { family, addresses: found };
+}
+
+/** The keys of the order, the most important first. The lowest rank is the best next hop. */
+function rankOf(
+  { address: text, cidr, internal }: NetworkInterfaceInfo,
+  { nodeAddresses = [], unstable, before }: NextHopHints,
+): bigint[] {
+  const address = parseIpAddress(text);
+  const canonical = formatIpAddress(address);
+  return [
+    LINK_LOCAL.test(canonical),
+    // The router may have no route to the addresses on `lo`.
+    internal,
+    unstable?.has(canonical) === true,
+    !nodeAddresses.includes(canonical),
+    // Floating addresses, and those that a CNI plugin keeps inside the node, have long prefixes.
+    Number(cidr?.split("/")[1] ?? 128),
+    before?.addresses[address.family]?.value !== address.value,
+    address.value,
+  ].map(BigInt);
+}
+
+function compareRanks(a: readonly bigint[], b: readonly bigint[]): number {
+  const index = a.findIndex((key, position) => key !== b[position]);
+  return Number((a[index] ?? 0n) - (b[index] ?? 0n));
 }
 
 /** The address of the connection alone. */

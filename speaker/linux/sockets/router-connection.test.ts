@@ -8,7 +8,6 @@ import {
 } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, describe, expect, it, onTestFinished } from "vitest";
-import { OTHER_SPEAKER } from "../../../lib/placement/session-errors.ts";
 import {
   connectToRouter,
   type ConnectionEvents,
@@ -123,7 +122,7 @@ describe("beside another session with the router", () => {
     return new Promise((resolve) => {
       const connection = connect(target, {
         onConnected: () => resolve("connected"),
-        onEnd: resolve,
+        onEnd: (why, reason) => resolve(reason ?? why),
       });
       onTestFinished(() => connection.close());
     });
@@ -146,7 +145,7 @@ describe("beside another session with the router", () => {
       closeWithPeer(socket);
     });
     const other = await connectAsOther("127.0.0.1", target);
-    expect(await attempt(target)).toBe(OTHER_SPEAKER);
+    expect(await attempt(target)).toBe("OtherSpeaker");
     await once(other.end(), "close");
     expect(accepted).toBe(1);
     expect(await attempt(target)).toBe("connected");

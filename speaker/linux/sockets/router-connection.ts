@@ -7,7 +7,7 @@
 import { fstatSync } from "node:fs";
 import { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
-import { OTHER_SPEAKER } from "../../../lib/placement/session-errors.ts";
+import type { SessionReason } from "../../../lib/placement/session-reason.ts";
 import { ByteWriter } from "../../wire/byte-writer.ts";
 import {
   bindIp,
@@ -20,6 +20,7 @@ import {
 } from "../libc-inet.ts";
 import { close, hostByteOrder } from "../libc.ts";
 import { findLocalEnd, type LocalEnd, onlyAddress } from "../network/local-end.ts";
+import { unstableAddresses } from "../network/unstable-addresses.ts";
 import { findNeighborRouter, type NeighborSearch } from "./neighbor-router.ts";
 import { hasOtherSpeaker } from "./other-speaker.ts";
 import { encodeSocketAddress } from "./socket-address.ts";
@@ -36,14 +37,18 @@ export interface RouterTarget {
   readonly password: string | undefined;
   /** The send hold time (RFC 9687): how long the router may accept no data. 0: no limit. */
   readonly maxSilenceMs: number;
+  /** The Node's present InternalIPs, which are the preferred next hops. */
+  readonly nodeAddresses?: () => readonly string[];
 }
 
 export interface ConnectionEvents {
+  /** The connection will come from this address. */
+  readonly onSource?: (address: string) => void;
   /** `router` is the address that answered, with its interface if it's link-local. */
   readonly onConnected: (local: LocalEnd, router: string) => void;
   readonly onReceived: (bytes: Uint8Array) => void;
-  /** Called once, unless `close` came first. `reason` is like "connection refused". */
-  readonly onEnd: (reason: string) => void;
+  /** Called once, unless `close` came first. `why` is like "connection refused". */
+  readonly onEnd: (why: string, reason?: SessionReason) => void;
 }
 
 export interface RouterConnection {
@@ -71,6 +76,10 @@ const SOCKADDR_STORAGE_LENGTH = 128;
 /** How long a router may take to receive the last bytes and to close its end (milliseconds). */
 const LAST_BYTES_MS = 1_000;
 
+const OTHER_SPEAKER =
+  "another program on this node, such as the CNI plugin, has a BGP session with this router " +
+  "from the same address, and a second session would end it";
+
 const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "connection reset",
@@ -96,16 +105,18 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
   let socket: Socket | undefined;
   /** The address that was found or given. */
   let router = "";
-  const end = (reason: string): void => {
+  const end: ConnectionEvents["onEnd"] = (why, reason) => {
     if (!isOpen) return;
     isOpen = false;
-    events.onEnd(reason);
+    events.onEnd(why, reason);
   };
   const connectIfFree = (address: string): void => {
     search = undefined;
+    const source = sourceOf({ ...target, address });
+    if (source !== undefined) events.onSource?.(source);
     const fd = openDescriptor({ ...target, address });
-    void isSessionTaken({ ...target, address }).then((isTaken) => {
-      if (isTaken) end(OTHER_SPEAKER);
+    void isSessionTaken({ ...target, address }, source).then((isTaken) => {
+      if (isTaken) end(OTHER_SPEAKER, "OtherSpeaker");
       if (isOpen) attempt(() => connect(fd, address));
       else close(fd);
     });
@@ -130,11 +141,8 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
     socket.connect({ host: address, port: target.port });
   };
   let known: LocalEnd | undefined;
-  const localEnd = (): LocalEnd | undefined => {
-    const own = socket?.localAddress;
-    known = own === undefined ? undefined : findLocalEnd(own, router, networkInterfaces(), known);
-    return known;
-  };
+  const localEnd = (): LocalEnd | undefined =>
+    (known = readLocalEnd(socket?.localAddress, router, target, known));
   /** Any error only ends this connection. */
   const attempt = (action: () => void): void => {
     try {
@@ -165,6 +173,18 @@ export const connectToRouter: ConnectToRouter = (target, events) => {
   };
 };
 
+function readLocalEnd(
+  own: string | undefined,
+  router: string,
+  target: RouterTarget,
+  before: LocalEnd | undefined,
+): LocalEnd | undefined {
+  if (own === undefined) return undefined;
+  const nodeAddresses = target.nodeAddresses?.() ?? [];
+  const hints = { nodeAddresses, unstable: unstableAddresses(), before };
+  return findLocalEnd(own, router, networkInterfaces(), hints);
+}
+
 function closeBothEnds(socket: Socket | undefined): Promise<void> {
   if (socket === undefined || socket.closed) return Promise.resolve();
   return new Promise((resolve) => {
@@ -181,14 +201,19 @@ function closeBothEnds(socket: Socket | undefined): Promise<void> {
 /** A target whose address is given or was discovered. A link-local one has a zone. */
 type KnownTarget = RouterTarget & { readonly address: string };
 
-/** Never rejects. If the router can't be reached, the attempt to connect reports why. */
-async function isSessionTaken(target: KnownTarget): Promise<boolean> {
+/** Never rejects. */
+async function isSessionTaken(target: KnownTarget, source: string | undefined): Promise<boolean> {
+  if (source === undefined) return false;
+  const router = { address: withoutZone(target.address), port: target.port };
+  return hasOtherSpeaker({ source, router }, ownInodes).catch(() => false);
+}
+
+/** Undefined if the router can't be reached. The attempt to connect then reports why. */
+function sourceOf(target: KnownTarget): string | undefined {
   try {
-    const source = target.sourceAddress ?? chooseSource(target);
-    const router = { address: withoutZone(target.address), port: target.port };
-    return await hasOtherSpeaker({ source, router }, ownInodes);
+    return target.sourceAddress ?? chooseSource(target);
   } catch {
-    return false;
+    return undefined;
   }
 }
 

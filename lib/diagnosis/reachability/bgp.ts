@@ -1,0 +1,152 @@
+/**
+ * Which addresses of a Service routers have received over BGP, and why not the others.
+ *
+ * A ServiceBGPStatus names the peers that should get the routes, as in MetalLB. A session has all
+ * of those routes in its Adj-RIB-Out for which it has a next hop, and its BGPSessionState shows
+ * these next hops. So a session that flaps changes one object, and not one for each Service.
+ */
+import type { IpFamily } from "../../net/ip-address.ts";
+import type { ServiceInfo } from "../../placement/eligibility.ts";
+import type { SessionReason } from "../../placement/session-reason.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import type { RouteStatus, SessionStatus } from "../cluster/speaker-statuses.ts";
+import { countOf, listOf } from "../wording.ts";
+import { type Unreachable, unreachable } from "./result.ts";
+import { addressesOf } from "./service-state.ts";
+
+type Route = Pick<RouteStatus, "node" | "peers">;
+
+const OTHER_SPEAKER: SessionReason = "OtherSpeaker";
+const SHARE_THE_ROUTER =
+  "Give Herald a session of its own: set sourceAddress in the BGPPeer to another address of the " +
+  "node, and add that address as a neighbor on the router. Or delete the BGPPeer, and let the " +
+  "other program advertise your pools. Otherwise, Herald takes the session when that program " +
+  "restarts, and the router loses its routes.";
+
+/** The routes with only the peers that were sent at least one of these addresses. */
+export function sentRoutes<T extends Route>(
+  routes: readonly T[],
+  ingress: ServiceInfo["ingress"],
+  cluster: ClusterInfo,
+): T[] {
+  // Clusters with MetalLB's CRDs have no session states, so the plan is all that is known.
+  if (cluster.parts.sessions.length === 0) return [...routes];
+  const families = ingress.map(familyOf);
+  return routes.flatMap((route) => {
+    const peers = sessionsOf(route, cluster)
+      .filter(({ nextHops }) => families.some((family) => nextHops[family] !== undefined))
+      .map(({ bgpPeer }) => bgpPeer);
+    return peers.length === 0 ? [] : [{ ...route, peers }];
+  });
+}
+
+/** For example "3 nodes announce 10.0.0.1 over BGP.". Leaves out addresses that weren't sent. */
+export function describeRoutes(
+  routes: readonly Route[],
+  { ingress }: ServiceInfo,
+  cluster: ClusterInfo,
+): string[] {
+  const byCount = Map.groupBy(ingress, (address) => sentRoutes(routes, [address], cluster).length);
+  byCount.delete(0);
+  return [...byCount].map(([count, addresses]) => {
+    const verb = count === 1 ? "announces" : "announce";
+    return `${countOf(count, "node")} ${verb} ${addressesOf({ ingress: addresses })} over BGP.`;
+  });
+}
+
+/** Why no router was sent an address of the Service. Undefined if each address was sent. */
+export function explainUnsent(
+  routes: readonly Route[],
+  { ingress }: ServiceInfo,
+  cluster: ClusterInfo,
+): Unreachable | undefined {
+  const address = ingress.find((each) => sentRoutes(routes, [each], cluster).length === 0);
+  if (address === undefined) return undefined;
+  const { namespace } = cluster.parts;
+  const family = familyOf(address);
+  const sessions = routes.flatMap((route) => sessionsOf(route, cluster));
+  const ofFamily = sessions.filter(({ families }) => families.includes(family));
+  if (sessions.length > 0 && ofFamily.length === 0) {
+    const peers = [...new Set(sessions.map(({ bgpPeer }) => bgpPeer))].toSorted();
+    return unreachable(
+      "NoBgpAddressFamily",
+      `No node announces ${address}, because the BGP sessions with ` +
+        `${listOf(peers.map((name) => `BGPPeer "${name}"`))} carry no ${family} routes.`,
+      `Add a BGPPeer with the router's ${family} address. Or set dualStackAddressFamily: true ` +
+        `in the BGPPeer, and activate ${family} for these neighbors on the router.`,
+      `kubectl edit bgppeer ${peers[0]} --namespace ${namespace}`,
+    );
+  }
+  const established = ofFamily.find(({ state }) => state === "Established");
+  if (established === undefined) return explainDown(ofFamily, address, namespace);
+  return unreachable(
+    "NoBgpAddressFamily",
+    `No node announces ${address}. The BGP session of ${established.node} with ` +
+      `${established.peer} is established, but carries no ${family} routes.`,
+    established.lastError,
+    listSessions(namespace),
+  );
+}
+
+/** Why these nodes, which are eligible for BGP, plan no route to the Service. */
+export function explainUnplanned(
+  nodes: readonly string[],
+  info: ServiceInfo,
+  cluster: ClusterInfo,
+): Unreachable {
+  const { namespace } = cluster.parts;
+  const address = addressesOf(info);
+  const sessions = nodes.flatMap((node) => cluster.sessionsOf(node));
+  if (sessions.length === 0) {
+    return unreachable(
+      "NoBgpSession",
+      `${listOf(nodes)} can announce ${address} over BGP, but there is no BGP session.`,
+      "Create a BGPPeer that selects these nodes.",
+      `kubectl get bgppeers --namespace ${namespace}`,
+    );
+  }
+  if (sessions.every(({ state }) => state !== "Established")) {
+    return explainDown(sessions, address, namespace);
+  }
+  return unreachable(
+    "NotAnnouncedYet",
+    `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports that it does.`,
+    "Check that the peers of the BGPAdvertisement include one with an established session.",
+    listSessions(namespace),
+  );
+}
+
+/** What to do about the error of this session, if its reason has a fix of its own. */
+export function fixForSession(session: SessionStatus | undefined): string | undefined {
+  return session?.reason === OTHER_SPEAKER ? SHARE_THE_ROUTER : undefined;
+}
+
+export function listSessions(namespace: string): string {
+  return `kubectl get bgpsessionstates --namespace ${namespace}`;
+}
+
+function explainDown(
+  sessions: readonly SessionStatus[],
+  address: string,
+  namespace: string,
+): Unreachable {
+  const broken = sessions.find(({ lastError }) => lastError !== "");
+  const why =
+    broken === undefined
+      ? ""
+      : ` Last error between ${broken.node} and ${broken.peer}: ${broken.lastError}`;
+  return unreachable(
+    "NoBgpSession",
+    `No BGP session that could announce ${address} is established.${why}`,
+    fixForSession(broken) ?? "Check the BGPPeer and the router.",
+    listSessions(namespace),
+  );
+}
+
+function sessionsOf({ node, peers }: Route, cluster: ClusterInfo): SessionStatus[] {
+  return cluster.sessionsOf(node).filter(({ bgpPeer }) => peers.includes(bgpPeer));
+}
+
+function familyOf(address: string | undefined): IpFamily {
+  return address?.includes(":") === true ? "IPv6" : "IPv4";
+}

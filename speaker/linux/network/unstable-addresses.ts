@@ -1,0 +1,26 @@
+import { readFileSync } from "node:fs";
+import { formatIpAddress } from "../../../lib/net/ip-address.ts";
+
+/** IFA_F_TEMPORARY, IFA_F_DADFAILED, and IFA_F_DEPRECATED of <linux/if_addr.h>. */
+const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20;
+/** The address, the interface's index, the prefix length, the scope, and the flags, in hex. */
+const ROW = /^([\da-f]{32})(?: +[\da-f]+){3} +([\da-f]+) /gm;
+
+/** This host's IPv6 addresses that are temporary, deprecated, or duplicates, in canonical text. */
+export function unstableAddresses(): ReadonlySet<string> {
+  try {
+    return parseUnstableAddresses(readFileSync("/proc/net/if_inet6", "utf8"));
+  } catch {
+    // The kernel has no IPv6.
+    return new Set();
+  }
+}
+
+/** @param table the content of /proc/net/if_inet6 */
+export function parseUnstableAddresses(table: string): ReadonlySet<string> {
+  return new Set(
+    [...table.matchAll(ROW)]
+      .filter(([, , flags = ""]) => (Number.parseInt(flags, 16) & UNSTABLE_FLAGS) !== 0)
+      .map(([, address]) => formatIpAddress({ family: "IPv6", value: BigInt(`0x${address}`) })),
+  );
+}
