@@ -1,6 +1,7 @@
 import { load } from "js-yaml";
 import { describe, expect, it } from "vitest";
 import {
+  bgpStatus,
   endpoints,
   l2Status,
   node,
@@ -147,6 +148,15 @@ describe("kubectl herald doctor", () => {
         "Herald's configuration and pods, MetalLB's controller, resources in other namespaces, " +
         "and the networks of pods and cluster IPs.\n",
     });
+  });
+
+  it("says that it didn't test a Service with only BGP routes, and what to check", async () => {
+    const { code, out } = await herald("doctor", {
+      l2Statuses: [],
+      bgpStatuses: [bgpStatus("web", "node1", "router")],
+    });
+    expect(code).toBe(0);
+    expect(out).toMatch(/^Reachability wasn't tested for 1 Service[^]*FRR\s+discards/);
   });
 
   it("finds Herald although its controller has never started", async () => {

@@ -7,6 +7,7 @@ import { environmentProblems } from "../../lib/diagnosis/checks/environment-prob
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import type { ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { findingsOf } from "../../lib/diagnosis/reports/findings.ts";
+import { CHECK_THE_ROUTER, untestedOverBgp } from "../../lib/diagnosis/reports/headline.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import {
@@ -55,13 +56,15 @@ function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterVie
   const problems = [...environmentProblems(read.environment, report), ...report.problems];
   const findings = findingsOf(problems, view);
   const checked = describeChecks(report, read);
+  const untested = untestedOverBgp(report.services).map(({ service }) => service);
   const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
   return {
     // Programs get an entry for each object.
-    data: { findings: problems, checked },
+    data: { findings: problems, checked, untested },
     blocks: sections(
       ...findings.map(describeFinding),
-      paragraph([describeHeadline(findings), " ", checked]),
+      paragraph([describeHeadline(findings, report.services), " ", checked]),
+      ...(untested.length === 0 ? [] : [paragraph(CHECK_THE_ROUTER)]),
     ),
     exitCode: findings[0]?.severity === "error" ? PROBLEMS_FOUND : inconclusive,
   };

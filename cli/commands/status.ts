@@ -106,7 +106,7 @@ export function describeReport(report: ClusterReport, view: ClusterView): Block[
   const findings = findingsOf(report.problems, view);
   const hidden = findings.length - MAX_SHOWN;
   return sections(
-    paragraph([describeHeadline(findings), " ", summaryOf(report)]),
+    paragraph([describeHeadline(findings, report.services), " ", summaryOf(report)]),
     ...findings.slice(0, MAX_SHOWN).map(describeFinding),
     hidden > 0 ? paragraph(`${hidden} more. To see all, run 'kubectl herald doctor'.`) : [],
     report.pools.length > 0 ? poolTable(report) : [],

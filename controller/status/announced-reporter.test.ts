@@ -287,7 +287,7 @@ describe("the condition metallb.io/Announced", () => {
       client.put(serviceBgpStatuses, bgpStatus("web", name, "router"));
     }
     await scene.pass(2 * SETTLE_MS);
-    expect(scene.condition).toBe("True Announced: 3 nodes announce 10.0.0.1 over BGP.");
+    expect(scene.condition).toMatch(/^True Announced: 3 nodes announce 10.0.0.1 over BGP\. /);
     const before = scene.patches;
     for (const name of ["node1", "node2", "node3"]) {
       client.remove(serviceBgpStatuses, { namespace, name: `bgp-web-${name}` });

@@ -40,6 +40,16 @@ export function describePoolWarning({ reason, address }: PoolWarning, node: stri
       nextStep: "Use addresses from the subnet of your nodes, or announce the pool over BGP.",
     };
   }
+  if (reason === "PoolInsideNetwork") {
+    return {
+      reason,
+      message:
+        `The pool contains ${address}, which is in a subnet of ${node}, but it's only ` +
+        "announced over BGP. Hosts in that subnet don't use the router for it, and can't connect.",
+      nextStep:
+        "Add the pool to an L2Advertisement, or use addresses outside of the subnet of your nodes.",
+    };
+  }
   const what = reason === "GatewayInPool" ? "the default gateway" : "an address";
   return {
     reason,

@@ -40,7 +40,11 @@ export interface AddressConflict {
 /** An IP address that a pool shouldn't contain. */
 export interface PoolWarning {
   readonly pool: string;
-  readonly reason: "NodeAddressInPool" | "GatewayInPool" | "PoolOutsideNetwork";
+  readonly reason:
+    | "NodeAddressInPool"
+    | "GatewayInPool"
+    | "PoolOutsideNetwork"
+    | "PoolInsideNetwork";
   readonly address: string;
 }
 

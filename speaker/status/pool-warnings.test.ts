@@ -95,3 +95,26 @@ test("warns of a layer 2 pool outside of this node's subnets", () => {
   expect(warnings({ networks: ["10.1.0.5/16", "fe80::1/64"] })).toEqual([]);
   expect(warnings({ networks: ["192.0.2.5/32"] })).toEqual([]);
 });
+
+test("reports a pool in this node's subnet that no L2Advertisement includes", () => {
+  const reported: unknown[] = [];
+  const subject = new PoolWarnings({
+    clock: new FakeClock(),
+    log: silentLogger,
+    recorder: { event: () => expect.unreachable("a new pool has no advertisement yet") },
+    reports: { update: ({ poolWarnings }) => reported.push(poolWarnings) },
+    pools: () => POOLS,
+    ownNode: () => undefined,
+    networks: () => ["10.0.0.130/25", "10.1.0.5/32"],
+    defaultGateways: () => [],
+  });
+  const layer2 = { metadata: { name: "layer2" }, spec: { ipAddressPools: ["a"] } };
+  for (const l2Advertisements of [[], [layer2]]) {
+    subject.review(parseConfig({ pools: POOLS, l2Advertisements }).config);
+  }
+  subject.stop();
+  expect(reported).toEqual([
+    [{ pool: "a", reason: "PoolInsideNetwork", address: "10.0.0.128" }],
+    [],
+  ]);
+});

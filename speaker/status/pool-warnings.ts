@@ -1,7 +1,8 @@
 /**
  * Warns about pools that contain an address of this node or its default gateway. A Service that
  * gets such an address cuts the node off. Also warns about pools that this node announces on the
- * local network, although it isn't in their network.
+ * local network, although it isn't in their network, and reports the pools in its network that no
+ * node announces there.
  *
  * A warning is an entry in the SpeakerStatus, and an event on the pool. The event is repeated while
  * it is true, because the API server deletes events after an hour.
@@ -71,10 +72,12 @@ export class PoolWarnings {
     const own = (this.#options.ownNode()?.status?.addresses ?? [])
       .filter(({ type }) => type === "InternalIP" || type === "ExternalIP")
       .map(({ address }) => address);
+    const networks = this.#subnets();
     const warnings = [
       ...poolsWith(own, pools, "NodeAddressInPool"),
       ...poolsWith(this.#gateways(), pools, "GatewayInPool"),
-      ...this.#poolsOutsideNetworks(config),
+      ...this.#poolsOutsideNetworks(config, networks),
+      ...poolsInsideNetworks(config, networks),
     ].slice(0, MAX_REPORTS);
     for (const warning of warnings) this.#record(warning);
     if (warnings.length > 0 || this.#hasWarned) {
@@ -87,14 +90,20 @@ export class PoolWarnings {
     this.#timer?.cancel();
   }
 
-  #poolsOutsideNetworks({ pools, l2Advertisements }: Config): PoolWarning[] {
+  #subnets(): IpRange[] {
     // An interface with a single address doesn't show which network it is in.
-    const networks = this.#options
+    return this.#options
       .networks()
       .map(parseCidr)
       .filter(
         ({ family, first, last }) => first !== last && !isLinkLocal({ family, value: first }),
       );
+  }
+
+  #poolsOutsideNetworks(
+    { pools, l2Advertisements }: Config,
+    networks: readonly IpRange[],
+  ): PoolWarning[] {
     const labels = this.#options.ownNode()?.metadata.labels;
     const announced = new Set(
       l2Advertisements
@@ -113,6 +122,8 @@ export class PoolWarnings {
   }
 
   #record(warning: PoolWarning): void {
+    // Every new pool is in this state until its advertisement follows. The diagnosis decides.
+    if (warning.reason === "PoolInsideNetwork") return;
     const { pools, recorder } = this.#options;
     const object = pools().find(({ metadata }) => metadata.name === warning.pool);
     if (object === undefined) return;
@@ -146,6 +157,25 @@ function poolsWith(
     const pool = pools.values().find(({ ranges }) => ranges.some((range) => contains(range, text)));
     if (pool === undefined) return [];
     return [{ pool: pool.name, reason, address: formatIpAddress(parseIpAddress(text)) }];
+  });
+}
+
+/** The pools that overlap one of the networks, and that no L2Advertisement includes. */
+function poolsInsideNetworks(
+  { pools, l2Advertisements }: Config,
+  networks: readonly IpRange[],
+): PoolWarning[] {
+  const announced = new Set(l2Advertisements.flatMap((advertisement) => advertisement.pools));
+  return [...pools.values()].flatMap(({ name, ranges }): PoolWarning[] => {
+    if (announced.has(name)) return [];
+    for (const range of ranges) {
+      const network = networks.find((each) => rangesOverlap(each, range));
+      if (network === undefined) continue;
+      const value = range.first > network.first ? range.first : network.first;
+      const address = formatIpAddress({ family: range.family, value });
+      return [{ pool: name, reason: "PoolInsideNetwork", address }];
+    }
+    return [];
   });
 }
 

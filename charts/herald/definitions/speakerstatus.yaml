@@ -110,9 +110,10 @@ spec:
                       reason:
                         description: >-
                           The address belongs to this node, to its default gateway, or to none of
-                          its subnets.
+                          its subnets. PoolInsideNetwork means that it's in one of its subnets, and
+                          that no L2Advertisement includes the pool.
                         type: string
-                        enum: [NodeAddressInPool, GatewayInPool, PoolOutsideNetwork]
+                        enum: [NodeAddressInPool, GatewayInPool, PoolOutsideNetwork, PoolInsideNetwork]
                       address:
                         description: The IP address.
                         type: string

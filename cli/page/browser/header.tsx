@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { describeUntested } from "../../../lib/diagnosis/reports/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
 import { subjectName, summaryOf, type Tone } from "../model/summary.ts";
@@ -98,7 +99,9 @@ function describeProblem(problem: Problem): string {
   return `${subjectName(problem)}: ${problem.message}`;
 }
 
-function describeSize({ nodes, routers, pools }: PageReport): string {
+function describeSize({ nodes, routers, pools, services }: PageReport): string {
+  const routed = services.filter(({ leader, bgpNodes }) => !leader && bgpNodes.length > 0);
+  if (routed.length > 0) return describeUntested(routed.length);
   const sessions = routers.flatMap((router) => router.sessions).length;
   const parts = [countOf(nodes.length, "node"), countOf(pools.length, "pool")];
   if (sessions > 0) parts.push(countOf(sessions, "BGP session"));

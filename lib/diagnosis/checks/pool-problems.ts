@@ -3,6 +3,7 @@
  * pools.
  */
 import { describePoolWarning } from "../../placement/network-faults.ts";
+import type { PoolWarning } from "../../placement/speaker-status.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { Problem } from "../problem.ts";
 import { createAdvertisement } from "../reachability/unannounced.ts";
@@ -47,7 +48,7 @@ export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): P
 
 /** The warnings of the speakers about the pool. */
 function warningsAbout(
-  { name, bgpAdvertisements }: PoolReport,
+  { name, bgpAdvertisements, l2Advertisements }: PoolReport,
   { cluster, reports }: ClusterView,
 ): Omit<Problem, "subject">[] {
   const { config } = cluster.parts;
@@ -56,10 +57,17 @@ function warningsAbout(
     ({ nextHops, pools }) => nextHops !== undefined && pools.includes(name),
   );
   const isRouted = bgpAdvertisements.length > 0 || hasNextHops;
+  const applies = (reason: PoolWarning["reason"]): boolean => {
+    if (reason === "PoolOutsideNetwork") return !isRouted;
+    if (reason === "PoolInsideNetwork") return isRouted && l2Advertisements.length === 0;
+    return true;
+  };
   return reports.poolWarnings
-    .filter(({ pool, reason }) => pool === name && !(isRouted && reason === "PoolOutsideNetwork"))
+    .filter(({ pool, reason }) => pool === name && applies(reason))
     .map((warning) => ({
-      severity: warning.reason === "PoolOutsideNetwork" ? "warning" : "error",
+      severity: ["NodeAddressInPool", "GatewayInPool"].includes(warning.reason)
+        ? "error"
+        : "warning",
       ...describePoolWarning(warning, warning.node),
     }));
 }

@@ -193,6 +193,24 @@ describe("problems", () => {
       ["warning PoolOutsideNetwork IPAddressPool/pool"],
     ],
     [
+      "a pool in the subnet of the nodes, if it's only announced over BGP",
+      {
+        ...reported({
+          poolWarnings: ["pool", "bgp"].map((pool) => ({
+            pool,
+            reason: "PoolInsideNetwork",
+            address: "10.0.1.0",
+          })),
+        }),
+        pools: ["pool", "bgp"].map((name, index) =>
+          resource(name, { addresses: [`10.0.${index}.0/24`] }),
+        ),
+        l2Advertisements: [resource("layer2", { ipAddressPools: ["pool"] })],
+        bgpAdvertisements: [resource("all", {})],
+      },
+      ["warning PoolInsideNetwork IPAddressPool/bgp"],
+    ],
+    [
       "no silence of a Service that a router knows",
       {
         l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")],

@@ -93,7 +93,7 @@ describe("a planned move", () => {
     [
       "the address is announced over BGP",
       { l2Statuses: [], bgpStatuses: [bgpStatus("web", "node1", "router")] },
-      /over BGP\. It has no layer 2 leader/,
+      /over BGP\. .*It has no layer 2 leader/,
     ],
     [
       "the Service has no address",

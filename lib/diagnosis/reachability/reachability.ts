@@ -12,6 +12,9 @@ import { type Reachability, unreachable } from "./result.ts";
 import { type ServiceState, poolOfService, addressesOf } from "./service-state.ts";
 import { explainUnannounced } from "./unannounced.ts";
 
+const BGP_UNTESTED =
+  "Reachability wasn't tested, because BGP doesn't show whether a router accepts a route.";
+
 /** Undefined if the Service isn't Herald's, or has no address. */
 export function reachabilityOf(
   state: ServiceState,
@@ -57,7 +60,8 @@ export function reachabilityOf(
   if (leader !== undefined) parts.push(`${leader.node} announces ${address} over layer 2.`);
   parts.push(...describeRoutes(routes, info, cluster));
   if (leader === undefined) {
-    return { kind: "announced", protocol: "bgp", message: parts.join(" "), proof: "untestable" };
+    const message = [...parts, BGP_UNTESTED].join(" ");
+    return { kind: "announced", protocol: "bgp", message, proof: "untestable" };
   }
   const pool = poolOfService(info, cluster)?.name ?? "";
   const editPool = `kubectl edit ipaddresspool ${pool} --namespace ${cluster.parts.namespace}`;

@@ -20,6 +20,7 @@ const ROUTER = `router bgp 64513
  neighbor 172.20.0.11 ttl-security hops 1
  neighbor fd00:20::12 remote-as 64512
  neighbor 172.20.0.13 remote-as 64513
+ neighbor 172.20.0.13 extended-optional-parameters
  neighbor cable interface remote-as external
  neighbor cable password c4ble
  neighbor cable bfd
@@ -84,6 +85,7 @@ interface SessionStatus {
   readonly node: string;
   readonly peer: string;
   readonly bgpStatus: string;
+  readonly addressFamilies: readonly { readonly nextHop?: string }[];
   readonly since: string;
   readonly lastError: string;
 }
@@ -113,6 +115,8 @@ describe.skipIf(reason !== undefined)(
             `-n ${router} link add cable type veth peer name cable netns ${node}`,
             `-n ${router} link set cable up`,
             `-n ${node} link set cable up`,
+            // As OVN-Kubernetes does. The kernel lists the newest address first.
+            `-n ${lab().namespace("node3")} address add fd69::2/112 dev eth0`,
           ]) {
             execFileSync("ip", command.split(" "));
           }
@@ -195,6 +199,23 @@ describe.skipIf(reason !== undefined)(
             "node3",
             true,
             "The router doesn't accept IPv6 routes. Activate this address family for the neighbor.",
+          );
+        });
+
+        test("IPv6 routes over an IPv4 session have the InternalIP as their next hop", async () => {
+          await patch("bgppeer", "internal", { spec: { dualStackAddressFamily: true } });
+          const family = ["configure terminal", "router bgp 64513", "address-family ipv6 unicast"];
+          await frr.run(...family, "neighbor 172.20.0.13 activate");
+          await eventually(
+            async () => {
+              assert.match(await frr.show(`bgp ipv6 unicast ${IPV6}/128`), /fd00:20::13 from /);
+              const found = (await sessions()).find(({ node }) => node === "node3");
+              assert.deepEqual(
+                found?.addressFamilies.map(({ nextHop }) => nextHop),
+                ["172.20.0.13", "fd00:20::13"],
+              );
+            },
+            { ...WITHIN, what: "the next hop of node3" },
           );
         });
 
