@@ -416,8 +416,9 @@ describe("the end of a BGP session", () => {
     for (const end of [...ends, ...ends, ...ends]) {
       scene.establish();
       scene.now += 3_000;
-      end();
-      expect(scene.waitMs).toBe(500);
+      const { messages } = end();
+      // After a NOTIFICATION of this node, the router needs a moment to notice the end.
+      expect(scene.waitMs).toBe(messages.length === 0 ? 50 : 500);
     }
   });
 

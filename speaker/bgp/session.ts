@@ -105,10 +105,11 @@ const ESTABLISH_TIMEOUT_MS = 10_000;
 /** How long a router keeps our routes while the speaker restarts. FRR has the same default. */
 const RESTART_SECONDS = 120;
 /**
- * Time from the end of a connection to the next attempt, at least. FRR can lose a connection that
- * arrives while it deletes the dynamic neighbor of the last one.
+ * Time from the end of a connection to the next attempt, at least, by who ended it. The router must
+ * first notice our NOTIFICATION: FRR can lose a connection that arrives while it deletes the
+ * dynamic neighbor of the last one.
  */
-const RECONNECT_MS = 500;
+const RECONNECT_MS = { router: 50, node: 500 } as const;
 /**
  * The default ConnectRetryTime. It's short for as many attempts as a router needs to restart, and
  * then longer, so that a wrong BGPPeer doesn't fill the router's log.
@@ -450,17 +451,15 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     for (const name of ["establish", "hold", "keepalive", "refresh"] as const) {
       delete this.#deadlines[name];
     }
-    this.#deadlines.connectRetry = this.#nextAttempt(now);
+    const pauseMs = notification === undefined ? RECONNECT_MS.router : RECONNECT_MS.node;
+    this.#deadlines.connectRetry = this.#nextAttempt(now + this.#jitter(pauseMs));
     this.#problem = problem;
     this.#enter("Idle");
   }
 
   /** Attempts start about a second apart at least, even if the router ends each session at once. */
-  #nextAttempt(now: Instant): Instant {
-    return Math.max(
-      now + this.#jitter(RECONNECT_MS),
-      this.#attemptAt + this.#jitter(this.#connectRetryMs()),
-    );
+  #nextAttempt(earliest: Instant): Instant {
+    return Math.max(earliest, this.#attemptAt + this.#jitter(this.#connectRetryMs()));
   }
 
   #connectRetryMs(): number {
