@@ -11,7 +11,7 @@ import { readSnapshot } from "./read-snapshot.ts";
 /** Time between two checks for changes (milliseconds). */
 const POLL_MS = 500;
 /** Some findings depend on the time, so a watch also looks again without a change. */
-export const REFRESH_MS = 10_000;
+const REFRESH_MS = 10_000;
 
 const DISCONNECTED = toned(
   "warning",

@@ -1,9 +1,9 @@
 /**
- * Reads what only `kubectl herald doctor` checks. Skips the checks that the user has no RBAC
- * permission for.
+ * Reads what lies outside a snapshot, for `doctor`, `explain`, and `ui`. Skips what the user has no
+ * RBAC permission for.
  */
 
-import type { Environment } from "../lib/diagnosis/checks/environment-problems.ts";
+import type { Environment } from "../lib/diagnosis/cluster/environment.ts";
 import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
 import { findMetalLb } from "../lib/kube/coexistence.ts";
@@ -17,6 +17,10 @@ import {
   l2Advertisements,
   serviceCidrs,
 } from "../lib/kube/objects.ts";
+import type { Clock } from "../lib/runtime/clock.ts";
+
+/** A busy cluster changes many times per second, and a read takes ten requests (milliseconds). */
+const MAX_AGE_MS = 10_000;
 
 const KUBE_PROXY = "the configuration of kube-proxy";
 
@@ -36,11 +40,21 @@ export interface EnvironmentRead {
   readonly forbidden: readonly string[];
 }
 
-/** @throws KubeError */
-export async function readEnvironment(
+/** The function reads the environment, or returns a recent result. It can throw KubeError. */
+export function environmentReader(
   client: KubeClient,
-  options: Pick<Snapshot, "namespace" | "nodes" | "pools">,
-): Promise<EnvironmentRead> {
+  clock: Clock,
+): (snapshot: Snapshot) => Promise<EnvironmentRead> {
+  let last: { readonly at: number; readonly read: Promise<EnvironmentRead> } | undefined;
+  return (snapshot) => {
+    if (last === undefined || clock.now() >= last.at + MAX_AGE_MS) {
+      last = { at: clock.now(), read: readEnvironment(client, snapshot) };
+    }
+    return last.read;
+  };
+}
+
+async function readEnvironment(client: KubeClient, options: Snapshot): Promise<EnvironmentRead> {
   const checked: string[] = [];
   const forbidden: string[] = [];
   const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {

@@ -3,7 +3,6 @@
  * checks what `status` can't see.
  */
 import { buildCommand } from "@stricli/core";
-import { environmentProblems } from "../../lib/diagnosis/checks/environment-problems.ts";
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import type { ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { findingsOf } from "../../lib/diagnosis/reports/findings.ts";
@@ -18,25 +17,24 @@ import {
   type WatchFlag,
   watchFlag,
 } from "../input/cluster-flags.ts";
-import { openCluster, REFRESH_MS } from "../open-cluster.ts";
+import { openCluster } from "../open-cluster.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
-import { type EnvironmentRead, readEnvironment } from "../read-environment.ts";
+import { type EnvironmentRead, environmentReader } from "../read-environment.ts";
 import { selectedReport, show } from "../show.ts";
 
 export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
   async func(flags) {
     const cluster = await openCluster(this, flags);
-    let read = await readEnvironment(cluster.client, cluster.view.snapshot);
-    let readAt = this.clock.now();
+    const readEnvironment = environmentReader(cluster.client, this.clock);
     await show(cluster, flags, async (view) => {
-      // A busy cluster changes many times per second, and this takes ten requests.
-      if (this.clock.now() >= readAt + REFRESH_MS) {
-        read = await readEnvironment(cluster.client, view.snapshot);
-        readAt = this.clock.now();
-      }
-      return diagnose(await selectedReport(cluster, flags, view), read, view);
+      const read = await readEnvironment(view.snapshot);
+      const report = await selectedReport(cluster, flags, {
+        ...view,
+        environment: read.environment,
+      });
+      return diagnose(report, read, view);
     });
   },
   parameters: {
@@ -53,7 +51,7 @@ export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliCont
 });
 
 function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterView): Result {
-  const problems = [...environmentProblems(read.environment, report), ...report.problems];
+  const { problems } = report;
   const findings = findingsOf(problems, view);
   const checked = describeChecks(report, read);
   const untested = untestedOverBgp(report.services).map(({ service }) => service);

@@ -1,8 +1,11 @@
 /** `kubectl herald explain SERVICE`: where a Service is reachable, or why it isn't. */
 import { buildCommand } from "@stricli/core";
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { isAbout, type Problem } from "../../lib/diagnosis/problem.ts";
 import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-report.ts";
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
+import { type Finding, findingsOf } from "../../lib/diagnosis/reports/findings.ts";
+import { problemsOfService } from "../../lib/diagnosis/reports/problems-of-service.ts";
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import type { DownNode } from "../../lib/placement/speaker-status.ts";
@@ -26,13 +29,16 @@ import {
   type Text,
   toned,
 } from "../output/blocks.ts";
-import { STATE_TONES, timeSince } from "../output/describe.ts";
+import { describeFinding, STATE_TONES, timeSince } from "../output/describe.ts";
+import { environmentReader } from "../read-environment.ts";
 import { show } from "../show.ts";
 
 /** Width of the labels, such as "Address: ". */
 const LABEL_WIDTH = 9;
 
 interface ServiceDetails extends ServiceReport {
+  /** What `doctor` reports about the Service, and about what it depends on. */
+  readonly findings: readonly Finding[];
   /** The nodes of the cluster that are down. */
   readonly downNodes: readonly DownNode[];
   readonly backup?: BackupReport;
@@ -43,11 +49,14 @@ interface ServiceDetails extends ServiceReport {
 export const explainCommand = buildCommand<ClusterFlags & WatchFlag, [wanted: string], CliContext>({
   async func(flags, wanted) {
     const cluster = await openCluster(this, flags);
-    await show(cluster, flags, (view) => {
+    const readEnvironment = environmentReader(cluster.client, this.clock);
+    await show(cluster, flags, async (view) => {
       const keys = findServices(wanted, { ...cluster, view });
-      const found = reportOf(view)
-        .services.filter(({ service }) => keys.includes(service))
-        .map((service) => detailsOf(service, view));
+      const { environment } = await readEnvironment(view.snapshot);
+      const { services, problems } = reportOf({ ...view, environment });
+      const found = services
+        .filter(({ service }) => keys.includes(service))
+        .map((service) => detailsOf(service, problems, view));
       const fails = found.some(({ problem, lostPods }) => (problem ?? lostPods) !== undefined);
       return {
         data: found.length === 1 ? (found[0] ?? {}) : found,
@@ -71,13 +80,18 @@ export const explainCommand = buildCommand<ClusterFlags & WatchFlag, [wanted: st
   },
 });
 
-function detailsOf(report: ServiceReport, view: ClusterView): ServiceDetails {
+function detailsOf(
+  report: ServiceReport,
+  problems: readonly Problem[],
+  view: ClusterView,
+): ServiceDetails {
   const backup = backupOf(report.service, view);
   const sample = view.services.get(report.service)?.info.sample;
   const hasTcpPort = sample?.protocol === "TCP" && report.addresses.length > 0;
   const answersPing = view.cluster.parts.speakers.answerPing && report.layer2 !== undefined;
   return {
     ...report,
+    findings: findingsOf(problemsOfService(report.service, problems, view), view),
     ...(backup === undefined ? {} : { backup }),
     downNodes: [...view.downNodes].map(([node, since]) => ({ node, since })),
     ...(hasTcpPort ? { tcpPort: sample.port } : {}),
@@ -89,6 +103,10 @@ function describe(details: ServiceDetails, now: string): Block[] {
   const { service, state, summary, problem, history } = details;
   const words = `${service} is ${state === "pending" ? "waiting for an address" : state}.`;
   const headline = toned(STATE_TONES[state], words);
+  // The fields have the main problem.
+  const others = details.findings.filter(
+    (each) => each.related.length > 0 || !isAbout(service, each) || each.reason !== problem?.reason,
+  );
   const rows = history.map(({ at, reason, message }) => [
     `${timeSince(at, now)} ago`,
     reason,
@@ -97,6 +115,7 @@ function describe(details: ServiceDetails, now: string): Block[] {
   return sections(
     paragraph(problem === undefined ? [headline, " ", summary] : headline),
     describeFields(details, now),
+    ...others.map(describeFinding),
     rows.length === 0 ? [] : table(["WHEN", "REASON", "LEADER CHANGE"], rows),
   );
 }

@@ -2,6 +2,7 @@
 import type { TypedPositionalParameter } from "@stricli/core";
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import { explainUnmanagedService } from "../../lib/diagnosis/reachability/unmanaged-service.ts";
+import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { keyOf, services } from "../../lib/kube/objects.ts";
 import { type CliContext, CliError } from "../context.ts";
@@ -31,7 +32,7 @@ export function findServices(argument: string, { flags, namespace, view }: Clust
   if (flags.allNamespaces && namesakes.length > 0) return namesakes;
   if (found.length > 0) return found;
   if (namesakes.length === 0 || exists(key, view)) {
-    throw new CliError(explainUnmanagedService(key, view));
+    throw new CliError(explainUnmanagedService(key, view, reportOf(view).problems));
   }
   const flagsToTry = namesakes.map((each) => `-n ${each.split("/", 1).join()}`);
   throw new CliError(

@@ -1,5 +1,7 @@
 /** Starts the live page of a cluster. `kubectl herald ui` and the playground both use it. */
 import { type ClusterView, viewOf } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { environmentReader } from "../read-environment.ts";
 import { LiveSnapshot, type LiveSnapshotOptions } from "./live-snapshot.ts";
 import { pageReportOf } from "./model/page-report.ts";
 import { serviceDetailsOf } from "./model/service-details.ts";
@@ -27,7 +29,7 @@ export interface LivePageOptions extends LiveSnapshotOptions, Omit<PageServerOpt
 export async function startLivePage(options: LivePageOptions): Promise<PageServer> {
   const live = new LiveSnapshot(options);
   await live.start();
-  const source = sourceOf(live, options);
+  const source = await sourceOf(live, options);
   try {
     const server = await startPageServer({ ...options, source });
     const close = async (): Promise<void> => {
@@ -40,15 +42,26 @@ export async function startLivePage(options: LivePageOptions): Promise<PageServe
   }
 }
 
-function sourceOf(
+async function sourceOf(
   live: LiveSnapshot,
-  { clock, cluster, playground }: LivePageOptions,
-): ReportSource {
+  { client, clock, cluster, playground }: LivePageOptions,
+): Promise<ReportSource> {
   const fixed = { cluster, isPlayground: playground !== undefined };
   const version = (): string => `${live.version}.${Math.floor(clock.now() / MAX_AGE_MS)}`;
   let latest: { readonly version: string; readonly view: ClusterView } | undefined;
+  const readEnvironment = environmentReader(client, clock);
+  let outside: Pick<ClusterView, "environment"> = {};
+  const refresh = async (snapshot: Snapshot): Promise<void> => {
+    // During an outage, which the page shows, the last result stays.
+    const read = await readEnvironment(snapshot).catch(() => undefined);
+    if (read !== undefined) outside = { environment: read.environment };
+  };
+  await refresh(live.read());
   const view = (): ClusterView => {
-    if (latest?.version !== version()) latest = { version: version(), view: viewOf(live.read()) };
+    if (latest?.version !== version()) {
+      latest = { version: version(), view: { ...viewOf(live.read()), ...outside } };
+      void refresh(latest.view.snapshot);
+    }
     return latest.view;
   };
   return {

@@ -7,3 +7,8 @@ export interface Problem extends Explanation {
   /** The object to look at. */
   readonly subject: { readonly kind: string; readonly namespace?: string; readonly name: string };
 }
+
+/** Whether the Service ("namespace/name") is the subject. */
+export function isAbout(key: string, { subject: { kind, namespace, name } }: Problem): boolean {
+  return kind === "Service" && `${namespace}/${name}` === key;
+}

@@ -1,7 +1,10 @@
 /** The path to one Service. It's too much to compute and send for thousands. */
 import type { ClusterView } from "../../../lib/diagnosis/cluster/cluster-view.ts";
+import type { Problem } from "../../../lib/diagnosis/problem.ts";
 import { poolOfService } from "../../../lib/diagnosis/reachability/service-state.ts";
 import { backupOf } from "../../../lib/diagnosis/reports/backup-report.ts";
+import { reportOf } from "../../../lib/diagnosis/reports/cluster-report.ts";
+import { problemsOfService } from "../../../lib/diagnosis/reports/problems-of-service.ts";
 import {
   serviceReport,
   type ServiceReport,
@@ -10,6 +13,8 @@ import { advertisementsFor } from "../../../lib/placement/eligibility.ts";
 import { serviceKeyOfSlice } from "../../../lib/placement/object-info.ts";
 
 export interface ServiceDetails extends ServiceReport {
+  /** What `doctor` reports about the Service, and about what it depends on. */
+  readonly problems: readonly Problem[];
   /** For example "80/TCP". */
   readonly ports: readonly string[];
   /** `externalTrafficPolicy: Local`: a node forwards only to its own pods. */
@@ -40,9 +45,8 @@ export function serviceDetailsOf(name: string, view: ClusterView): ServiceDetail
   const backup = backupOf(name, view)?.next;
   return {
     ...serviceReport(entry, view),
-    ports: (entry.object.spec.ports ?? []).map(
-      ({ port, protocol = "TCP" }) => `${port}/${protocol}`,
-    ),
+    problems: problemsOfService(name, reportOf(view).problems, view),
+    ports: entry.ports,
     isLocal: entry.info.localTraffic,
     nextHops: nextHopsOf(name, view),
     pods: podsOf(name, view),

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
+import type { Environment } from "../cluster/environment.ts";
 import { resource, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../reports/cluster-report.ts";
-import { environmentProblems, type Environment } from "./environment-problems.ts";
+import { environmentProblems } from "./environment-problems.ts";
 
 const NOTHING: Environment = {
   misplaced: [],

@@ -1,26 +1,16 @@
 /**
  * Problems outside Herald's namespace. Herald's own programs can't read these objects, so only
- * `kubectl herald doctor` finds them.
+ * `kubectl herald` finds them.
  */
-import type { CustomResource, KubeObject } from "../../kube/objects.ts";
+import type { CustomResource } from "../../kube/objects.ts";
 import { clusterNetworkOf, type ClusterNetworks } from "../../placement/cluster-networks.ts";
+import type { Environment } from "../cluster/environment.ts";
 import type { Problem } from "../problem.ts";
-import type { ClusterReport } from "../reports/cluster-report.ts";
-
-export interface Environment {
-  /** Herald's resources in other namespaces. */
-  readonly misplaced: readonly { readonly kind: string; readonly object: KubeObject }[];
-  /** The configuration file of kube-proxy, if it's in the ConfigMap of kubeadm. */
-  readonly kubeProxy: string | undefined;
-  /** The running pod of MetalLB's controller. */
-  readonly metalLb: { readonly name: string; readonly namespace?: string } | undefined;
-  readonly pools: readonly CustomResource[];
-  readonly networks: ClusterNetworks;
-}
+import type { PoolReport } from "../reports/pool-report.ts";
 
 export function environmentProblems(
   { misplaced, kubeProxy = "", metalLb, pools: resources, networks }: Environment,
-  { namespace, pools }: ClusterReport,
+  { namespace, pools }: { readonly namespace: string; readonly pools: readonly PoolReport[] },
 ): Problem[] {
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
   const usesIpvs = /^mode: *"?ipvs"?\s*$/m.test(kubeProxy);

@@ -5,7 +5,11 @@ import { CHECK_POD_NETWORK } from "../reachability/partial-failure.ts";
 import { isOnPurpose } from "../reachability/result.ts";
 import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
 
-export function serviceProblems(
+export function serviceProblems(view: ClusterView, reports: readonly ServiceReport[]): Problem[] {
+  return [...reachabilityProblems(view, reports), ...refusedRequests(view)];
+}
+
+function reachabilityProblems(
   { services }: ClusterView,
   reports: readonly ServiceReport[],
 ): Problem[] {
@@ -31,17 +35,26 @@ export function serviceProblems(
           },
         ];
       }
-      const condition = assignmentOf(services.get(service)?.object.status);
-      if (condition?.reason !== "RequestRefused") return [];
-      return [
-        {
-          severity: "warning",
-          subject,
-          reason: condition.reason,
-          message: condition.message,
-          nextStep: "To change the request, edit the Service.",
-          command: `kubectl edit service ${name} --namespace ${namespace}`,
-        },
-      ];
+      return [];
     });
+}
+
+/** Services that keep an address other than the one that they request. */
+function refusedRequests({ services }: ClusterView): Problem[] {
+  return [...services.values()].flatMap(({ object: { metadata, status } }): Problem[] => {
+    const { namespace = "", name } = metadata;
+    const subject = { kind: "Service", namespace, name };
+    const condition = assignmentOf(status);
+    if (condition?.reason !== "RequestRefused") return [];
+    return [
+      {
+        severity: "warning",
+        subject,
+        reason: condition.reason,
+        message: condition.message,
+        nextStep: "To change the request, edit the Service.",
+        command: `kubectl edit service ${name} --namespace ${namespace}`,
+      },
+    ];
+  });
 }

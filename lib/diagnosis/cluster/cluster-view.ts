@@ -15,6 +15,7 @@ import { nextHopsIn } from "../reachability/next-hops.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
 import { movesOf, type TimelineEntry } from "../reports/timeline.ts";
 import { ClusterInfo, type ClusterParts } from "./cluster-info.ts";
+import type { Environment } from "./environment.ts";
 import { isVouchedFor, mayBeProxied } from "./restarts.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
@@ -38,6 +39,8 @@ export interface ServiceEntry extends ServiceState {
 
 export interface ClusterView {
   readonly snapshot: Snapshot;
+  /** What lies outside the snapshot. Absent if it wasn't read. */
+  readonly environment?: Environment;
   readonly cluster: ClusterInfo;
   /** In `cluster`, these nodes and their speakers aren't ready, whatever Kubernetes says. */
   readonly downNodes: DownNodes;

@@ -63,7 +63,7 @@ export function service(
       annotations,
       creationTimestamp: "2025-12-31T12:00:00Z",
     },
-    spec: { type: "LoadBalancer", ports: [{ port: 80 }], ...spec },
+    spec: { type: "LoadBalancer", ports: [{ port: 80 }], selector: { app: name }, ...spec },
     status: { loadBalancer: address === undefined ? {} : { ingress: [{ ip: address }] } },
   };
 }

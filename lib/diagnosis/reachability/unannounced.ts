@@ -1,5 +1,6 @@
 /** Finds out why no speaker announces a Service, and what to do about it. */
 import type { Pool } from "../../config/config.ts";
+import { SERVICE_NAME_LABEL } from "../../kube/objects.ts";
 import { announcementsOf } from "../../placement/bgp-routes.ts";
 import {
   advertisementsFor,
@@ -115,24 +116,30 @@ function explainWithdrawal(
     );
   }
   const criteria = criteriaOf(state, pool, cluster);
-  return criteria.advertisements.length === 0
-    ? explainAdvertisements(pool, info, cluster)
-    : explainNodes(criteria, info, cluster);
+  if (criteria.advertisements.length === 0) return explainAdvertisements(pool, info, cluster);
+  const isOnNoNode = info.localTraffic && state.serving.nodes.size === 0;
+  return isOnNoNode ? explainEndpointsWithoutNode(info) : explainNodes(criteria, info, cluster);
 }
 
 function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
   const address = addressesOf(info);
   const pods = `kubectl get pods --namespace ${named(info).namespace}`;
+  if (!hasPods && selector === "") {
+    return unreachable(
+      "NoPods",
+      "The Service has no selector, and no EndpointSlice with an endpoint, " +
+        `so no node announces ${address}.`,
+      "If a controller created the Service, as Cilium does for a Gateway, check why it created " +
+        "no EndpointSlice. Otherwise, create one, or add a selector.",
+      listSlices(info),
+    );
+  }
   if (!hasPods) {
-    const compare =
-      selector === ""
-        ? "The Service has no selector, so you may need to add one."
-        : `If they run, compare their labels with the selector of the Service: ${selector}`;
     return unreachable(
       "NoPods",
       `The Service has no running pods, so no node announces ${address}.`,
-      "If you scaled them to zero, nothing is wrong. " +
-        `Otherwise, find out why the pods don't start. ${compare}`,
+      "If you scaled them to zero, nothing is wrong. Otherwise, find out why the pods don't " +
+        `start. If they run, compare their labels with the selector of the Service: ${selector}`,
       `${pods} --show-labels`,
     );
   }
@@ -140,7 +147,25 @@ function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
     "NoReadyEndpoint",
     `None of the Service's pods is ready, so no node announces ${address}.`,
     "Find out why the pods aren't ready.",
-    selector === "" ? pods : `${pods} --selector ${selector}`,
+    selector === "" ? listSlices(info) : `${pods} --selector ${selector}`,
+  );
+}
+
+function listSlices(info: ServiceInfo): string {
+  const { namespace, name } = named(info);
+  const selector = `${SERVICE_NAME_LABEL}=${name}`;
+  return `kubectl get endpointslices --namespace ${namespace} --selector ${selector}`;
+}
+
+/** Cilium gives the Service of a Gateway such an endpoint, and so do users for an external host. */
+function explainEndpointsWithoutNode(info: ServiceInfo): Unreachable {
+  return unreachable(
+    "NoEligibleNode",
+    `No node can announce ${addressesOf(info)}: the Service's externalTrafficPolicy is Local, ` +
+      "but its EndpointSlices name no node.",
+    "Set externalTrafficPolicy to Cluster. If a controller created the Service, as Cilium does " +
+      "for a Gateway, set it in the configuration of that controller.",
+    listSlices(info),
   );
 }
 

@@ -1,10 +1,27 @@
 /** Why Herald does nothing for a Service that the user names. */
 import { serviceInfo } from "../../placement/object-info.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
+import { isAbout, type Problem } from "../problem.ts";
 import { explainClass } from "./reachability.ts";
 
-/** @param key "namespace/name" that isn't among the Services of the view */
-export function explainUnmanagedService(key: string, { snapshot, cluster }: ClusterView): string {
+/**
+ * @param key "namespace/name" that isn't among the Services of the view
+ * @param problems of the whole cluster
+ */
+export function explainUnmanagedService(
+  key: string,
+  view: ClusterView,
+  problems: readonly Problem[] = [],
+): string {
+  const own = problems.filter((problem) => isAbout(key, problem));
+  const texts = own.map(({ message, nextStep, command }) =>
+    [`${message} ${nextStep}`, ...(command === undefined ? [] : [command])].join("\n"),
+  );
+  const isExplained = own.some(({ reason }) => reason === "OtherLoadBalancerClass");
+  return (isExplained ? texts : [whyUnmanaged(key, view), ...texts]).join("\n");
+}
+
+function whyUnmanaged(key: string, { snapshot, cluster }: ClusterView): string {
   const info = snapshot.services.map(serviceInfo).find((each) => each.key === key);
   if (info === undefined) {
     return (

@@ -7,6 +7,7 @@ import { annotationProblems } from "../checks/annotation-problems.ts";
 import { classProblems } from "../checks/class-problems.ts";
 import { configurationProblems } from "../checks/configuration-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
+import { environmentProblems } from "../checks/environment-problems.ts";
 import { externalIpProblems } from "../checks/external-ip-problems.ts";
 import { firewallProblems } from "../checks/firewall-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
@@ -46,11 +47,12 @@ export function explainCluster(snapshot: Snapshot): ClusterReport {
 
 /** The same for a snapshot that was read into a view. */
 export function reportOf(view: ClusterView): ClusterReport {
-  const { snapshot, cluster } = view;
+  const { snapshot, cluster, environment } = view;
   const services = [...view.services.values()].map((entry) => serviceReport(entry, view));
   const pools = snapshot.pools.map((pool) => poolReport(pool, view));
   const nodes = nodeReports(view);
   const problems = [
+    ...(environment === undefined ? [] : environmentProblems(environment, { ...snapshot, pools })),
     ...downNodeProblems(view, services),
     ...configurationProblems(view),
     ...programProblems(view, nodes),

@@ -29,9 +29,10 @@ export function Details(props: DetailsProps): JSX.Element {
     addEventListener("keydown", closeOnEscape);
     return () => removeEventListener("keydown", closeOnEscape);
   }, [select]);
-  const problems = props.report.problems.filter(
+  const own = props.report.problems.filter(
     (problem) => problem.subject.kind === kind && subjectName(problem) === name,
   );
+  const problems = (kind === "Service" ? props.path?.problems : undefined) ?? own;
   return (
     <aside ref={panel} class="card details" tabIndex={-1} aria-label={`${kind} ${name}`}>
       <header>
@@ -43,7 +44,7 @@ export function Details(props: DetailsProps): JSX.Element {
         </button>
       </header>
       {problems.map((problem) => (
-        <ProblemNote key={problem.reason} problem={problem} />
+        <ProblemNote key={`${problem.reason} ${subjectName(problem)}`} problem={problem} />
       ))}
       <Body key={`${kind} ${name}`} {...props} />
     </aside>

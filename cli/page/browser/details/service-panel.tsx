@@ -18,8 +18,8 @@ interface PanelProps {
 export function ServicePanel(props: PanelProps): JSX.Element {
   const { service, details } = props;
   const [namespace, name] = service.name.split("/");
-  // The problem above the panel says the same as the summary.
-  const isExplained = service.severity !== undefined && details.lostPods === undefined;
+  // A problem above the panel can say the same as the summary.
+  const isExplained = details.problems.some(({ message }) => message === details.summary);
   const [events, more] = useFirst(details.history.toReversed(), 3);
   return (
     <>

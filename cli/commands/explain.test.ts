@@ -1,0 +1,123 @@
+/** `explain` says what `doctor` knows about a Service. */
+import { describe, expect, it } from "vitest";
+import {
+  endpoints,
+  resource,
+  service,
+  session,
+  speakerStatus,
+  unreadyEndpoints,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import type { Problem } from "../../lib/diagnosis/problem.ts";
+import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
+import { configMaps, type Service } from "../../lib/kube/objects.ts";
+import { herald } from "../command-fake.ts";
+
+const web = service("web", "10.0.0.1");
+const refused: Service = {
+  ...web,
+  status: {
+    ...web.status,
+    conditions: [
+      {
+        type: "metallb.io/AddressAssigned",
+        status: "True",
+        reason: "RequestRefused",
+        message: 'There is no IPAddressPool "pubilc".',
+        lastTransitionTime: "2026-01-01T11:00:00Z",
+      },
+    ],
+  },
+};
+const misspelled = { annotations: { "metallb.io/adress-pool": "x" } };
+
+/** The output as one line. */
+async function explain(changes: Partial<Snapshot>, client = new FakeKubeClient()): Promise<string> {
+  const { out, err } = await herald("explain web", changes, { client });
+  return (out + err).replaceAll(/\s+/g, " ");
+}
+
+describe("kubectl herald explain", () => {
+  it.each<[string, Partial<Snapshot>, number]>([
+    ["a refused request", { services: [refused] }, 1],
+    [
+      "a refused request beside another problem",
+      { services: [refused], endpointSlices: [unreadyEndpoints("web", "node1")], l2Statuses: [] },
+      2,
+    ],
+    ["a misspelled annotation", { services: [service("web", "10.0.0.1", misspelled)] }, 1],
+    [
+      "a conflict while a node announces the VIP",
+      {
+        speakerStatuses: [
+          speakerStatus("node1", { addressConflicts: [{ address: "10.0.0.1", mac: "02:aa" }] }),
+        ],
+      },
+      1,
+    ],
+    [
+      "a closed port",
+      { speakerStatuses: [speakerStatus("node1", { unreachableNodes: ["node2"] })] },
+      1,
+    ],
+    ["another class", { services: [service("web", undefined, { loadBalancerClass: "x" })] }, 1],
+    [
+      "an external IP",
+      { services: [service("web", undefined, { type: "ClusterIP", externalIPs: ["10.0.0.7"] })] },
+      1,
+    ],
+  ])("says all that doctor says about %s", async (_, changes, count) => {
+    const { out } = await herald("doctor -o json", changes);
+    const { findings } = JSON.parse(out) as { findings: Problem[] };
+    expect(findings).toHaveLength(count);
+    const explained = await explain(changes);
+    for (const { message, nextStep, command = "" } of findings) {
+      for (const text of [message, nextStep, command]) expect(explained).toContain(text);
+    }
+  });
+
+  it("checks kube-proxy too", async () => {
+    const client = new FakeKubeClient();
+    client.put(configMaps, {
+      metadata: { namespace: "kube-system", name: "kube-proxy" },
+      data: { "config.conf": "mode: ipvs\n" },
+    });
+    expect(await explain({}, client)).toContain("KubeProxyWithoutStrictArp");
+  });
+
+  it("leaves out other Services, other pools, and routers that it doesn't use", async () => {
+    const changes = {
+      services: [web, service("other", "10.0.1.1", misspelled)],
+      pools: [
+        resource("pool", { addresses: ["10.0.0.0/24"] }),
+        resource("unannounced", { addresses: ["10.0.1.0/24"] }),
+      ],
+      bgpSessions: [session("node1", "Active")],
+    };
+    expect((await herald("doctor", changes)).out).toMatch(/ERROR[^]*WARNING/);
+    expect(await explain(changes)).not.toMatch(/ERROR|WARNING/);
+  });
+});
+
+describe("a Service without a selector, such as that of a Cilium Gateway", () => {
+  it("needs an EndpointSlice", async () => {
+    const explained = await explain({
+      services: [service("web", "10.0.0.1", { selector: {} })],
+      endpointSlices: [],
+      l2Statuses: [],
+    });
+    expect(explained).toMatch(/no EndpointSlice .* kubectl get endpointslices/);
+    expect(explained).not.toContain("scaled");
+  });
+
+  it("needs the policy Cluster if its endpoint is on no node", async () => {
+    const explained = await explain({
+      services: [service("web", "10.0.0.1", { selector: {}, externalTrafficPolicy: "Local" })],
+      endpointSlices: [{ ...endpoints("web"), endpoints: [{ addresses: ["192.192.192.192"] }] }],
+      l2Statuses: [],
+    });
+    expect(explained).toContain("Set externalTrafficPolicy to Cluster");
+    expect(explained).not.toContain("where the pods run");
+  });
+});

@@ -1,0 +1,14 @@
+/** Objects outside Herald's namespace, which the plugin reads with the user's permissions. */
+import type { CustomResource, KubeObject } from "../../kube/objects.ts";
+import type { ClusterNetworks } from "../../placement/cluster-networks.ts";
+
+export interface Environment {
+  /** Herald's resources in other namespaces. */
+  readonly misplaced: readonly { readonly kind: string; readonly object: KubeObject }[];
+  /** The configuration file of kube-proxy, if it's in the ConfigMap of kubeadm. */
+  readonly kubeProxy: string | undefined;
+  /** The running pod of MetalLB's controller. */
+  readonly metalLb: { readonly name: string; readonly namespace?: string } | undefined;
+  readonly pools: readonly CustomResource[];
+  readonly networks: ClusterNetworks;
+}

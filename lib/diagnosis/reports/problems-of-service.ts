@@ -1,0 +1,54 @@
+/**
+ * The problems of a cluster that concern one Service. `explain` and the live page select from the
+ * list that `doctor` prints, and have no checks of their own. A problem counts unless its subject
+ * is known to be unrelated, so a new check needs no change here.
+ */
+import type { ClusterView } from "../cluster/cluster-view.ts";
+import { isAbout, type Problem } from "../problem.ts";
+import { poolOfService } from "../reachability/service-state.ts";
+
+/** @param key "namespace/name", also of a Service that Herald doesn't handle */
+export function problemsOfService(
+  key: string,
+  problems: readonly Problem[],
+  view: ClusterView,
+): Problem[] {
+  const isRelated = relationTo(key, view);
+  return problems.filter((problem) =>
+    problem.subject.kind === "Service" ? isAbout(key, problem) : isRelated(problem),
+  );
+}
+
+function relationTo(key: string, { services, cluster }: ClusterView): (each: Problem) => boolean {
+  const entry = services.get(key);
+  if (entry === undefined) return () => false;
+  const pool = poolOfService(entry.info, cluster)?.name;
+  // Any pool and any advertisement may be the one that the Service waits for.
+  if (pool === undefined) return () => true;
+  const { config, bgp } = cluster.parts;
+  const usesBgp = bgp.advertisements.some(({ pools }) => pools.includes(pool));
+  // An advertisement with an error isn't in the configuration, and may be meant for this pool.
+  const mayInclude = (advertisements: readonly Advertisement[], wanted: string): boolean =>
+    advertisements.find(({ name }) => name === wanted)?.pools.includes(pool) ?? true;
+  return ({ reason, subject: { kind, name } }) => {
+    switch (kind) {
+      case "IPAddressPool":
+        return name === pool && reason !== "PoolFull";
+      case "L2Advertisement":
+        return mayInclude(config.l2Advertisements, name);
+      case "BGPAdvertisement":
+        return mayInclude(bgp.advertisements, name);
+      case "Router":
+      case "BGPPeer":
+      case "BFDProfile":
+        return usesBgp;
+      default:
+        return true;
+    }
+  };
+}
+
+interface Advertisement {
+  readonly name: string;
+  readonly pools: readonly string[];
+}
