@@ -20,6 +20,7 @@ export class LateClient implements KubeClient {
   readonly delete: KubeClient["delete"];
   readonly probe: KubeClient["probe"];
   readonly closeIdleConnections = (): void => {};
+  readonly closeConnections = (): void => {};
   /** Called after each patch, before its answer. */
   onPatched: (name: ObjectName, plural: string) => void = () => {};
   /** The error that a patch ends with when its answer gets lost. */

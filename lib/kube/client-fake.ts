@@ -251,6 +251,8 @@ export class FakeKubeClient implements KubeClient {
 
   closeIdleConnections(): void {}
 
+  closeConnections(): void {}
+
   async probe(_timeoutMs: number): Promise<void> {
     await this.#reach();
   }

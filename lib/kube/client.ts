@@ -36,6 +36,28 @@ export class KubeError extends Error {
   }
 }
 
+/** Whether the error says that the API server is down, and nothing about the request. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof KubeError && (error.code === 0 || error.code >= 500);
+}
+
+/**
+ * During an outage, something retries at least this often, so that work resumes within 2 seconds of
+ * the API server's return (milliseconds). A failing request costs the API server next to nothing.
+ */
+export const OUTAGE_RETRY_MS = 1_000;
+/** Longest Retry-After that a client obeys (milliseconds). */
+const MAX_RETRY_AFTER_MS = 10_000;
+
+/**
+ * The wait that an overloaded API server asks for, or 0 (milliseconds). With a 5xx, the header only
+ * guesses how long an outage lasts.
+ */
+export function retryAfterMs(error: unknown): number {
+  if (!(error instanceof KubeError) || isOutage(error)) return 0;
+  return Math.min((error.retryAfterSeconds ?? 0) * 1000, MAX_RETRY_AFTER_MS);
+}
+
 export interface ListOptions {
   /** One namespace only; without it, all. */
   readonly namespace?: string;
@@ -104,4 +126,6 @@ export interface KubeClient {
   probe(timeoutMs: number): Promise<void>;
   /** Makes the next calls connect again. Calls and watches in progress continue. */
   closeIdleConnections(): void;
+  /** The same, but calls and watches in progress fail. After an outage, any of them may hang. */
+  closeConnections(): void;
 }

@@ -5,7 +5,7 @@
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { KubeError, type KubeClient } from "./client.ts";
+import { isOutage, KubeError, type KubeClient } from "./client.ts";
 import {
   type EventBody,
   events,
@@ -156,7 +156,10 @@ export class EventRecorder {
     await Promise.resolve();
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
-      while (!(await this.#write(entry, event))) await sleep(this.#options.clock, retryMs);
+      if (await this.#write(entry, event)) continue;
+      // It goes to the end, so that an event that always fails doesn't hold up the others.
+      if (!this.#queue.has(entry)) this.#queue.set(entry, event);
+      await sleep(this.#options.clock, retryMs);
     }
     this.#writing = undefined;
   }
@@ -172,7 +175,7 @@ export class EventRecorder {
       return true;
     } catch (error) {
       const code = error instanceof KubeError ? error.code : -1;
-      if (code === 0 || code === 429 || code >= 500) return false;
+      if (isOutage(error) || code === 429) return false;
       // An earlier attempt created the event, and its response was lost.
       if (code === 409) {
         entry.isCreated = true;

@@ -117,6 +117,10 @@ class HttpKubeClient implements KubeClient {
     this.#connection.close();
   }
 
+  closeConnections(): void {
+    this.#connection.closeAll();
+  }
+
   closeIdleConnections(): void {
     this.#connection.closeIdle();
   }

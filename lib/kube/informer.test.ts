@@ -64,11 +64,11 @@ describe("Informer", () => {
     await clock.advance(300_000);
     expect(informer.isSynced).toBe(false);
     const tries = client.calls.length;
-    // At most 10 s apart, at least 5 s apart once the backoff is at its top.
-    expect(tries).toBeGreaterThan(30);
-    expect(tries).toBeLessThan(75);
+    // Between 0.5 and 1 s apart once the backoff is at its top.
+    expect(tries).toBeGreaterThan(300);
+    expect(tries).toBeLessThan(600);
     client.outage(false);
-    await clock.advance(10_000);
+    await clock.advance(1_000);
     expect(informer.isSynced).toBe(true);
     await informer.stop();
   });
@@ -198,11 +198,13 @@ describe("Informer", () => {
       error: new KubeError({ code: 403, reason: "Forbidden", message: "no right to watch" }),
     });
     informer.start();
-    await clock.advance(60_000);
+    await clock.advance(120_000);
     expect(informer.isSynced).toBe(true);
+    client.calls.length = 0;
+    await clock.advance(60_000);
     const lists = client.calls.filter(({ verb }) => verb === "list").length;
-    expect(lists).toBeGreaterThan(7);
-    expect(lists).toBeLessThan(20);
+    expect(lists).toBeGreaterThan(5);
+    expect(lists).toBeLessThan(13);
     await informer.stop();
   });
 

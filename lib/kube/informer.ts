@@ -8,9 +8,12 @@ import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import {
+  isOutage,
   KubeError,
   type KubeClient,
   type ListOptions,
+  OUTAGE_RETRY_MS,
+  retryAfterMs,
   type WatchEvent,
   type WatchOptions,
 } from "./client.ts";
@@ -50,6 +53,11 @@ export interface InformerOptions<T extends KubeObject> extends InformerListener<
 /** Exponential backoff after a failure. Half of each delay is jitter. */
 const baseBackoffMs = 200;
 const maxBackoffMs = 10_000;
+/**
+ * The backoff grows beyond `OUTAGE_RETRY_MS` only slowly: it's at most this share of the time since
+ * the last outage. An API server that is starting also answers 403 and 404 for a few seconds.
+ */
+const backoffShare = 0.1;
 /** A watch that ends sooner without any event counts as a failure (milliseconds). */
 const shortWatchMs = 1_000;
 
@@ -69,6 +77,8 @@ export class Informer<T extends KubeObject> {
   /** The resourceVersion from which the next watch resumes. Undefined: list first. */
   #version: string | undefined;
   #failures = 0;
+  /** When the API server was last known to be down. It may have been just before the start. */
+  #outageAt: number;
   /** Whether the log has a warning about the current failures. */
   #isWarned = false;
   #running: Promise<void> = Promise.resolve();
@@ -76,6 +86,7 @@ export class Informer<T extends KubeObject> {
   constructor(options: InformerOptions<T>) {
     this.#options = options;
     this.#listeners = [options];
+    this.#outageAt = options.clock.now();
     const transform = options.transform ?? stripFor(options.type);
     this.#list = {
       ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
@@ -109,6 +120,7 @@ export class Informer<T extends KubeObject> {
   /** Ends the current list, watch or wait, and resumes or lists again. Call it after an outage. */
   reconnect(how: "resume" | "relist"): void {
     if (how === "relist") this.#version = undefined;
+    this.#outageAt = this.#options.clock.now();
     this.#setFollowing(false);
     this.#attempt.abort();
   }
@@ -153,6 +165,7 @@ export class Informer<T extends KubeObject> {
     while (!this.#abort.signal.aborted) {
       this.#attempt = new AbortController();
       const { signal } = this.#attempt;
+      const needsList = this.#version === undefined;
       let openedMs = Infinity;
       let failure: unknown;
       try {
@@ -175,6 +188,9 @@ export class Informer<T extends KubeObject> {
       const worked = clock.now() - openedMs >= shortWatchMs;
       if (worked) this.#failures = 0;
       if (worked && failure === undefined) continue;
+      // If the list works and only the watch fails, it's no outage, and retries are expensive.
+      const hasListed = needsList && this.#version !== undefined;
+      if (isOutage(failure) && !hasListed) this.#outageAt = clock.now();
       if (!canResume(failure, worked)) this.#version = undefined;
       await this.#waitAfterFailure(failure, signal);
     }
@@ -273,10 +289,10 @@ export class Informer<T extends KubeObject> {
     // something is wrong.
     if (this.#failures > 0) this.#setFollowing(false);
     const { clock, random, log, type } = this.#options;
-    const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(this.#failures, 20));
-    const retryAfterMs = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
+    const longestMs = Math.max(OUTAGE_RETRY_MS, backoffShare * (clock.now() - this.#outageAt));
+    const backoffMs = Math.min(maxBackoffMs, longestMs, baseBackoffMs * 2 ** this.#failures);
     const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random.next();
-    const waitMs = Math.max(jitteredMs, Math.min(retryAfterMs, maxBackoffMs));
+    const waitMs = Math.max(jitteredMs, retryAfterMs(error));
     this.#failures += 1;
     const fields = {
       msg: `Not receiving changes of ${type.kind} objects; trying again`,

@@ -1,11 +1,15 @@
 /**
  * The work queue of a reconciler, like client-go's: one worker per key at a time, bounded
- * concurrency, and retries with exponential backoff.
+ * concurrency, and retries with exponential backoff. While the API server is down, one key is
+ * retried every second. When it succeeds, the others don't wait for the end of their backoff.
  */
 import type { Clock, Timer } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { KubeError } from "./client.ts";
+import { isOutage, KubeError, OUTAGE_RETRY_MS, retryAfterMs } from "./client.ts";
+
+/** For this time after an outage, any failure counts as a part of it (milliseconds). */
+const START_MS = 10_000;
 
 /** The result of a worker. "retry" backs off exponentially, and "retryAfter" waits for `ms`. */
 export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
@@ -33,6 +37,10 @@ export class WorkQueue {
   readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, { readonly at: number; readonly timer: Timer }>();
   readonly #failures = new Map<string, number>();
+  /** Keys whose last attempt met an outage, the least recently tried first. */
+  readonly #stalled = new Set<string>();
+  #outageAt = -Infinity;
+  #outageTimer: Timer | undefined;
   #worker: ((key: string) => Promise<WorkResult>) | undefined;
   #concurrency = 1;
   #isStopped = false;
@@ -77,6 +85,7 @@ export class WorkQueue {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
+    this.#outageTimer?.cancel();
     this.#queued.clear();
     await Promise.all(this.#active.values());
   }
@@ -114,7 +123,28 @@ export class WorkQueue {
     // A key that was added again has changed, which may have removed the cause of a failure.
     if (this.#dirty.delete(key)) this.add(key);
     else if (waitMs !== undefined) this.addAfter(key, waitMs);
+    this.#trackOutage(key, error);
     this.#pump();
+  }
+
+  #trackOutage(key: string, error: unknown): void {
+    const wasStalled = this.#stalled.delete(key);
+    // An API server that is starting also answers 403 and 404, for a few seconds.
+    const { clock } = this.#options;
+    if (isOutage(error)) this.#outageAt = clock.now();
+    const isRefused = error instanceof KubeError && error.code !== 429;
+    if (isRefused && clock.now() < this.#outageAt + START_MS) {
+      this.#stalled.add(key);
+    } else if (wasStalled) {
+      for (const each of this.#stalled) this.add(each);
+      this.#stalled.clear();
+    }
+    if (this.#stalled.size === 0 || this.#isStopped) return;
+    this.#outageTimer ??= clock.after(OUTAGE_RETRY_MS, () => {
+      this.#outageTimer = undefined;
+      const [oldest] = this.#stalled;
+      if (oldest !== undefined) this.add(oldest);
+    });
   }
 
   /** When to work on the key again (milliseconds), if at all. Also counts its failures. */
@@ -130,8 +160,7 @@ export class WorkQueue {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
     const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
-    const retryAfterMs = error instanceof KubeError ? (error.retryAfterSeconds ?? 0) * 1000 : 0;
-    const waitMs = Math.max(backoffMs / 2 + (backoffMs / 2) * random.next(), retryAfterMs);
+    const waitMs = Math.max(backoffMs / 2 + (backoffMs / 2) * random.next(), retryAfterMs(error));
     log.debug("workRetried", {
       msg: "An update failed; trying again",
       queue: name,

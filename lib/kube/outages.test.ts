@@ -1,0 +1,165 @@
+/** Informers and work queues resume soon after any kind of outage. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { FakeClock } from "../runtime/clock-fake.ts";
+import { sleep, systemClock } from "../runtime/clock.ts";
+import { silentLogger as log } from "../runtime/log.ts";
+import { seededRandom } from "../runtime/random.ts";
+import { ApiFreshness } from "./api-freshness.ts";
+import { FakeKubeClient } from "./client-fake.ts";
+import { KubeError, type KubeClient } from "./client.ts";
+import { createKubeClient } from "./http-client.ts";
+import { Informer } from "./informer.ts";
+import { namespaces, nodes } from "./objects.ts";
+import { WorkQueue } from "./work-queue.ts";
+
+/** How requests fail: with this status code, or without an answer. */
+type Fault = number | "hang" | undefined;
+
+/** An API server behind connections that stay dead once they hang, until the client closes them. */
+class FaultyApi {
+  readonly store = new FakeKubeClient();
+  readonly clock = new FakeClock();
+  requests = 0;
+  #fault: Fault;
+  #answersProbes = false;
+  #hangs = 0;
+  #connections = new AbortController();
+
+  fail(fault: Fault, { answersProbes = false } = {}): void {
+    this.#fault = fault;
+    this.#answersProbes = answersProbes;
+    if (typeof fault === "number") this.store.endWatches(errorOf(fault));
+    if (fault === "hang") this.#hangs += 1;
+  }
+
+  async #send<T>(request: () => Promise<T>, timeoutMs = 10_000): Promise<T> {
+    this.requests += 1;
+    if (this.#fault === undefined) return request();
+    if (this.#fault !== "hang") throw errorOf(this.#fault);
+    await sleep(this.clock, timeoutMs, this.#connections.signal);
+    throw errorOf(0);
+  }
+
+  client(): KubeClient {
+    const { store } = this;
+    const send = this.#send.bind(this);
+    const hangs = (): number => this.#hangs;
+    return {
+      get: (type, name) => send(() => store.get(type, name)),
+      list: (type, options) => send(() => store.list(type, options), 60_000),
+      create: (type, object) => send(() => store.create(type, object)),
+      patch: (type, name, patch) => send(() => store.patch(type, name, patch)),
+      delete: (type, name) => send(() => store.delete(type, name)),
+      async *watch(type, options) {
+        const events = await send(async () => store.watch(type, options));
+        const before = hangs();
+        for await (const event of events) if (hangs() === before) yield event;
+      },
+      probe: async (ms) => (this.#answersProbes ? undefined : send(async () => undefined, ms)),
+      closeIdleConnections: () => {},
+      closeConnections: () => {
+        this.#connections.abort();
+        this.#connections = new AbortController();
+        store.endWatches(errorOf(0));
+      },
+    };
+  }
+}
+
+function errorOf(code: number): KubeError {
+  const retryAfterSeconds = code === 503 ? 5 : undefined;
+  return new KubeError({ code, reason: "Unreachable", message: "down", retryAfterSeconds });
+}
+
+const OUTAGES: Readonly<Record<string, (api: FaultyApi, ms: number) => Promise<void>>> = {
+  "connections are refused": (api, ms) => lasts(api, 0, ms),
+  "packets are dropped, or a proxy hangs": (api, ms) => lasts(api, "hang", ms),
+  "a proxy answers 503 with Retry-After": (api, ms) => lasts(api, 503, ms),
+  "etcd is down, so only probes work": (api, ms) => lasts(api, 500, ms, true),
+  async "a restart, after which the CRDs take a while"(api, ms) {
+    await lasts(api, 0, ms);
+    await lasts(api, 404, 7_000, true);
+  },
+};
+
+function lasts(api: FaultyApi, fault: Fault, ms: number, answersProbes = false): Promise<void> {
+  api.fail(fault, { answersProbes });
+  return api.clock.advance(ms);
+}
+
+describe.each(Object.entries(OUTAGES))("%s", (_, outage) => {
+  test.each([5_300, 35_000, 61_700])("work resumes within 2 s after %i ms", async (ms) => {
+    const api = new FaultyApi();
+    const { clock, store } = api;
+    const client = api.client();
+    const common = { client, clock, log, random: seededRandom(ms) };
+    const followed = new Informer({ ...common, type: nodes });
+    const other = new Informer({ ...common, type: nodes });
+    const late = new Informer({ ...common, type: nodes });
+    const freshness = new ApiFreshness({ ...common, followed: [followed] });
+    const queue = new WorkQueue({ ...common, name: "writes" });
+    queue.run(async (name) => {
+      await client.create(namespaces, { metadata: { name } });
+      return "done";
+    });
+    for (const each of [followed, other, freshness]) each.start();
+    await clock.advance(200_000);
+
+    const passing = outage(api, ms);
+    late.start();
+    store.put(nodes, { metadata: { name: "new" } });
+    for (let key = 0; key < 20; key++) queue.add(`key${key}`);
+    await passing;
+    api.fail(undefined);
+    await clock.advance(2_000);
+
+    expect(freshness.fresh).toBe(true);
+    expect([followed, other, late].map((each) => each.list().length)).toEqual([1, 1, 1]);
+    expect(store.peekAll(namespaces)).toHaveLength(20);
+  });
+});
+
+test("during an outage, a queue with many keys adds one request per second", async () => {
+  const api = new FaultyApi();
+  const client = api.client();
+  const queue = new WorkQueue({ name: "writes", clock: api.clock, log, random: seededRandom(1) });
+  queue.run(async (name) => {
+    await client.delete(namespaces, { name });
+    return "done";
+  });
+  for (let key = 0; key < 100; key++) queue.add(`key${key}`);
+  await lasts(api, 0, 60_000);
+  api.requests = 0;
+  await api.clock.advance(30_000);
+  // Each key has its own backoff of 15 to 30 s.
+  expect(api.requests).toBeLessThanOrEqual(2 * 100 + 30);
+});
+
+test("closing the connections ends a watch that hangs, and later requests work", async () => {
+  const opened = Promise.withResolvers<void>();
+  const server = createServer((request, response) => {
+    if (request.url?.includes("watch=1") === true) response.flushHeaders();
+    else response.end("{}");
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const kubeConfig = new KubeConfig();
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  kubeConfig.loadFromClusterAndUser({ name: "c", server: url, skipTLSVerify: true }, { name: "u" });
+  const client = createKubeClient({ kubeConfig, userAgent: "test", clock: systemClock });
+  onTestFinished(() => {
+    client.close();
+    server.close();
+  });
+  const { signal } = new AbortController();
+  const watch = client.watch(nodes, { resourceVersion: "1", signal, onOpen: opened.resolve });
+  const events = watch[Symbol.asyncIterator]().next();
+  await opened.promise;
+  client.closeConnections();
+  const probe = client.probe(60_000);
+  await expect(events).rejects.toMatchObject({ reason: "Unreachable" });
+  await probe;
+});
