@@ -40,7 +40,10 @@ export interface EnvironmentRead {
   readonly forbidden: readonly string[];
 }
 
-/** The function reads the environment, or returns a recent result. It can throw KubeError. */
+/**
+ * The function reads the environment, or returns a recent result. During an outage, it returns the
+ * last one. It throws KubeError until a read has worked.
+ */
 export function environmentReader(
   client: KubeClient,
   clock: Clock,
@@ -48,7 +51,12 @@ export function environmentReader(
   let last: { readonly at: number; readonly read: Promise<EnvironmentRead> } | undefined;
   return (snapshot) => {
     if (last === undefined || clock.now() >= last.at + MAX_AGE_MS) {
-      last = { at: clock.now(), read: readEnvironment(client, snapshot) };
+      const before = last?.read;
+      const read = readEnvironment(client, snapshot).catch(async (error: unknown) => {
+        if (before === undefined) throw error;
+        return before;
+      });
+      last = { at: clock.now(), read };
     }
     return last.read;
   };

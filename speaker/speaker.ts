@@ -2,6 +2,7 @@
  * The lifecycle of the speaker's main thread: startup, health checks, and graceful shutdown.
  * `components.ts` creates what it runs. Without the API server, the packet thread keeps announcing.
  */
+import { isOutage } from "../lib/kube/client.ts";
 import { type OwnerReference, pods } from "../lib/kube/objects.ts";
 import { sleep } from "../lib/runtime/clock.ts";
 import { type Components, createComponents } from "./components.ts";
@@ -164,10 +165,14 @@ export class Speaker {
     this.#components.statuses.start();
   }
 
-  /** Looks up this speaker's Pod, so that Kubernetes deletes the status objects with it. */
+  /**
+   * Looks up this speaker's Pod, so that Kubernetes deletes the status objects with it. It tries
+   * for as long as the API server is down, because nothing can be written then anyway.
+   */
   async #findOwner(name: string): Promise<void> {
     const { client, clock, log, namespace } = this.#options;
-    for (let attempt = 1; attempt <= POD_ATTEMPTS; attempt += 1) {
+    let refusals = 0;
+    while (refusals < POD_ATTEMPTS && !this.#abort.signal.aborted) {
       try {
         const { metadata } = await client.get(pods, { namespace, name });
         if (metadata.uid !== undefined) {
@@ -183,7 +188,8 @@ export class Speaker {
         };
         return;
       } catch (error) {
-        if (attempt < POD_ATTEMPTS) {
+        if (!isOutage(error)) refusals += 1;
+        if (refusals < POD_ATTEMPTS) {
           await sleep(clock, POD_RETRY_MS, this.#abort.signal);
           continue;
         }

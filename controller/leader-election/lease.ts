@@ -46,6 +46,8 @@ export class LeaderElector {
   readonly #machine: LeaseMachine;
   #timer: Timer | undefined;
   #isStarted = false;
+  /** The kinds of request whose last attempt failed. */
+  readonly #failing = new Set<"read" | "write">();
   readonly #stopped = Promise.withResolvers<void>();
 
   constructor(options: LeaderElectorOptions) {
@@ -93,10 +95,10 @@ export class LeaderElector {
     const { onStartedLeading, onStoppedLeading, onNewLeader } = this.#options;
     switch (output.kind) {
       case "read":
-        void this.#awaitResponse(output.request, this.#read());
+        void this.#awaitResponse(output, this.#read());
         break;
       case "write":
-        void this.#awaitResponse(output.request, this.#write(output.write, output.resourceVersion));
+        void this.#awaitResponse(output, this.#write(output.write, output.resourceVersion));
         break;
       case "startedLeading":
         onStartedLeading();
@@ -113,27 +115,31 @@ export class LeaderElector {
     }
   }
 
-  async #awaitResponse(request: number, answer: Promise<Lease | undefined>): Promise<void> {
+  async #awaitResponse(
+    { kind, request }: Extract<LeaseOutput, { request: number }>,
+    answer: Promise<Lease | undefined>,
+  ): Promise<void> {
     let input: LeaseInput;
     try {
       const lease = await answer;
+      this.#failing.delete(kind);
       input = {
         kind: "answered",
         request,
         lease: lease === undefined ? undefined : observed(lease),
       };
     } catch (error) {
-      this.#options.log.debug("leaseRequestFailed", {
-        msg: "Couldn't read or write the Lease. Retrying",
+      // 404 on a write: the Lease was deleted after it was read.
+      const conflict = error instanceof KubeError && (error.code === 409 || error.code === 404);
+      // One warning is enough, but without it, nothing says why no replica is active.
+      const level = conflict || this.#failing.has(kind) ? "debug" : "warn";
+      if (!conflict) this.#failing.add(kind);
+      this.#options.log[level]("leaseRequestFailed", {
+        msg: `Couldn't ${kind} the Lease, which a replica needs to assign IPs. Retrying`,
         lease: this.#options.name,
         error,
       });
-      // 404 on a write: the Lease was deleted after it was read.
-      input = {
-        kind: "failed",
-        request,
-        conflict: error instanceof KubeError && (error.code === 409 || error.code === 404),
-      };
+      input = { kind: "failed", request, conflict };
     }
     this.#input(input);
   }

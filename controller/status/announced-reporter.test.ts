@@ -35,7 +35,7 @@ import { silentLogger as log } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { ADDRESS_ASSIGNED, ANNOUNCED, wasNeverAnnounced } from "../reconcile/conditions.ts";
 import { BACKLOG_MS, TRANSIENT_MS, SETTLE_MS } from "./announced-condition.ts";
-import { AnnouncedReporter } from "./announced-reporter.ts";
+import { AnnouncedReporter, MAX_DELAY_MS } from "./announced-reporter.ts";
 
 const namespace = "metallb-system";
 const WEB = { namespace: "default", name: "web" };
@@ -307,6 +307,26 @@ describe("the condition metallb.io/Announced", () => {
     scene.isBusy = false;
     await scene.pass(3 * SETTLE_MS);
     expect(scene.patches).toBe(1);
+  });
+
+  it("is written in the end although address assignment never pauses", async () => {
+    await begin(({ client: fresh }) => fresh.put(serviceL2Statuses, l2Status("web", "node1")));
+    scene.isBusy = true;
+    await scene.pass(MAX_DELAY_MS + 3 * SETTLE_MS);
+    expect(scene.patches).toBe(1);
+  });
+
+  it("becomes false in the end although the failure keeps changing", async () => {
+    const { client } = await begin();
+    client.put(serviceL2Statuses, l2Status("web", "node1"));
+    await scene.pass(2 * SETTLE_MS);
+    for (let round = 0; round * 5_000 <= MAX_DELAY_MS; round += 1) {
+      const connected = round % 2 === 0 ? 8 : 24;
+      const counts = { attempts: 32, connected, refused: 32 - connected };
+      client.put(serviceL2Statuses, l2Status("web", "node1", "FirstInRank", "Partial", counts));
+      await scene.pass(5_000);
+    }
+    expect(scene.condition).toMatch(/^False SomeConnectionsFail/);
   });
 
   it("backs off when another program removes it, and keeps that one's conditions", async () => {

@@ -69,6 +69,11 @@ import { stripLeader } from "./strip-leader.ts";
 
 /** Poll interval while Services wait for their address (milliseconds). */
 const BUSY_MS = 1_000;
+/**
+ * Longest wait for a pause in address assignment, and for a state that keeps changing to settle
+ * (milliseconds). Otherwise, a condition could be wrong for good.
+ */
+export const MAX_DELAY_MS = 60_000;
 /** Changes of the cluster within this time are handled together (milliseconds). */
 const GATHER_MS = 1_000;
 const CONCURRENCY = 4;
@@ -100,6 +105,8 @@ export interface AnnouncedReporterOptions {
 interface Pending {
   readonly text: string;
   readonly since: number;
+  /** Since when the written condition has been wrong, in this way or another. */
+  readonly wrongSince: number;
 }
 
 export class AnnouncedReporter {
@@ -126,6 +133,8 @@ export class AnnouncedReporter {
   #reports: SpeakerReports | undefined;
   /** When a speaker last created a ServiceL2Status. */
   #lastNewLeaderAt = -Infinity;
+  /** Since when more urgent work has been waiting without a pause. */
+  #busySince: number | undefined;
   #isStopped = false;
 
   constructor(options: AnnouncedReporterOptions) {
@@ -255,8 +264,8 @@ export class AnnouncedReporter {
   }
 
   async #process(key: string): Promise<WorkResult> {
-    const { client, clock, services: cache, isBusy, log, recorder } = this.#options;
-    while (isBusy() && !this.#isStopped) await sleep(clock, BUSY_MS);
+    const { client, clock, services: cache, log, recorder } = this.#options;
+    while (this.#mustYield()) await sleep(clock, BUSY_MS);
     while (this.#turns.pause !== undefined) await this.#turns.pause;
     if (this.#isStopped) return "done";
     if (key === CLUSTER) {
@@ -282,13 +291,14 @@ export class AnnouncedReporter {
     const text = JSON.stringify(condition ?? null);
     const now = clock.now();
     // A new cause doesn't restart the time for which the VIP has had no leader.
-    const since = this.#pendingSince(key, isLeaderless(reachability) ? "leaderless" : text);
+    const { since, wrongSince } = this.#note(key, isLeaderless(reachability) ? "leaderless" : text);
     const settlesInMs = settleMs(reachability, service, {
       isProxied: this.#isProxied(key),
       lastNewLeaderMs: this.#lastNewLeaderAt - since,
     });
     // Another program removed or changed what we wrote. Back off to avoid a write loop.
-    const due = since + (written?.text === text ? 2 * TRANSIENT_MS : settlesInMs);
+    const waitMs = written?.text === text ? 2 * TRANSIENT_MS : settlesInMs;
+    const due = Math.min(since + waitMs, wrongSince + Math.max(waitMs, MAX_DELAY_MS));
     if (now < due) return { kind: "retryAfter", ms: due - now };
     try {
       const { namespace = "", name } = service.metadata;
@@ -312,12 +322,20 @@ export class AnnouncedReporter {
     return "done";
   }
 
-  /** Since when the Service has been in this state without a write. */
-  #pendingSince(key: string, text: string): number {
-    const pending = this.#pending.get(key);
-    const since = pending?.text === text ? pending.since : this.#options.clock.now();
-    this.#pending.set(key, { text, since });
-    return since;
+  #mustYield(): boolean {
+    const { clock, isBusy } = this.#options;
+    this.#busySince = isBusy() ? (this.#busySince ?? clock.now()) : undefined;
+    return !this.#isStopped && clock.now() < (this.#busySince ?? -Infinity) + MAX_DELAY_MS;
+  }
+
+  /** Notes that the Service is in this state, which its condition doesn't show. */
+  #note(key: string, text: string): Pending {
+    const now = this.#options.clock.now();
+    const before = this.#pending.get(key);
+    const pending =
+      before?.text === text ? before : { text, since: now, wrongSince: before?.wrongSince ?? now };
+    this.#pending.set(key, pending);
+    return pending;
   }
 
   #reachabilityOf(key: string, service: Service): Reachability | undefined {

@@ -9,7 +9,7 @@
 import type { Histogram, Registry } from "prom-client";
 import { compareText } from "../../lib/compare-text.ts";
 import type { Config } from "../../lib/config/config.ts";
-import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
+import { isOutage, KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import type { Change } from "../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../lib/kube/objects-by-service.ts";
 import {
@@ -259,6 +259,7 @@ export class ConnectionTester {
       const test = outcome === undefined ? undefined : this.#describe(outcome);
       if (isNews(test, written)) await this.#write(object, test);
     } catch (error) {
+      if (isOutage(error)) this.#retest(service, FAILED_MS.new);
       // A diagnosis must never end the speaker.
       const isExpected = error instanceof SysError || error instanceof KubeError;
       log[isExpected ? "debug" : "error"]("connectionNotTested", {

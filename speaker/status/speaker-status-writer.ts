@@ -17,6 +17,11 @@ const PARTS = {
 } as const;
 /** Time until the next attempt if the CRD is missing, as among MetalLB's CRDs (milliseconds). */
 const NO_CRD_MS = 60_000;
+/**
+ * Time until the same content is written again, in case the object was deleted or restored from a
+ * backup (milliseconds). Without a difference, the API server stores nothing.
+ */
+export const REWRITE_MS = 300_000;
 
 export class SpeakerStatusWriter {
   readonly #options: StatusObjectsOptions;
@@ -71,7 +76,7 @@ export class SpeakerStatusWriter {
         { metadata, status: this.#status },
         { type: "apply", fieldManager: this.#part.fieldManager, force: true },
       );
-      return "done";
+      return { kind: "retryAfter", ms: REWRITE_MS };
     } catch (error) {
       if (error instanceof KubeError && error.code === 404) {
         return { kind: "retryAfter", ms: NO_CRD_MS };

@@ -12,6 +12,7 @@ import type {
   OwnerReference,
   ResourceType,
 } from "../../lib/kube/objects.ts";
+import { wasRestored } from "../../lib/kube/resource-version.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkQueueOptions } from "../../lib/kube/work-queue.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
@@ -84,10 +85,10 @@ export class StatusObjects {
       transform: ({ metadata }) => ({
         metadata: { ...identityOf(metadata), ...ownersOf(metadata) },
       }),
-      onChange: ({ kind, object }) => {
-        const { name } = object.metadata;
-        const exists = kind !== "deleted";
-        if (exists !== this.#wanted.has(name)) this.correct(name, GATHER_MS);
+      onChange: (change) => {
+        const { name } = change.object.metadata;
+        const exists = change.kind !== "deleted";
+        if (exists !== this.#wanted.has(name) || wasRestored(change)) this.correct(name, GATHER_MS);
       },
     });
   }
