@@ -30,7 +30,7 @@ describe("the controller's flags", () => {
         "webhook-mode": "disabled",
         "disable-cert-rotation": true,
       },
-      ignored: ["pprof-bind-address"],
+      ignored: ["deployment", "pprof-bind-address"],
     });
   });
 

@@ -61,7 +61,14 @@ export const controllerFlags = defineFlags({
   deployment: {
     ...string,
     env: "METALLB_DEPLOYMENT",
-    help: "Name of the controller's Deployment. Herald makes it the owner of this Secret",
+    notInEffect: true,
+    help: "Name of the Deployment that owns this Secret",
+  },
+  "chart-warnings": {
+    ...string,
+    help:
+      "The Helm chart's warnings about its values, separated by empty lines. " +
+      "The controller reports them in its log and in events",
   },
   "bgp-type": {
     ...string,

@@ -1,9 +1,11 @@
-/** The Secret that encrypts the traffic between speakers. The first controller creates it. */
+/**
+ * The Secret that encrypts the traffic between speakers. The first controller creates it. It has no
+ * owner and no labels, so it outlives workloads that are pruned or recreated.
+ */
 import { KubeError, type KubeClient } from "../lib/kube/client.ts";
-import { deployments, secrets } from "../lib/kube/objects.ts";
+import { type Secret, secrets } from "../lib/kube/objects.ts";
 import { type Clock, sleep } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
-import { ownerReference } from "./owner-reference.ts";
 
 /** Bytes of the key. */
 export const SECRET_BYTES = 16;
@@ -16,8 +18,6 @@ export interface MemberlistSecretOptions {
   readonly log: Logger;
   readonly namespace: string;
   readonly name: string;
-  /** Deployment that owns the Secret, for garbage collection. Empty means no owner. */
-  readonly deployment: string;
   /** `SECRET_BYTES` unpredictable bytes. */
   readonly randomBytes: () => Uint8Array;
 }
@@ -26,13 +26,19 @@ export interface MemberlistSecretOptions {
  * Creates the Secret when it is missing. Its key `secretkey` has the random bytes as base64 text
  * without padding. Tries until it succeeds, because speakers can't start without the Secret, and
  * never rejects.
+ *
+ * MetalLB's Deployment owns the Secret that it has created. If Herald uses the same one, the
+ * garbage collector deletes it after the switch. So this waits for that, and restores the same key.
  */
 export async function ensureMemberlistSecret(options: MemberlistSecretOptions): Promise<void> {
   const { clock, log, name } = options;
   let logged = "";
+  let data: Secret["data"];
   for (;;) {
     try {
-      return await ensureOnce(options);
+      const found = await ensureOnce(options, data);
+      if (found?.metadata.ownerReferences?.[0]?.kind !== "Deployment") return;
+      data = found.data;
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== logged) {
@@ -45,41 +51,34 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
         });
       }
       logged = reason;
-      await sleep(clock, RETRY_MS);
     }
+    await sleep(clock, RETRY_MS);
   }
 }
 
-/** @throws KubeError */
-async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
-  const { client, log, namespace, name, deployment } = options;
+/**
+ * Returns the Secret if it exists. Otherwise, creates it with `data`, or with a new key.
+ *
+ * @throws KubeError
+ */
+async function ensureOnce(
+  options: MemberlistSecretOptions,
+  data: Secret["data"],
+): Promise<Secret | undefined> {
+  const { client, log, namespace, name } = options;
   try {
-    await client.get(secrets, { namespace, name });
-    return;
+    return await client.get(secrets, { namespace, name });
   } catch (error) {
     if (!(error instanceof KubeError && error.code === 404)) throw error;
-  }
-  const owner =
-    deployment === ""
-      ? undefined
-      : await ownerReference(client, deployments, { namespace, name: deployment });
-  if (owner === undefined) {
-    log.warn("memberlistSecretWithoutOwner", {
-      msg:
-        `Secret ${name} will stay when Herald is uninstalled, ` +
-        "because --deployment doesn't name a Deployment that the controller can read",
-      name,
-      deployment,
-    });
   }
   const text = Buffer.from(options.randomBytes()).toString("base64").replace(/=+$/, "");
   try {
     await client.create(secrets, {
       apiVersion: "v1",
       kind: "Secret",
-      metadata: { namespace, name, ...(owner === undefined ? {} : { ownerReferences: [owner] }) },
+      metadata: { namespace, name },
       // A Secret's data is base64, so the text is encoded again.
-      data: { secretkey: Buffer.from(text).toString("base64") },
+      data: data ?? { secretkey: Buffer.from(text).toString("base64") },
     });
     log.info("memberlistSecretCreated", {
       msg: "Created the Secret that encrypts traffic between speakers",
@@ -89,4 +88,5 @@ async function ensureOnce(options: MemberlistSecretOptions): Promise<void> {
     // Another replica was faster.
     if (!(error instanceof KubeError && error.reason === "AlreadyExists")) throw error;
   }
+  return undefined;
 }

@@ -1,7 +1,7 @@
 /**
  * Writes the generated parts of docs/reference/ from the sources: `node scripts/reference/main.ts`.
  * A page marks each part with `<!-- generated: NAME -->` and `<!-- end -->`. A unit test fails
- * when a page is out of date. It also writes the chart's list of value names.
+ * when a page is out of date. It also writes the chart's value names and defaults.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ import {
   speakerMetrics,
 } from "./programs.ts";
 import { resourceTables } from "./resources.ts";
-import { VALUE_NAMES_FILE, valueNames, valueTables } from "./values.ts";
+import { defaults, DEFAULTS_FILE, VALUE_NAMES_FILE, valueNames, valueTables } from "./values.ts";
 
 export const REFERENCE = join(import.meta.dirname, "../../docs/reference");
 
@@ -61,4 +61,5 @@ export function referencePages(): ReadonlyMap<string, string> {
 if (import.meta.main) {
   for (const [file, page] of referencePages()) writeFileSync(join(REFERENCE, file), upToDate(page));
   writeFileSync(VALUE_NAMES_FILE, valueNames());
+  writeFileSync(DEFAULTS_FILE, defaults());
 }

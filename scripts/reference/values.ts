@@ -90,6 +90,13 @@ export function valueTables(): string {
     .join("\n\n");
 }
 
+export const DEFAULTS_FILE = join(CHART, "defaults.json");
+
+/** The text of DEFAULTS_FILE: the values as JSON, because a template can't read values.yaml. */
+export function defaults(): string {
+  return `${JSON.stringify(parseDocument(readFileSync(VALUES_FILE, "utf8")), undefined, 2)}\n`;
+}
+
 export const VALUE_NAMES_FILE = join(CHART, "value-names.json");
 
 interface Schema {

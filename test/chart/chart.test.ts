@@ -123,7 +123,6 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
     });
     expect(commandLine(find(objects, "Deployment", "lb-controller")).env).toMatchObject({
       METALLB_ML_SECRET_NAME: "my-memberlist",
-      METALLB_DEPLOYMENT: "lb-controller",
     });
     expect(containerOf(find(objects, "Deployment", "lb-controller"))).toMatchObject({
       readinessProbe: { initialDelaySeconds: 10, periodSeconds: 10 },
@@ -231,7 +230,8 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   it("runs helm test where the controller can run, and lets it reach the API server", () => {
     const tolerations = [{ key: "dedicated", operator: "Exists" }];
     const input = JSON.stringify({
-      controller: { tolerations, nodeSelector: { role: "infra" } },
+      tests: { enabled: true },
+      controller: { tolerations, tolerateMaster: false, nodeSelector: { role: "infra" } },
       networkpolicies: { enabled: true, defaultDeny: true },
     });
     const show = (template: string): unknown =>

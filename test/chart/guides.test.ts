@@ -46,7 +46,7 @@ beforeEach(() =>
   new LocalTerminal(server, programPath("helm")).run(`
     kubectl get ${GLOBAL},validatingadmissionpolicies,validatingadmissionpolicybindings -o name |
       { grep -E 'metallb|herald|/lb' || true; } | xargs -r kubectl delete
-    kubectl delete ${NAMESPACED},secrets,leases,poddisruptionbudgets ${HERE} --all --wait=false
+    kubectl delete ${NAMESPACED},secrets ${HERE} --all --wait=false
     kubectl delete crds --all`),
 );
 
@@ -88,9 +88,9 @@ describe.each([
       "first-pool first-pool",
     );
     expect(await read(`namespace/${NAMESPACE}`, ".metadata.labels")).toContain("privileged");
-    const firstKey = await key();
 
     await actAsController("herald");
+    const firstKey = await key();
     await guide.run("Upgrade");
     expect(await key()).toBe(firstKey);
     await guide.run("Rotate the speakers' encryption key");
@@ -167,8 +167,12 @@ describe.each([
       "validatingwebhookconfiguration/metallb-webhook-configuration",
       "/webhooks/0/clientConfig/caBundle",
     );
-    if (of === "herald") await add("lease/herald-controller", "/spec/holderIdentity");
-    else await add("crd/bgppeers.metallb.io", "/spec/conversion/webhook/clientConfig/caBundle");
+    if (of === "herald") {
+      const key = "herald-memberlist --from-literal=secretkey=first";
+      await shell.run(`kubectl create secret generic ${key} ${HERE}`);
+    } else {
+      await add("crd/bgppeers.metallb.io", "/spec/conversion/webhook/clientConfig/caBundle");
+    }
   }
 
   /** Leaves a release that Helm considers to be in progress. */

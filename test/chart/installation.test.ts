@@ -17,6 +17,7 @@ import { manifests } from "../../scripts/manifests.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
 import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
 import { eventually } from "../lab/eventually.ts";
+import { kubernetesVersion } from "../lab/programs.ts";
 import { metalLb, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
 import { renderedObjects } from "./objects.ts";
@@ -210,77 +211,8 @@ describe.skipIf(missing !== undefined)(
       }
     });
 
-    describe("what a controller would make otherwise", () => {
+    describe("what the controller creates or changes", () => {
       const where = ["-n", NAMESPACE];
-      const secret = async (): Promise<string> =>
-        (
-          await run([
-            "get",
-            "secret",
-            "herald-memberlist",
-            ...where,
-            "--ignore-not-found",
-            "-o",
-            "jsonpath={.data.secretkey}",
-          ])
-        ).stdout;
-      const decoded = (text: string): string => Buffer.from(text, "base64").toString();
-
-      it("the membership key is created once, and survives a reinstall", async () => {
-        await run(["delete", "secret", "herald-memberlist", ...where, "--ignore-not-found"]);
-        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        const first = await secret();
-        // In MetalLB's format: sixteen bytes in base64 without padding.
-        expect(decoded(first)).toMatch(/^[A-Za-z0-9+/]{22}$/);
-        mustHelm("uninstall", "herald", ...where);
-        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        expect(await secret()).toBe(first);
-        mustHelm("uninstall", "herald", ...where);
-        await run(["delete", "secret", "herald-memberlist", ...where]);
-      });
-
-      it("an existing key isn't changed", async () => {
-        await apply({
-          apiVersion: "v1",
-          kind: "Secret",
-          metadata: { name: "herald-memberlist", namespace: NAMESPACE },
-          stringData: { secretkey: "made elsewhere" },
-        });
-        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        mustHelm("upgrade", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        mustHelm("uninstall", "herald", ...where);
-        expect(decoded(await secret())).toBe("made elsewhere");
-        await run(["delete", "secret", "herald-memberlist", ...where]);
-      });
-
-      it("the Lease comes and goes with the installation", async () => {
-        const lease = async (path: string): Promise<string> =>
-          (
-            await run([
-              "get",
-              "lease",
-              "herald-controller",
-              ...where,
-              "--ignore-not-found",
-              "-o",
-              `jsonpath={${path}}`,
-            ])
-          ).stdout;
-        mustHelm("install", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        await run([
-          "patch",
-          "lease",
-          "herald-controller",
-          ...where,
-          "--type=merge",
-          "-p",
-          '{"spec":{"holderIdentity":"somebody","leaseDurationSeconds":15}}',
-        ]);
-        mustHelm("upgrade", "herald", CHART, ...where, "--set", "crds.enabled=false");
-        expect(await lease(".spec.holderIdentity")).toBe("somebody");
-        mustHelm("uninstall", "herald", ...where);
-        expect(await lease(".metadata.name")).toBe("");
-      });
 
       it("an upgrade keeps the webhooks' certificate and registration", async () => {
         const read = async (...what: string[]): Promise<string> =>
@@ -348,12 +280,15 @@ describe.skipIf(missing !== undefined)(
         mustHelm("uninstall", "herald", ...where);
       });
 
-      it("key and Lease aren't rendered offline, where the key would vary", () => {
-        expect(
-          renderedObjects().filter(
-            ({ kind, metadata }) => kind === "Lease" || metadata.name === "herald-memberlist",
-          ),
-        ).toEqual([]);
+      it("nothing depends on the cluster, so Helm installs what `helm template` prints", () => {
+        const args = ["herald", CHART, ...where, "--set", "crds.enabled=false"];
+        mustHelm("install", ...args);
+        const installed = mustHelm("get", "manifest", "herald", ...where).stdout;
+        const hooks = mustHelm("get", "hooks", "herald", ...where).stdout;
+        mustHelm("uninstall", "herald", ...where);
+        const rendered = helm(["template", ...args, "--kube-version", kubernetesVersion()]).stdout;
+        expect(installed.trim()).toBe(rendered.trim());
+        expect(hooks.trim()).toBe("");
       });
     });
 
@@ -508,7 +443,7 @@ describe.skipIf(missing !== undefined)(
         [controller, false, ["patch", "customresourcedefinitions/bgppeers.metallb.io"]],
         [speaker, true, ["watch", "nodes"]],
         [speaker, true, ["delete", "servicel2statuses.metallb.io", "-n", NAMESPACE]],
-        [speaker, false, ["get", "secret/herald-memberlist", "-n", NAMESPACE]],
+        [speaker, false, ["get", "secret/metallb-webhook-cert", "-n", NAMESPACE]],
         [speaker, false, ["create", "secrets", "-n", NAMESPACE]],
         [speaker, false, ["patch", "services", "--subresource=status", "-n", "default"]],
         [speaker, false, ["list", "pods", "-n", "default"]],

@@ -268,6 +268,7 @@ describe.skipIf(findProgram("helm") === undefined)("the chart's rights", () => {
     const ofSecrets = (passwordSecrets: readonly string[]): string[] =>
       rights({ speaker: { passwordSecrets } })
         .filter(({ user, resource }) => user === "herald-speaker" && resource === "secrets")
+        .filter(({ name }) => name !== "herald-memberlist")
         .map(describeRight);
     assert.deepEqual(
       ofSecrets(["router"]),

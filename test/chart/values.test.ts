@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { CHART, helm, packageVersion, renderChart } from "../../scripts/chart-render.ts";
+import { defaults } from "../../scripts/reference/values.ts";
 import { findProgram, kubernetesVersion } from "../lab/programs.ts";
 import { containerOf, find, renderedObjects } from "./objects.ts";
 
@@ -63,11 +64,28 @@ const TAKEN: readonly string[] = [
   "controller: {tlsMinVersion: VersionTLS12, tlsCipherSuites: TLS_AES_128_GCM_SHA256}",
   "configInline: {}\nprometheus: {speakerMetricsTLSSecret: ''}",
   "image: null\ntls: null\nnetworkpolicies: null",
-  "controller: {podDisruptionBudget: null, readinessProbe: {port: null}}\n" +
+  "controller: {readinessProbe: {port: null}}\n" +
     "speaker: {readinessProbe: {port: null}, startupProbe: {port: null}}\n" +
     "prometheus: {prometheusRule: {enabled: true, nodeDead: null}}",
   "speaker: {resources: {limits: {memory: 1Gi}}}\ncontroller: {resources: {limits: {memory: 1e9}}}",
 ];
+
+const DIGEST = `sha256:${"0".repeat(64)}`;
+
+type Values = Readonly<Record<string, unknown>>;
+
+/** `base`, and null for each section at this depth, except where null removes a default. */
+function emptySections(section: Values, depth: number, base: Values = {}): Values {
+  const isSection = ([name, value]: [string, unknown]): boolean =>
+    value?.constructor === Object && !/^(labels|securityContext|.*trategy|tlsConfig)$/.test(name);
+  const emptied = Object.entries(section)
+    .filter(isSection)
+    .map(([name, value]) => [
+      name,
+      depth === 1 ? null : emptySections(value as Values, depth - 1, base[name] as Values),
+    ]);
+  return { ...base, ...(Object.fromEntries(emptied) as Values) };
+}
 
 describe.skipIf(!hasHelm)(
   `the chart's values${hasHelm ? "" : " (no helm: run 'scripts/setup test')"}`,
@@ -101,9 +119,46 @@ describe.skipIf(!hasHelm)(
         CHART,
         `--kube-version=${kubernetesVersion()}`,
         "--show-only=templates/tests/services.yaml",
-        "--set=controller.resources.limits.cpu=300m",
+        "--set=tests.enabled=true,controller.resources.limits.cpu=300m",
       ]);
       expect(stdout).toContain('resources: {"limits":{"cpu":"300m"}}');
+    });
+
+    it.each([
+      [`image: {digest: "${DIGEST}", tag: v1}`, `herald:v1@${DIGEST}`],
+      [`image: {digest: "${DIGEST}", tag: "v1@sha256:old"}`, `herald:v1@${DIGEST}`],
+      ["image: {tag: v1}\nglobal: {imageRegistry: mirror.example/}", "mirror.example/herald:v1"],
+      ["image: {tag: v1, repository: a/b, registry: r.example}", "r.example/a/b:v1"],
+      [
+        "image: {tag: v1, repository: ghcr.io/a/b, registry: r:5000}\nglobal: {imageRegistry: g}",
+        "r:5000/a/b:v1",
+      ],
+    ])("choose the image with %s", (values, image) => {
+      const workloads = renderedObjects({ values }).filter(({ spec }) => spec?.template);
+      expect(workloads.map(containerOf)).toMatchObject([{ image }, { image }]);
+    });
+
+    it.each([1, 2, 3])("are the defaults if the sections at depth %i are empty", (depth) => {
+      const monitors = {
+        podMonitor: { enabled: true },
+        serviceMonitor: { enabled: true },
+        prometheusRule: { enabled: true },
+        rbacPrometheus: false,
+      };
+      const base = depth === 3 ? { prometheus: monitors } : {};
+      const values = emptySections(JSON.parse(defaults()) as Values, depth, base);
+      expect(renderChart({ values: JSON.stringify(values) })).toEqual({
+        kind: "rendered",
+        text: (renderChart({ values: JSON.stringify(base) }) as { text: string }).text,
+      });
+    });
+
+    it("give their warnings to the controller, for those who never see the notes", () => {
+      const values = "commonLabels: {a: b}\nspeaker: {memberlist: {enabled: false}}";
+      const deployment = find(renderedObjects({ values }), "Deployment", "herald-controller");
+      expect(containerOf(deployment).args.at(-1)).toMatch(
+        /^--chart-warnings=These values have no effect in Herald:\n {2}commonLabels\n\nspeaker\./,
+      );
     });
 
     it("never select an image of MetalLB", () => {

@@ -90,7 +90,9 @@ export const NEITHER_MAY: readonly AccessRequest[] = [
 
 /** What only the controller is allowed to do. */
 export const SPEAKER_MAY_NOT: readonly AccessRequest[] = [
-  ...(MAY[CONTROLLER]?.filter(([, resource]) => resource !== "ipaddresspools") ?? []),
+  ...(MAY[CONTROLLER]?.filter(
+    ([, resource, where]) => resource !== "ipaddresspools" && where?.name !== KEY,
+  ) ?? []),
   ["create", "secrets", { namespace: HERALD_NAMESPACE }],
   ["create", "leases", { group: "coordination.k8s.io", namespace: HERALD_NAMESPACE }],
   [

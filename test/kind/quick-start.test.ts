@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { CHART } from "../../scripts/chart-render.ts";
 import { eventually } from "../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { WITHIN } from "../lab/observers/observe.ts";
@@ -40,6 +41,8 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
       },
       { ...WITHIN, what: "an answer from the application, and a test from another node" },
     );
+    const release = ["herald", CHART, "--namespace", HERALD_NAMESPACE];
+    await lab.helm(["upgrade", ...release, "--reuse-values", "--set=tests.enabled=true"]);
     expect(await lab.helm(["test", "herald", "--namespace", HERALD_NAMESPACE])).toMatch(
       /^Phase: +Succeeded$/m,
     );

@@ -450,21 +450,17 @@ describeOnKind("RBAC permissions of Herald and its users", { name: "rights" }, (
         HERALD_NAMESPACE,
         "--ignore-not-found",
       ]);
+      // The new speakers have no key in their volume, as on a new installation.
+      const speakers = ["-n", HERALD_NAMESPACE, "-l", "app.kubernetes.io/component=speaker"];
+      await lab.kubectl(["delete", "pods", ...speakers]);
+      await eventually(
+        async () => assert.match(await lab.kubectl(["logs", ...speakers]), /waitingForKey/),
+        { ...BUDGET, what: "a speaker that waits for the key" },
+      );
       await lab.kubectl(["rollout", "restart", `deployment/${CONTROLLER}`, "-n", HERALD_NAMESPACE]);
       await lab.waitForHerald();
-      const owners = await eventually(
-        async () =>
-          (
-            (await lab.get("secret", HERALD_NAMESPACE, KEY)) as {
-              metadata: { ownerReferences?: { kind: string; name: string }[] };
-            }
-          ).metadata.ownerReferences,
-        { ...BUDGET, what: "a new key" },
-      );
-      assert.deepEqual(
-        owners?.map(({ kind, name }) => `${kind} ${name}`),
-        [`Deployment ${CONTROLLER}`],
-      );
+      const key = await lab.kubectl(["get", "secret", KEY, "-n", HERALD_NAMESPACE, "-o", "json"]);
+      assert.doesNotMatch(key, /ownerReferences/);
       await expectRefusal(pool("bad", ["172.20.250.70-172.20.250.60"]));
     });
   });

@@ -93,3 +93,14 @@ priorityClassName: {{ . | quote }}
 runtimeClassName: {{ . | quote }}
 {{- end }}
 {{- end -}}
+
+{{/* The tolerations of a pod, or nothing. Takes the component's values. */}}
+{{- define "herald.tolerations" -}}
+{{- $tolerations := list -}}
+{{- if .tolerateMaster -}}
+{{- range list "control-plane" "master" -}}
+{{- $tolerations = append $tolerations (dict "key" (print "node-role.kubernetes.io/" .) "operator" "Exists" "effect" "NoSchedule") -}}
+{{- end -}}
+{{- end -}}
+{{- with concat $tolerations (.tolerations | default list) }}{{ toYaml . }}{{ end -}}
+{{- end -}}

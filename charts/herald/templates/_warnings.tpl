@@ -1,4 +1,4 @@
-{{/* Warnings about values, for NOTES.txt. Each one is a paragraph that starts with an empty line. */}}
+{{/* Warnings about values, for NOTES.txt and the controller. Each one is a paragraph that starts with an empty line. */}}
 {{- define "herald.warnings" -}}
 {{- $known := .Files.Get "value-names.json" | fromJson -}}
 {{- with include "herald.unknownValues" (dict "known" $known "path" "" "values" .Values) }}
@@ -8,6 +8,10 @@ Warning: These values have no effect in Herald:{{ . }}
 {{- if not .Values.speaker.memberlist.enabled }}
 
 Warning: speaker.memberlist.enabled=false has no effect, because Herald's speakers always run the leader election. Open TCP and UDP port {{ .Values.speaker.memberlist.mlBindPort }} between all nodes.
+{{- end }}
+{{- if and .Values.speaker.enabled (not .Values.controller.enabled) }}
+
+Warning: Without a controller, nothing creates the Secret {{ include "herald.secretName" . }}, which the speakers need. If it's missing, create it with a random text as secretkey.
 {{- end }}
 {{- if (.Values.frrk8s).external }}
 

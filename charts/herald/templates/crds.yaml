@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- /*
 The CRDs are rendered by a template, because Helm never upgrades those in a chart's crds/ directory.
 The annotation keeps them, and the users' resources, when the chart is uninstalled.

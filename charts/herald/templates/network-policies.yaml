@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if (.Values.networkpolicies).enabled }}
 {{- if .Values.controller.enabled }}
 # There is no policy for speakers, because policies don't apply to the host's network.

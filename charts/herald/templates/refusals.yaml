@@ -1,1 +1,2 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- include "herald.refusals" . -}}

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if include "herald.webhooks" . }}
 {{- $policy := (.Values.crds).validationFailurePolicy | default "Ignore" }}
 {{- $namespace := .Release.Namespace }}

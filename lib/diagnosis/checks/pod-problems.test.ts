@@ -4,6 +4,17 @@ import { pod, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../reports/cluster-report.ts";
 import { problemsOf } from "../reports/report-fake.ts";
 
+it("the chart's warnings are findings, once for all controllers", () => {
+  const args = ["--chart-warnings=No effect:\n  a\n  b (use c)\n\nThe limit is low."];
+  const { pods } = snapshotWith({});
+  const controllers = ["node2", "node3"].map((name) => pod("controller", name, args));
+  const { problems } = explainCluster(snapshotWith({ pods: [...pods, ...controllers] }));
+  expect(problems).toMatchObject([
+    { severity: "warning", reason: "ChartValues", message: "No effect: a, b (use c)." },
+    { message: "The limit is low." },
+  ]);
+});
+
 describe("pods of Herald that can't start", () => {
   const stuck = (component: "speaker" | "controller", on: string, reason: string): Pod => {
     const fake = pod(component, on, [], "Pending");

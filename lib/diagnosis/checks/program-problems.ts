@@ -1,6 +1,6 @@
 /** Controllers and speakers that don't run where they should. */
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import { isReady, listPods, podsOf } from "../cluster/speaker-settings.ts";
+import { flagValue, isReady, listPods, podsOf } from "../cluster/speaker-settings.ts";
 import type { Problem } from "../problem.ts";
 import type { NodeReport } from "../reports/node-report.ts";
 import { listOf } from "../wording.ts";
@@ -9,7 +9,27 @@ import { faultOf, podProblems } from "./pod-problems.ts";
 const POD_SECURITY_LABEL = "pod-security.kubernetes.io/enforce";
 
 export function programProblems(view: ClusterView, nodes: readonly NodeReport[]): Problem[] {
-  return [...podProblems(view), ...controllerProblems(view), ...speakerProblems(view, nodes)];
+  return [
+    ...podProblems(view),
+    ...controllerProblems(view),
+    ...speakerProblems(view, nodes),
+    ...chartProblems(view),
+  ];
+}
+
+/** The chart gives its warnings to the controller, for those who never see its notes. */
+function chartProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {
+  const args = podsOf(pods, "controller")
+    .flatMap(({ spec }) => spec?.containers ?? [])
+    .flatMap((container) => container.args ?? []);
+  const warnings = flagValue(args, "chart-warnings")?.split("\n\n") ?? [];
+  return warnings.map((warning) => ({
+    severity: "warning",
+    subject: { kind: "Namespace", name: namespace },
+    reason: "ChartValues",
+    message: warning.replace(":\n  ", ": ").replaceAll("\n  ", ", ").replace(/\.?$/, "."),
+    nextStep: "Change the values of Herald's Helm chart.",
+  }));
 }
 
 function controllerProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {

@@ -65,7 +65,7 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
 }
 
 /** The value of a Go-style flag: "true" if it has none, undefined if the flag is absent. */
-function flagValue(args: readonly string[], name: string): string | undefined {
+export function flagValue(args: readonly string[], name: string): string | undefined {
   const pattern = new RegExp(`^--?${name}(?:=(.*))?$`, "s");
   for (const argument of args) {
     const match = pattern.exec(argument);

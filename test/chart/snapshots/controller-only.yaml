@@ -106,6 +106,13 @@ spec:
                     app.kubernetes.io/name: herald
                     app.kubernetes.io/instance: herald
                     app.kubernetes.io/component: controller
+      tolerations:
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/control-plane
+          operator: Exists
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/master
+          operator: Exists
       containers:
         - name: controller
           image: "herald:VERSION"

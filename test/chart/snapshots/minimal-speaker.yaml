@@ -1,26 +1,4 @@
 ---
-# Source: herald/templates/controller/disruption-budget.yaml
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: herald-controller
-  namespace: metallb-system
-  labels:
-    helm.sh/chart: herald-VERSION
-    app.kubernetes.io/name: herald
-    app.kubernetes.io/instance: herald
-    app.kubernetes.io/version: "VERSION"
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/component: controller
-spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: herald
-      app.kubernetes.io/instance: herald
-      app.kubernetes.io/component: controller
----
 # Source: herald/templates/controller/service-account.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -262,11 +240,6 @@ rules:
     resources: [secrets]
     resourceNames: [herald-memberlist]
     verbs: [get]
-  # The Deployment owns the key, so that both are deleted together.
-  - apiGroups: [apps]
-    resources: [deployments]
-    resourceNames: [herald-controller]
-    verbs: [get]
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [metallb-webhook-cert]
@@ -311,6 +284,11 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [list, watch]
+  # Read the speakers' key, if the pod started before the controller created it.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [herald-memberlist]
+    verbs: [get]
   # Report errors in the configuration.
   - apiGroups: [metallb.io]
     resources: [configurationstates]
@@ -430,12 +408,12 @@ spec:
       terminationGracePeriodSeconds: 10
       enableServiceLinks: false
       tolerations:
-        - key: node-role.kubernetes.io/control-plane
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/control-plane
           operator: Exists
-          effect: NoSchedule
-        - key: node-role.kubernetes.io/master
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/master
           operator: Exists
-          effect: NoSchedule
       containers:
         - name: speaker
           image: "herald:VERSION"
@@ -466,6 +444,8 @@ spec:
               value: "7947"
             - name: METALLB_ML_LABELS
               value: app.kubernetes.io/name=herald,app.kubernetes.io/component=speaker
+            - name: METALLB_ML_SECRET_NAME
+              value: herald-memberlist
             - name: METALLB_ML_SECRET_KEY_PATH
               value: "/etc/ml_secret_key"
           ports:
@@ -518,6 +498,8 @@ spec:
         - name: memberlist
           secret:
             secretName: herald-memberlist
+            # Otherwise, the kubelet would back off until the controller has created it, and only then pull the image.
+            optional: true
             defaultMode: 0400
 ---
 # Source: herald/templates/controller/deployment.yaml
@@ -573,6 +555,13 @@ spec:
                     app.kubernetes.io/name: herald
                     app.kubernetes.io/instance: herald
                     app.kubernetes.io/component: controller
+      tolerations:
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/control-plane
+          operator: Exists
+        - effect: NoSchedule
+          key: node-role.kubernetes.io/master
+          operator: Exists
       containers:
         - name: controller
           image: "herald:VERSION"
@@ -593,8 +582,6 @@ spec:
                   fieldPath: metadata.name
             - name: METALLB_ML_SECRET_NAME
               value: herald-memberlist
-            - name: METALLB_DEPLOYMENT
-              value: herald-controller
           ports:
             - name: metricshttps
               containerPort: 9120

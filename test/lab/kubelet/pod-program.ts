@@ -195,7 +195,6 @@ export class PodProgram {
       METALLB_POD_NAME: pod.metadata.name,
       METALLB_NAMESPACE: pod.metadata.namespace ?? HERALD_NAMESPACE,
       METALLB_HOST: host.ipv4,
-      METALLB_DEPLOYMENT: "controller",
       METALLB_ML_SECRET_NAME: "memberlist",
     };
     for (const entry of pod.spec.containers[0]?.env ?? []) {

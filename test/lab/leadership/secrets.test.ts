@@ -124,12 +124,16 @@ describeOnLab(
       });
     }
 
-    test("a speaker without the key file exits and says why, and others continue", async () => {
+    test("a speaker without the key file reads the Secret, or exits and says why", async () => {
+      const env = { METALLB_ML_SECRET_KEY_PATH: "/nowhere" };
       await lab().stopHerald();
       // The backend's speaker replaces the one that never gets Ready.
       await lab().startHerald({
         controllers: 1,
-        speakerOverrides: { node3: { env: { METALLB_ML_SECRET_KEY_PATH: "/nowhere" } } },
+        speakerOverrides: {
+          node2: { env },
+          node3: { env: { ...env, METALLB_ML_SECRET_NAME: "" } },
+        },
       });
       await eventually(
         () =>

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if .Values.controller.enabled }}
 {{- $webhooks := include "herald.webhooks" . }}
 {{- $certificate := (.Values.tls).controllerMetricsTLSSecret }}
@@ -55,9 +56,9 @@ spec:
                   matchLabels:
                     {{- include "herald.controller.selectorLabels" . | nindent 20 }}
         {{- end }}
-      {{- with .Values.controller.tolerations }}
+      {{- with include "herald.tolerations" .Values.controller }}
       tolerations:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       containers:
         - name: controller
@@ -70,6 +71,9 @@ spec:
             {{- include "herald.flags" (dict "root" . "values" .Values.controller "certificate" $certificate) | nindent 12 }}
             - --webhook-mode={{ .Values.controller.webhookMode | default "enabled" }}
             - --mark-dead-node-pods={{ include "herald.markDeadNodePods" . }}
+            {{- with include "herald.warnings" . | replace "Warning: " "" | trim }}
+            - {{ print "--chart-warnings=" . | quote }}
+            {{- end }}
           env:
             - name: METALLB_NAMESPACE
               valueFrom:
@@ -82,8 +86,6 @@ spec:
             {{- if .Values.speaker.enabled }}
             - name: METALLB_ML_SECRET_NAME
               value: {{ include "herald.secretName" . }}
-            - name: METALLB_DEPLOYMENT
-              value: {{ include "herald.controller.name" . }}
             {{- end }}
           ports:
             - name: metricshttps

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and (ne (include "herald.markDeadNodePods" .) "false") (include "herald.hasAdmissionPolicies" .) }}
 {{- $name := printf "%s-%s-pod-status" .Release.Namespace (include "herald.controller.name" .) }}
 # RBAC can only allow all changes of a pod's status. This policy limits the controller to one.

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and .Values.rbac.create .Values.controller.enabled }}
 {{- $name := include "herald.controller.name" . }}
 {{- $role := printf "%s:%s" .Release.Namespace $name }}
@@ -134,11 +135,6 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ include "herald.secretName" . }}]
-    verbs: [get]
-  # The Deployment owns the key, so that both are deleted together.
-  - apiGroups: [apps]
-    resources: [deployments]
-    resourceNames: [{{ $name }}]
     verbs: [get]
   {{- end }}
   {{- if $webhooks }}

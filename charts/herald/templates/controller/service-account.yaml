@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and .Values.controller.enabled .Values.controller.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount

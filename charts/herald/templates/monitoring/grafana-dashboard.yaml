@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- with .Values.prometheus.grafanaDashboard }}
 {{- if .enabled }}
 apiVersion: v1

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if .Values.prometheus.podMonitor.enabled }}
 {{- $monitor := .Values.prometheus.podMonitor }}
 {{- range $component := list "controller" "speaker" }}

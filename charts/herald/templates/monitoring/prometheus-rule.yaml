@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- with .Values.prometheus.prometheusRule }}
 {{- if .enabled }}
 {{- $fullname := include "herald.fullname" $ }}

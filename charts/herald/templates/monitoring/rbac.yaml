@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if include "herald.monitored" . }}
 {{- $name := include "herald.metricsReader.name" . }}
 {{- $role := printf "%s:%s" .Release.Namespace $name }}

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if .Values.prometheus.serviceMonitor.enabled }}
 {{- $monitor := .Values.prometheus.serviceMonitor }}
 {{- range $component := list "controller" "speaker" }}

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- /*
 All speakers share one ServiceAccount, so RBAC can't tell them apart. Since Kubernetes 1.30, a pod's token names its node.
 If the controller has the same ServiceAccount, the policy would reject its ConfigurationState.

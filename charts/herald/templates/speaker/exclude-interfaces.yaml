@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and .Values.speaker.enabled .Values.speaker.excludeInterfaces.enabled }}
 apiVersion: v1
 kind: ConfigMap

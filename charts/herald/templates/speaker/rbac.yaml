@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and .Values.rbac.create .Values.speaker.enabled }}
 {{- $name := include "herald.speaker.name" . }}
 {{- $role := printf "%s:%s" .Release.Namespace $name }}
@@ -85,6 +86,11 @@ rules:
     {{- end }}
     verbs: [list, watch]
   {{- end }}
+  # Read the speakers' key, if the pod started before the controller created it.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ include "herald.secretName" . }}]
+    verbs: [get]
   # Report errors in the configuration.
   - apiGroups: [metallb.io]
     resources: [configurationstates]

@@ -1,3 +1,4 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- if and .Values.speaker.enabled .Values.speaker.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount

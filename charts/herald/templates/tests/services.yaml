@@ -1,5 +1,6 @@
+{{- include "herald.restoreDefaults" . -}}
 {{- /* `helm test` says whether clients can use each Service. */}}
-{{- if and .Values.controller.enabled .Values.speaker.enabled }}
+{{- if and .Values.tests.enabled .Values.controller.enabled .Values.speaker.enabled }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -39,7 +40,8 @@ spec:
         seccompProfile:
           type: RuntimeDefault
   {{- include "herald.scheduling" .Values.controller | nindent 2 }}
-  {{- with .Values.controller.tolerations }}
-  tolerations: {{ toJson . }}
+  {{- with include "herald.tolerations" .Values.controller }}
+  tolerations:
+    {{- . | nindent 4 }}
   {{- end }}
 {{- end }}
