@@ -19,13 +19,21 @@ export function describeConflict({ address, mac }: AddressConflict): Fault {
   };
 }
 
-export function describeUnreachable(node: string, others: readonly string[]): Fault {
+export function describeUnreachable(
+  node: string,
+  others: readonly string[],
+  hasOtherKey: boolean,
+): Fault {
   const listed = others.slice(0, MAX_NAMES).join(", ");
   const rest = others.length > MAX_NAMES ? `, and ${others.length - MAX_NAMES} more` : "";
+  const names = listed + rest;
+  const message = `The speaker on ${node} can't reach the speakers on these nodes: ${names}.`;
   return {
     reason: "SpeakersUnreachable",
-    message: `The speaker on ${node} can't reach the speakers on these nodes: ${listed}${rest}.`,
-    nextStep: "Open port 7947 for UDP and TCP between all nodes.",
+    message: hasOtherKey ? `${message} Messages arrive, but with another encryption key.` : message,
+    nextStep: hasOtherKey
+      ? "Restart the speakers' DaemonSet, so that all read the current key from their Secret."
+      : "Open port 7947 for UDP and TCP between all nodes.",
   };
 }
 

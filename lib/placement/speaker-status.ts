@@ -14,6 +14,8 @@ export interface SpeakerStatus {
   readonly deadNodes?: readonly DownNode[];
   /** Nodes whose speaker runs, but exchanges no messages with this one. */
   readonly unreachableNodes?: readonly string[];
+  /** Messages from at least one of them arrive, but can't be decrypted. */
+  readonly hasOtherKey?: boolean;
   /** The VIPs for which another machine has answered recently. */
   readonly addressConflicts?: readonly AddressConflict[];
   /** The VIPs that this node would lead, if any node had a usable interface for them. */

@@ -160,7 +160,13 @@ export type MemberOutput =
   /** The MAC addresses that another node has published. They replace its earlier ones. */
   | { readonly kind: "memberMacs"; readonly node: string; readonly macs: readonly string[] }
   /** The node's kernel answers, but its speaker has been silent for long. Or that has ended. */
-  | { readonly kind: "unreachable"; readonly node: string; readonly isUnreachable: boolean }
+  | {
+      readonly kind: "unreachable";
+      readonly node: string;
+      readonly isUnreachable: boolean;
+      /** Its datagrams arrive, but can't be decrypted. */
+      readonly hasOtherKey?: boolean;
+    }
   /** Neither the node's speaker nor its kernel answers. */
   | {
       readonly kind: "nodeDown";

@@ -271,6 +271,10 @@ test("a datagram with another key, or from a node that isn't listed, is dropped"
     .outputs("dropped")
     .map(({ reason }) => reason);
   expect(new Set(reasons)).toEqual(new Set(["notEncrypted", "otherKey"]));
+  expect(withKey.runUntil(10_000).outputs("unreachable")).toMatchObject([
+    { isUnreachable: true, hasOtherKey: true },
+    { isUnreachable: true, hasOtherKey: true },
+  ]);
   const unlisted = new FakeCluster("ab").start("a").tell("a", listOf("a")).start("b");
   expect(unlisted.runUntil(0).outputs("dropped")[0]).toMatchObject({ reason: "notAMember" });
 });

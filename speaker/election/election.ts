@@ -204,6 +204,7 @@ export class Election implements Elector {
     if (typeof message === "string" || sender === undefined) {
       const reason = typeof message === "string" ? message : "notAMember";
       this.#outputs.push({ kind: "dropped", reason });
+      if (reason === "otherKey" || reason === "notEncrypted") this.#reports.otherKey(from);
       return;
     }
     this.#received(now);

@@ -147,13 +147,15 @@ export class EventLog {
     });
   }
 
-  #reachability({ node, isUnreachable }: Extract<FromPacketThread, { kind: "unreachable" }>): void {
+  #reachability(report: Extract<FromPacketThread, { kind: "unreachable" }>): void {
+    const { node, isUnreachable, hasOtherKey = false } = report;
     if (isUnreachable) {
       this.#unreachable.add(node);
+      const advice = hasOtherKey
+        ? "It has another encryption key. Restart the speakers' DaemonSet"
+        : "If its pod is running, open port 7947 for UDP and TCP between all nodes";
       this.#log.warn("speakerUnreachable", {
-        msg:
-          `The speaker on node ${node} is unreachable. ` +
-          "If its pod is running, open port 7947 for UDP and TCP between all nodes",
+        msg: `The speaker on node ${node} is unreachable. ${advice}`,
         node,
       });
     } else {

@@ -48,7 +48,7 @@ test("one event names all unreachable speakers, and repeats until they're back",
     "The speaker on node1 can't reach the speakers on these nodes: node2, node3. " +
     "Open port 7947 for UDP and TCP between all nodes.";
   expect(seen).toEqual([warning]);
-  expect(updates).toEqual([{ unreachableNodes: ["node2", "node3"] }]);
+  expect(updates).toEqual([{ unreachableNodes: ["node2", "node3"], hasOtherKey: false }]);
   await clock.advance(RECORD_AGAIN_MS);
   expect(seen).toEqual([warning, warning]);
   for (const node of ["node3", "node2"]) {
@@ -58,7 +58,7 @@ test("one event names all unreachable speakers, and repeats until they're back",
   expect(seen.slice(2)).toEqual([
     "Node/node1 SpeakersReachable: The speaker on node1 can reach all running speakers again.",
   ]);
-  expect(updates.at(-1)).toEqual({ unreachableNodes: [] });
+  expect(updates.at(-1)).toEqual({ unreachableNodes: [], hasOtherKey: false });
 });
 
 test("a short interruption makes no event", async () => {

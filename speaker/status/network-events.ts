@@ -70,7 +70,8 @@ function describeUnexpectedReply({ address, mac, node }: InUse): string {
 
 export class NetworkEvents {
   readonly #options: NetworkEventsOptions;
-  readonly #unreachable = new Set<string>();
+  /** By node: whether its speaker has another key. */
+  readonly #unreachable = new Map<string, boolean>();
   /** When each fault was last recorded. */
   readonly #recordedAt = new Map<string, number>();
   /** By address, the oldest first. */
@@ -94,8 +95,9 @@ export class NetworkEvents {
     for (const { expiry } of this.#conflicts.values()) expiry.cancel();
   }
 
-  #reachability({ node, isUnreachable }: Extract<FromPacketThread, { kind: "unreachable" }>): void {
-    if (isUnreachable) this.#unreachable.add(node);
+  #reachability(report: Extract<FromPacketThread, { kind: "unreachable" }>): void {
+    const { node, isUnreachable, hasOtherKey = false } = report;
+    if (isUnreachable) this.#unreachable.set(node, hasOtherKey);
     else this.#unreachable.delete(node);
     this.#recordIn(SETTLE_MS);
   }
@@ -107,10 +109,11 @@ export class NetworkEvents {
 
   #record(): void {
     const { recorder, reports, node, mayRun } = this.#options;
-    const names = [...this.#unreachable].filter(mayRun).sort();
+    const names = [...this.#unreachable.keys()].filter(mayRun).sort();
+    const hasOtherKey = names.some((name) => this.#unreachable.get(name));
     const about = referenceTo(nodes, { metadata: { name: node } });
     if (names.length > 0) {
-      recorder.event(about, warningOf(describeUnreachable(node, names)));
+      recorder.event(about, warningOf(describeUnreachable(node, names, hasOtherKey)));
     } else if (this.#hasWarned) {
       recorder.event(about, {
         type: "Normal",
@@ -119,7 +122,7 @@ export class NetworkEvents {
       });
     }
     if (names.length > 0 || this.#hasWarned) {
-      reports.update({ unreachableNodes: names.slice(0, MAX_REPORTS) });
+      reports.update({ unreachableNodes: names.slice(0, MAX_REPORTS), hasOtherKey });
     }
     this.#hasWarned = names.length > 0;
     if (this.#unreachable.size > 0) this.#recordIn(RECORD_AGAIN_MS);

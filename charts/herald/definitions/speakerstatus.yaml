@@ -70,6 +70,11 @@ spec:
                   items:
                     type: string
                     pattern: ^[a-z0-9.-]{1,253}$
+                hasOtherKey:
+                  description: >-
+                    Messages from at least one of the unreachable nodes arrive, but can't be decrypted.
+                    Its speaker has another key.
+                  type: boolean
                 addressConflicts:
                   description: The VIPs for which another machine has answered in about the last ten minutes.
                   type: array

@@ -28,7 +28,7 @@ export function unreachableSpeakers({ reports }: ClusterView): Problem[] {
   return [...reports.unreachable].map(([name, others]) => ({
     severity: "error",
     subject: { kind: "Node", name },
-    ...describeUnreachable(name, others),
+    ...describeUnreachable(name, others, reports.withOtherKey.has(name)),
   }));
 }
 

@@ -4,14 +4,17 @@ import { pod, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../reports/cluster-report.ts";
 import { problemsOf } from "../reports/report-fake.ts";
 
-it("the chart's warnings are findings, once for all controllers", () => {
+it("the chart's warnings are one finding for all controllers", () => {
   const args = ["--chart-warnings=No effect:\n  a\n  b (use c)\n\nThe limit is low."];
   const { pods } = snapshotWith({});
   const controllers = ["node2", "node3"].map((name) => pod("controller", name, args));
   const { problems } = explainCluster(snapshotWith({ pods: [...pods, ...controllers] }));
   expect(problems).toMatchObject([
-    { severity: "warning", reason: "ChartValues", message: "No effect: a, b (use c)." },
-    { message: "The limit is low." },
+    {
+      severity: "warning",
+      reason: "ChartValues",
+      message: "No effect: a, b (use c). The limit is low.",
+    },
   ]);
 });
 

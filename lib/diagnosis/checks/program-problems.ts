@@ -23,13 +23,19 @@ function chartProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[
     .flatMap(({ spec }) => spec?.containers ?? [])
     .flatMap((container) => container.args ?? []);
   const warnings = flagValue(args, "chart-warnings")?.split("\n\n") ?? [];
-  return warnings.map((warning) => ({
-    severity: "warning",
-    subject: { kind: "Namespace", name: namespace },
-    reason: "ChartValues",
-    message: warning.replace(":\n  ", ": ").replaceAll("\n  ", ", ").replace(/\.?$/, "."),
-    nextStep: "Change the values of Herald's Helm chart.",
-  }));
+  if (warnings.length === 0) return [];
+  const sentences = warnings.map((warning) =>
+    warning.replace(":\n  ", ": ").replaceAll("\n  ", ", ").replace(/\.?$/, "."),
+  );
+  return [
+    {
+      severity: "warning",
+      subject: { kind: "Namespace", name: namespace },
+      reason: "ChartValues",
+      message: sentences.join(" "),
+      nextStep: "Change the values of Herald's Helm chart.",
+    },
+  ];
 }
 
 function controllerProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {

@@ -17,6 +17,8 @@ export interface SpeakerReports {
   readonly withoutInterface: ReadonlyMap<string, string>;
   /** By node: the nodes whose speakers it can't reach. Never empty. */
   readonly unreachable: ReadonlyMap<string, readonly string[]>;
+  /** The nodes whose speakers receive messages that they can't decrypt. */
+  readonly withOtherKey: ReadonlySet<string>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
   /** By address. `node` is the leader that reports it. */
   readonly draining: ReadonlyMap<string, DrainingVip & { readonly node: string }>;
@@ -47,6 +49,7 @@ export function speakerReportsOf(
         unreachableNodes.length === 0 ? [] : [[node, unreachableNodes]],
       ),
     ),
+    withOtherKey: new Set(statuses.filter((each) => each.hasOtherKey).map(({ node }) => node)),
     poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
       poolWarnings.map((warning) => ({ ...warning, node })),
     ),

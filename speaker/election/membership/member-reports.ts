@@ -16,6 +16,7 @@ export class MemberReports {
   readonly #states = new Map<string, PeerState>();
   /** When to report a dead member whose kernel answers. Infinity after the report. */
   readonly #unreachableAt = new Map<string, Instant>();
+  readonly #withOtherKey = new Set<string>();
 
   constructor(membership: Membership, emit: (output: MemberOutput) => void) {
     this.#membership = membership;
@@ -41,6 +42,16 @@ export class MemberReports {
     }
   }
 
+  /** A datagram from this address wasn't encrypted with this speaker's key. */
+  otherKey(address: string): void {
+    for (const { node, state, address: own } of this.#membership.all()) {
+      if (state !== "dead" || own !== address || this.#withOtherKey.has(node)) continue;
+      this.#withOtherKey.add(node);
+      this.#unreachableAt.set(node, Infinity);
+      this.#emit({ kind: "unreachable", node, isUnreachable: true, hasOtherKey: true });
+    }
+  }
+
   forget(node: string): void {
     this.#endUnreachable(node);
     if (this.#states.get(node) === "down") this.#setState(node, "away");
@@ -56,6 +67,7 @@ export class MemberReports {
   #endUnreachable(node: string): void {
     const wasReported = this.#unreachableAt.get(node) === Infinity;
     this.#unreachableAt.delete(node);
+    this.#withOtherKey.delete(node);
     if (wasReported) this.#emit({ kind: "unreachable", node, isUnreachable: false });
   }
 }

@@ -106,6 +106,14 @@ describeOnLab(
         assert.equal(await membersOf(lab(), "node3", "alive"), 0);
         await expectDropped(lab(), "node3", here);
         await expectDropped(lab(), "node1", there);
+        await eventually(
+          async () =>
+            assert.match(
+              await lab().kubectl(["get", "speakerstatus/node1", "-n=metallb-system", "-o=yaml"]),
+              /hasOtherKey: true/,
+            ),
+          { ...WITHIN, what: "node1 reports the other key" },
+        );
         // They don't exchange messages, so only conflict detection keeps one leader per VIP.
         for (const name of NAMES) {
           const address = await addressOfService(lab(), name);
