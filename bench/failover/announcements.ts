@@ -1,5 +1,5 @@
 /** A gratuitous ARP announcement of an address, as captured on the client. */
-export interface Announcement {
+export interface GratuitousArp {
   /** Unix ms. */
   readonly atMs: number;
   readonly mac: string;
@@ -7,7 +7,7 @@ export interface Announcement {
 }
 
 /** Finds gratuitous ARP in the output of tcpdump (`-e -n -tt`). */
-export function announcementsIn(lines: readonly string[]): Announcement[] {
+export function announcementsIn(lines: readonly string[]): GratuitousArp[] {
   return lines.flatMap((line) => {
     const [, seconds = "", mac = "", rest = ""] = /^(\S+) (\S+) > (.*)$/.exec(line) ?? [];
     const [, asked, asker] = /Request who-has (\S+)(?: \(\S+\))? tell ([^,\s]+)/.exec(rest) ?? [];
@@ -18,7 +18,7 @@ export function announcementsIn(lines: readonly string[]): Announcement[] {
 }
 
 /** Number of times that an address moved to another MAC. */
-export function movesIn(announcements: readonly Announcement[]): number {
+export function movesIn(announcements: readonly GratuitousArp[]): number {
   const holder = new Map<string, string>();
   let moves = 0;
   for (const { address, mac } of announcements) {

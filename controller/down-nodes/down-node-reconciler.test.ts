@@ -76,7 +76,7 @@ class Cluster {
       log: { ...silentLogger, warn: (_, fields) => void this.warnings.push(fields?.["msg"]) },
       recorder: { event() {} },
       registry: new Registry(),
-      knock: ({ host }, _, onAnswer) => (this.silent.has(host) ? undefined : onAnswer()),
+      tcpProbe: ({ host }, _, onAnswer) => (this.silent.has(host) ? undefined : onAnswer()),
       namespace: NAMESPACE,
       podName: "",
       lbClass: "",

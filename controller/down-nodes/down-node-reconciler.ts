@@ -32,7 +32,7 @@ import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { registerDownNodeMetrics } from "../metrics.ts";
-import { type Knock, probeKubelet } from "./kubelet-probe.ts";
+import { type TcpProbe, probeKubelet } from "./kubelet-probe.ts";
 import { markPod, NODE_DOWN } from "./pod-marks.ts";
 import { type PodOnNode, podsToMark, type Workloads } from "./pods-to-mark.ts";
 
@@ -73,7 +73,7 @@ export interface DownNodeReconcilerOptions {
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
   readonly registry: Registry;
-  readonly knock: Knock;
+  readonly tcpProbe: TcpProbe;
   /** Herald's own namespace. */
   readonly namespace: string;
   /** Name of this Pod. Empty outside of a cluster. */

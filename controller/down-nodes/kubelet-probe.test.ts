@@ -5,8 +5,8 @@ import type { Node } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import {
   CONTROL_TIMEOUT_MS,
-  type Knock,
-  knockByTcp,
+  type TcpProbe,
+  probeByTcp,
   probeKubelet,
   type ProbeResult,
   SILENCE_MS,
@@ -22,11 +22,11 @@ function nodeAt(...addresses: string[]): Node {
 /** @param delays by host: when it answers (milliseconds). Other hosts are silent. */
 async function probe(delays: Record<string, number>, suspect: Node): Promise<ProbeResult> {
   const clock = new FakeClock();
-  const knock: Knock = ({ host }, _, onAnswer) => {
+  const tcpProbe: TcpProbe = ({ host }, _, onAnswer) => {
     const delay = delays[host];
     if (delay !== undefined) clock.after(delay, onAnswer);
   };
-  const result = probeKubelet({ suspect, controls: [nodeAt("control")] }, { clock, knock });
+  const result = probeKubelet({ suspect, controls: [nodeAt("control")] }, { clock, tcpProbe });
   await clock.advance(CONTROL_TIMEOUT_MS + SILENCE_MS);
   return result;
 }
@@ -53,7 +53,7 @@ describe("the probe of a kubelet", () => {
     const { port } = server.address() as AddressInfo;
     const answers = (): Promise<boolean> =>
       new Promise((resolve) => {
-        knockByTcp({ host: "127.0.0.1", port }, new AbortController().signal, () => resolve(true));
+        probeByTcp({ host: "127.0.0.1", port }, new AbortController().signal, () => resolve(true));
       });
     expect(await answers()).toBe(true);
     server.close();

@@ -19,13 +19,13 @@ export const SILENCE_MS = 300;
 const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EHOSTUNREACH", "EACCES"]);
 
 /** Calls `onAnswer` if the host accepts or refuses a connection before `signal` aborts. */
-export type Knock = (
+export type TcpProbe = (
   target: { readonly host: string; readonly port: number },
   signal: AbortSignal,
   onAnswer: () => void,
 ) => void;
 
-export const knockByTcp: Knock = (target, signal, onAnswer) => {
+export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
   const socket = createConnection({ ...target, signal });
   socket.on("connect", onAnswer);
   socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => {
@@ -43,7 +43,7 @@ export type ProbeResult = "answered" | "silent" | "inconclusive";
 /** Probes the suspect, and at the same time the control nodes, which are believed to be alive. */
 export async function probeKubelet(
   { suspect, controls }: { readonly suspect: Node; readonly controls: readonly Node[] },
-  { clock, knock }: { readonly clock: Clock; readonly knock: Knock },
+  { clock, tcpProbe }: { readonly clock: Clock; readonly tcpProbe: TcpProbe },
 ): Promise<ProbeResult> {
   if (targetsOf(suspect).length === 0) return "inconclusive";
   const abort = new AbortController();
@@ -51,7 +51,7 @@ export async function probeKubelet(
   const firstAnswerOf = (nodes: readonly Node[]): Promise<void> =>
     new Promise((resolve) => {
       for (const target of nodes.flatMap(targetsOf)) {
-        for (let count = 0; count < CONNECTIONS; count++) knock(target, abort.signal, resolve);
+        for (let count = 0; count < CONNECTIONS; count++) tcpProbe(target, abort.signal, resolve);
       }
     });
   const suspectAnswers = firstAnswerOf([suspect]).then(() => "answered" as const);

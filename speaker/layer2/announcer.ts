@@ -73,15 +73,15 @@ interface Sender {
  * The frame that announces the MAC of the address to the whole network. `step` counts the
  * announcements of the address.
  */
-export type Announcement = (address: string, mac: MacAddress, step: number) => Uint8Array;
+export type AnnouncementEncoder = (address: string, mac: MacAddress, step: number) => Uint8Array;
 
 export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
-  readonly #announcement: Announcement;
+  readonly #encode: AnnouncementEncoder;
   /** By interface. */
   readonly #senders = new Map<number, Sender>();
 
-  constructor(announcement: Announcement) {
-    this.#announcement = announcement;
+  constructor(encode: AnnouncementEncoder) {
+    this.#encode = encode;
   }
 
   handle(input: AnnouncerInput, now: Instant): AnnouncerOutput[] {
@@ -114,7 +114,7 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
     return [...this.#senders].flatMap(([interfaceIndex, sender]) =>
       takeDue(sender, now).map(({ address, step }) => ({
         interfaceIndex,
-        bytes: this.#announcement(address, sender.mac, step),
+        bytes: this.#encode(address, sender.mac, step),
         address,
       })),
     );

@@ -361,7 +361,7 @@ export class ConnectionTester {
       this.#options,
     );
     if (outcome?.result === "NoHost" || outcome?.result === "OtherHost") return outcome;
-    for (let packet = 0; packet < 2 && outcome?.result !== "Circle"; packet += 1) {
+    for (let packet = 0; packet < 2 && outcome?.result !== "RoutingLoop"; packet += 1) {
       if (this.config === undefined) return undefined;
       const target = routedTo(hop, this.config, this.#options.random.next());
       if (target === undefined) return undefined;

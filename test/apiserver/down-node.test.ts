@@ -199,7 +199,7 @@ async function startReconciler({ silent }: { silent: readonly string[] }): Promi
     log: { ...silentLogger, info: remember, warn: remember },
     recorder: { event() {} },
     registry: new Registry(),
-    knock: ({ host }, _, onAnswer) => (silent.includes(host) ? undefined : onAnswer()),
+    tcpProbe: ({ host }, _, onAnswer) => (silent.includes(host) ? undefined : onAnswer()),
     namespace: NAMESPACE,
     podName: "",
     lbClass: "",

@@ -9,7 +9,7 @@ import { listOf } from "../wording.ts";
 
 const ROUTING_LOOP: Omit<Problem, "subject"> = {
   severity: "warning",
-  reason: "PacketsCircle",
+  reason: "RoutingLoop",
   message:
     "There is a routing loop: packets to unassigned addresses bounce between your router and " +
     "the nodes. A few senders can saturate your network this way.",
@@ -61,7 +61,7 @@ export function nextHopProblems(view: ClusterView): Problem[] {
         command: `kubectl herald who-has ${broken[0]}`,
       });
     }
-    if (hops.some(({ result }) => result === "Circle")) {
+    if (hops.some(({ result }) => result === "RoutingLoop")) {
       problems.push({ ...ROUTING_LOOP, subject });
     }
     const idle = [...new Set(nextHops.flatMap((address) => idleNodes.get(address) ?? []))].sort();

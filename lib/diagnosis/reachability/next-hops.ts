@@ -19,8 +19,8 @@ export interface NextHop {
   /** Names of the pools whose traffic it receives. */
   readonly pools: readonly string[];
   /**
-   * The result of the latest test from another node: "NoHost", "OtherHost", "Circle", or one that
-   * proves nothing.
+   * The result of the latest test from another node: "NoHost", "OtherHost", "RoutingLoop", or one
+   * that proves nothing.
    */
   readonly result?: string | undefined;
 }

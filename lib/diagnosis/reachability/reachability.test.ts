@@ -126,8 +126,8 @@ describe("a Service whose pool has next hops", () => {
     ],
     [
       "a routing loop",
-      { l2Statuses: [hop("192.0.2.1", "node1", "Circle"), hop("192.0.2.2", "node3")] },
-      ["warning PacketsCircle L2Advertisement/routed"],
+      { l2Statuses: [hop("192.0.2.1", "node1", "RoutingLoop"), hop("192.0.2.2", "node3")] },
+      ["warning RoutingLoop L2Advertisement/routed"],
     ],
   ])("comes with a report about %s", (_what, changes, expected) => {
     expect(problemsOf({ l2Advertisements, ...changes })).toEqual(expected);

@@ -211,7 +211,7 @@ describe.each([
     expect(
       run([{ mac: ROUTER, says: network.own.replace(/2$/, "3"), expired: true }], network, router)
         .result,
-    ).toMatchObject({ result: "Circle" });
+    ).toMatchObject({ result: "RoutingLoop" });
     expect(
       run([{ mac: ROUTER, says: router.replace(/^\d+/, "99"), expired: true }], network, router)
         .result,

@@ -66,7 +66,7 @@ export interface TestingInterface {
  * - `NotForwarded`: the leader reports that it can't reach a pod.
  * - `NoRoute`: the leader answers on this network, but the address is in another subnet, and no
  *   router leads to it.
- * - `Circle`: a routing loop. The packet came back into this network.
+ * - `RoutingLoop`: the packet came back into this network.
  * - `OtherNetwork`: this node isn't in the network of the address, and no router connects it.
  */
 export type TestResult =
@@ -77,7 +77,7 @@ export type TestResult =
   | "NoHost"
   | "NoRoute"
   | "OtherHost"
-  | "Circle"
+  | "RoutingLoop"
   | "OtherNetwork"
   | "Silence";
 
@@ -337,7 +337,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     if (expired.length > 0) {
       const isOnLink = (lastHop: string): boolean =>
         ownAddressFor(this.#via.subnets, parseIpAddress(lastHop)) !== undefined;
-      return expired.some(isOnLink) ? "Circle" : "Silence";
+      return expired.some(isOnLink) ? "RoutingLoop" : "Silence";
     }
     if (!isDirect && !this.#isLeaderHere) return "OtherNetwork";
     // A NetworkPolicy that rejects connections answers with the address of the Service.

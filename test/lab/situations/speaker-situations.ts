@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
 import { Connections } from "../observers/connections.ts";
 import { pause } from "../poll.ts";
-import { type Announcement, leadersOf, recordAnnouncements } from "./client/wire.ts";
+import { type CapturedAnnouncement, leadersOf, recordAnnouncements } from "./client/wire.ts";
 import { leadsNothing } from "./node-situations.ts";
 import { breakUpgrade, closeMembershipPort, throttle } from "./scene/faults.ts";
 import type { Scene } from "./scene/scene.ts";
@@ -88,7 +88,7 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
 ];
 
 /** How often another node than before announced the VIP. */
-function countMoves(vip: string, announcements: readonly Announcement[]): number {
+function countMoves(vip: string, announcements: readonly CapturedAnnouncement[]): number {
   const senders = announcements.filter((each) => each.vip === vip).map(({ sender }) => sender);
   return senders.slice(1).filter((sender, index) => sender !== senders[index]).length;
 }

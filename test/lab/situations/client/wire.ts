@@ -8,7 +8,7 @@ import { startCapture } from "../../observers/capture.ts";
 import { NODE } from "../../programs.ts";
 
 /** A gratuitous ARP or an unsolicited neighbor advertisement. */
-export interface Announcement {
+export interface CapturedAnnouncement {
   readonly vip: string;
   readonly sender: string;
 }
@@ -56,7 +56,9 @@ export async function cachedHosts(lab: Lab, vips: readonly string[]): Promise<Ma
 }
 
 /** Starts to record the announcements that reach the client. The result stops and returns them. */
-export async function recordAnnouncements(lab: Lab): Promise<() => Promise<Announcement[]>> {
+export async function recordAnnouncements(
+  lab: Lab,
+): Promise<() => Promise<CapturedAnnouncement[]>> {
   const capture = await startCapture({
     namespace: lab.namespace(CLIENT),
     host: CLIENT,
@@ -83,7 +85,7 @@ export async function outputOf(
   return stdout;
 }
 
-function parseAnnouncement(lab: Lab, line: string): Announcement {
+function parseAnnouncement(lab: Lab, line: string): CapturedAnnouncement {
   const [, mac, vip] = /^\S+ (\S+) > .*(?:tell|Reply|tgt is) ([\da-f.:]+)/.exec(line) ?? [];
   assert.ok(mac !== undefined && vip !== undefined, `not an announcement: ${line}`);
   return { vip, sender: hostWith(lab, mac) };
