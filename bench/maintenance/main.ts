@@ -1,0 +1,148 @@
+/**
+ * Routine work on the reference cluster while clients are connected: two rolling updates of
+ * Traefik, and then a drain and a reboot of each node.
+ *
+ * `--only=draining,herald,metallb` selects the load balancers, and `--work=updates,reboots` the
+ * work. `--daemonset` runs Traefik as a DaemonSet instead of a Deployment with two replicas.
+ */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { docker } from "../../test/kind/cluster/docker.ts";
+import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
+import { KindLab } from "../../test/kind/kind-lab.ts";
+import { onEveryNode, rolledOut } from "../../test/kind/workloads.ts";
+import { eventually } from "../../test/lab/eventually.ts";
+import { CLIENT } from "../../test/lab/lab.ts";
+import { ClientProgram } from "../../test/lab/observers/client-program.ts";
+import { installMetalLb } from "../../test/peers/metallb/installation.ts";
+import { enterDocker } from "../enter-docker.ts";
+import { printFigure } from "../figure.ts";
+import { listOption } from "../options.ts";
+import type { Outcome } from "./clients-program.ts";
+
+/** After SIGTERM, pods continue to serve for this time, which is longer than any connection. */
+const GRACE_SECONDS = 15;
+const REBOOT_AFTER_MS = 10_000;
+/** Until as many long connections are open as at any later time. */
+const WARM_UP_MS = 8000;
+
+interface Variant {
+  readonly title: string;
+  readonly goal: string;
+  install(): Promise<void>;
+}
+
+const VARIANTS: Readonly<Record<string, Variant>> = {
+  draining: {
+    title: "Herald with draining",
+    goal: "0",
+    install: () => lab.startHerald({ values: { speaker: { connectionDraining: true } } }),
+  },
+  herald: { title: "Herald", goal: "to compare", install: () => lab.startHerald() },
+  metallb: {
+    title: "MetalLB",
+    goal: "to compare",
+    async install() {
+      await lab.clear();
+      await installMetalLb(lab);
+    },
+  },
+};
+
+const WORK = {
+  updates: { title: "two rolling updates", run: updateTwice },
+  reboots: { title: "three reboots", run: rebootAll },
+};
+
+enterDocker();
+
+const isDaemonSet = process.argv.includes("--daemonset");
+const workload = `${isDaemonSet ? "daemonset" : "deployment"}/traefik`;
+const lab = await KindLab.up();
+try {
+  for (const variant of chosen(VARIANTS, "only")) {
+    await variant.install();
+    await installIngress(lab, {
+      ...(isDaemonSet ? {} : { replicas: 2 }),
+      args: [`--entryPoints.web.transport.lifeCycle.requestAcceptGraceTimeout=${GRACE_SECONDS}s`],
+      application: { replicas: 3, drainSeconds: GRACE_SECONDS, podSpec: onEveryNode("web") },
+    });
+    for (const { title, run } of chosen(WORK, "work")) {
+      const shape = isDaemonSet ? " (DaemonSet)" : "";
+      await measure(`${variant.title}, ${title}${shape}`, variant.goal, run);
+    }
+  }
+} finally {
+  await KindLab.remove();
+}
+
+function chosen<T>(all: Readonly<Record<string, T>>, option: string): T[] {
+  const names = listOption(option) ?? Object.keys(all);
+  return Object.entries(all).flatMap(([name, each]) => (names.includes(name) ? [each] : []));
+}
+
+function note(text: string): void {
+  console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
+}
+
+async function measure(name: string, goal: string, work: () => Promise<void>): Promise<void> {
+  const firstMac = await lab.nodeMac(await lab.answerer(INGRESS_VIP));
+  const capture = await lab.capture(CLIENT, `arp and broadcast and src host ${INGRESS_VIP}`);
+  const program = join(import.meta.dirname, "clients-program.ts");
+  const clients = await ClientProgram.start<Outcome>(lab, program, [INGRESS_VIP]);
+  let noted = 0;
+  const progress = setInterval(() => {
+    const failures = clients.lines.slice(noted).flatMap(({ error }) => error ?? []);
+    noted = clients.lines.length;
+    if (failures.length > 0) note(`${failures.length} failed: ${[...new Set(failures)].join()}`);
+  }, 1000).unref();
+  await sleep(WARM_UP_MS);
+  await work();
+  const outcomes = await clients.stop();
+  clearInterval(progress);
+
+  const figure = { bench: "maintenance", case: name };
+  for (const kind of ["short", "long"]) {
+    const all = outcomes.filter((outcome) => outcome.kind === kind);
+    const value = all.filter(({ error }) => error !== undefined).length;
+    const metric = `${kind} connections that fail`;
+    printFigure({ ...figure, metric, value, unit: "connections", samples: all.length, goal });
+  }
+  // Each new leader sends gratuitous ARP.
+  const macs = [firstMac, ...(await capture.stop()).flatMap((line) => line.split(" ")[1] ?? [])];
+  const value = macs.filter((mac, index) => index > 0 && mac !== macs[index - 1]).length;
+  printFigure({ ...figure, metric: "the VIP moves", value, unit: "times", goal: "to compare" });
+}
+
+async function updateTwice(): Promise<void> {
+  for (const round of [1, 2]) {
+    note(`rolling update ${round}`);
+    await lab.kubectl(["rollout", "restart", workload]);
+    await rolledOut(lab, workload);
+    await eventually(
+      async () => {
+        const pods = await lab.kubectl(["get", "pods", "--output=json"]);
+        if (pods.includes("deletionTimestamp")) throw new Error("a pod is terminating");
+      },
+      { timeoutMs: 120_000, intervalMs: 2000, what: "the old pods to end" },
+    );
+  }
+}
+
+async function rebootAll(): Promise<void> {
+  for (const node of lab.nodes) {
+    lab.avoid(node);
+    note(`drain ${node}`);
+    await lab.kubectl(["drain", node, "--ignore-daemonsets", "--delete-emptydir-data"]);
+    await sleep(REBOOT_AFTER_MS);
+    note(`shut down ${node}`);
+    // This signal makes systemd shut down. `docker stop` waits for that.
+    await docker("kill", "--signal=SIGRTMIN+3", node);
+    await docker("stop", "--time=20", node);
+    note(`boot ${node}`);
+    await lab.restore(node);
+    await lab.untilWhole();
+    await lab.kubectl(["uncordon", node]);
+    await rolledOut(lab, "deployments,daemonsets");
+  }
+}
