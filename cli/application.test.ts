@@ -7,6 +7,7 @@ import {
   node,
   resource,
   service,
+  speakerStatus,
   unreadyEndpoints,
 } from "../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakeKubeClient } from "../lib/kube/client-fake.ts";
@@ -225,6 +226,15 @@ describe("kubectl herald explain", () => {
     expect(out).toMatch(
       /Backup: {2}node[23] takes over if node1 fails\. Eligible nodes: node2 and node3\./,
     );
+  });
+
+  it("shows the former leader through which connections drain", async () => {
+    const draining = [{ address: "10.0.0.1", formerLeader: "node3" }];
+    const reportedBy = async (reporter: string): Promise<string> =>
+      (await herald("explain web", { speakerStatuses: [speakerStatus(reporter, { draining })] }))
+        .out;
+    expect(await reportedBy("node1")).toMatch(/Drain: {3}Connections .* through node3\./);
+    expect(await reportedBy("node2")).not.toContain("Drain:");
   });
 
   it("says why a Service isn't reachable, and ends with 1", async () => {

@@ -36,9 +36,12 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     }
     const { from } = plan;
     const addresses = listOf(plan.addresses);
+    const established = view.cluster.parts.speakers.settings.connectionDraining
+      ? `Established TCP connections continue through ${from}.`
+      : "Established connections may break.";
     const warning = [
       paragraph(`This moves ${addresses} of ${listOf(plan.services)} from ${from} to ${to}.`),
-      paragraph("New connections continue to work. Established connections may break."),
+      paragraph(`New connections continue to work. ${established}`),
     ];
     if (!flags.yes && !(await isConfirmed(this, warning))) {
       finish(false, "Nothing was changed.");

@@ -63,8 +63,8 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
         [paragraph(drain === undefined ? BALANCED : `${drain} has no address that can move.`)],
       );
     } else if (dryRun) {
-      finish([], describePlan(plan));
-    } else if (yes || (await isConfirmed(this, describePlan(plan)))) {
+      finish([], describePlan(plan, view));
+    } else if (yes || (await isConfirmed(this, describePlan(plan, view)))) {
       const moved = await execute(plan, pause, cluster);
       const summary = paragraph(`${moved.length} of ${countOf(plan.length, "move")} done.`);
       finish(moved, [summary], moved.length < plan.length ? PROBLEMS_FOUND : 0);
@@ -138,7 +138,10 @@ async function execute(
   return moved;
 }
 
-function describePlan(plan: readonly BalancingMove[]): Block[] {
+function describePlan(plan: readonly BalancingMove[], { cluster }: ClusterView): Block[] {
+  const established = cluster.parts.speakers.settings.connectionDraining
+    ? "Connection draining keeps the TCP connections of Services in layer 2 mode open. "
+    : "Each one breaks the established connections to its address. ";
   const rows = plan.map(({ services, addresses, from, to }) => [
     services.join(","),
     addresses.join(","),
@@ -149,7 +152,7 @@ function describePlan(plan: readonly BalancingMove[]): Block[] {
     table(["SERVICE", "ADDRESS", "FROM", "TO"], rows),
     paragraph(
       `${countOf(plan.length, "move")}, one at a time. ` +
-        "Each one breaks the established connections to its address. " +
+        established +
         "All other addresses stay, and new connections continue to work.",
     ),
   ];
