@@ -197,6 +197,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
       await moveWebTo(GUEST);
       const conversations = await Conversations.open(lab(), VIPS.web);
       onTestFinished(() => conversations.close());
+      // As a new leader, this node would forward the connections that conntrack doesn't know.
+      assert.match(await guest().run(`conntrack -L -d ${VIPS.web[0]}`), /ESTABLISHED.*ASSURED/);
       await moveWebTo("node2");
       await conversations.expectToContinue();
     });
