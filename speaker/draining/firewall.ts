@@ -25,11 +25,14 @@ import { FormerLeaders } from "./former-leaders.ts";
 import { neighborAddresses } from "./next-hops.ts";
 import type { Nftables } from "./nftables.ts";
 import { RuleReconciler } from "./rule-reconciler.ts";
-import { drainingRules, familyOf, type NextHops, pingRules } from "./rules.ts";
+import { type DrainingMaps, drainingRules, familyOf, type NextHops, pingRules } from "./rules.ts";
 
 const FAMILIES = ["IPv4", "IPv6"] as const;
-/** VIPs move in bursts. Changes within this time become one write (milliseconds). */
-const GATHER_MS = 5;
+/**
+ * VIPs move in bursts. Changes within this time become one write (milliseconds). Each write has all
+ * VIPs, so the time grows with their number.
+ */
+const GATHER_MS = { base: 5, perVip: 0.1 } as const;
 
 export interface FirewallOptions {
   readonly node: string;
@@ -53,12 +56,19 @@ interface RuleSet {
   readonly rules: RuleReconciler;
 }
 
+interface InheritedMap {
+  readonly map: keyof DrainingMaps;
+  readonly hops: NextHops;
+}
+
 export class Firewall {
   readonly #options: FirewallOptions;
   readonly #former = new FormerLeaders();
   readonly #members = new Map<string, PeerState>();
   /** Separate transactions, because a kernel can support one feature or family and not another. */
   readonly #ruleSets: RuleSet[] = [];
+  /** After a restart of the speaker, only the kernel knows the former leaders. */
+  readonly #inherited: Promise<readonly InheritedMap[]>;
   #interfaces: readonly NetworkInterface[] = [];
   /** By node. See `neighborAddresses`. */
   #neighbors = new Map<string, string[]>();
@@ -70,6 +80,13 @@ export class Firewall {
   constructor(options: FirewallOptions) {
     this.#options = options;
     const { clock, nftables } = options;
+    // This runs while the informers sync, so that the first write needn't wait for it.
+    const maps = options.connectionDraining ? (["latest", "predecessor"] as const) : [];
+    this.#inherited = Promise.all(
+      FAMILIES.flatMap((family) =>
+        maps.map(async (map) => ({ map, hops: await nftables.readMap(family, map) })),
+      ),
+    );
     for (const feature of ["connectionDraining", "answerPing"] as const) {
       if (!options[feature]) continue;
       for (const family of FAMILIES) {
@@ -113,7 +130,8 @@ export class Firewall {
   /** A Node or a ServiceL2Status has changed. */
   changed(): void {
     if (this.#state !== "running") return;
-    this.#timer ??= this.#options.clock.after(GATHER_MS, () => {
+    const gatherMs = GATHER_MS.base + GATHER_MS.perVip * this.#former.latest.size;
+    this.#timer ??= this.#options.clock.after(gatherMs, () => {
       this.#timer = undefined;
       this.#reconcile();
     });
@@ -139,21 +157,17 @@ export class Firewall {
     return counts.reduce((sum, count) => sum + count, 0);
   }
 
-  /** After a restart of the speaker, only the kernel knows the former leaders. */
   async #restore(): Promise<void> {
-    const { nftables, nodes } = this.#options;
     this.#state = "restoring";
-    const neighbors = [...neighborAddresses(nodes.list(), this.#interfaces)];
+    const inherited = await this.#inherited;
+    const neighbors = [...neighborAddresses(this.#options.nodes.list(), this.#interfaces)];
     const names = new Map(neighbors.flatMap(([node, all]) => all.map((each) => [each, node])));
-    const restore = async (family: IpFamily, map: "latest" | "predecessor"): Promise<void> => {
-      for (const [vip, address] of await nftables.readMap(family, map)) {
+    for (const { map, hops } of inherited) {
+      for (const [vip, address] of hops) {
         const node = names.get(address);
         if (node !== undefined && !this.#former[map].has(vip)) this.#former[map].set(vip, node);
       }
-    };
-    await Promise.all(
-      FAMILIES.flatMap((family) => [restore(family, "latest"), restore(family, "predecessor")]),
-    );
+    }
     if (this.#state !== "restoring") return;
     this.#state = "running";
     this.#reconcile();
