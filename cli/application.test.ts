@@ -152,12 +152,11 @@ describe("kubectl herald doctor", () => {
   });
 
   it("says that it didn't test a Service with only BGP routes, and what to check", async () => {
-    const { code, out } = await herald("doctor", {
-      l2Statuses: [],
-      bgpStatuses: [bgpStatus("web", "node1", "router")],
-    });
+    const overBgp = { l2Statuses: [], bgpStatuses: [bgpStatus("web", "node1", "router")] };
+    const { code, out } = await herald("doctor", overBgp);
     expect(code).toBe(0);
     expect(out).toMatch(/^Reachability wasn't tested for 1 Service[^]*FRR\s+discards/);
+    expect((await herald("explain web", overBgp)).out).toMatch(/^Check: [^]*FRR\s+discards/m);
   });
 
   it("finds Herald although its controller has never started", async () => {

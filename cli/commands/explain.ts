@@ -5,6 +5,7 @@ import { isAbout, type Problem } from "../../lib/diagnosis/problem.ts";
 import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-report.ts";
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { type Finding, findingsOf } from "../../lib/diagnosis/reports/findings.ts";
+import { CHECK_THE_ROUTER, untestedOverBgp } from "../../lib/diagnosis/reports/headline.ts";
 import { problemsOfService } from "../../lib/diagnosis/reports/problems-of-service.ts";
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
@@ -143,6 +144,7 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
   for (const { node, peers } of details.bgp) {
     blocks.push(field("BGP:", `${node} announces it to ${listOf(peers)}`));
   }
+  if (untestedOverBgp([details]).length > 0) blocks.push(field("Check:", CHECK_THE_ROUTER));
   for (const { node, since } of details.downNodes) {
     blocks.push(field("Down:", `${node} stopped answering ${timeSince(since, now)} ago`));
   }
