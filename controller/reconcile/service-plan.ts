@@ -262,7 +262,7 @@ function lossEvents(
 function conflictOn(address: IpAddress, allocator: Allocator): string | undefined {
   const mac = allocator.avoided.machineAt(address);
   if (mac === undefined) return undefined;
-  return `Another machine uses it. The MAC address of that machine is ${mac}.`;
+  return `The MAC address ${mac} answers ARP or NDP for it, so another machine may use it.`;
 }
 
 function gainEvents(gained: readonly IpAddress[], addresses: readonly IpAddress[]): EventBody[] {

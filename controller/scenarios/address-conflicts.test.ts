@@ -47,8 +47,8 @@ it("moves a new Service to the next address after a conflict, and reports it", a
   await conflict(world, "a");
   expect(world.ip("a")).toBe("10.0.0.2");
   expect(world.events("a")).toContain(
-    "ClearAssignment: Removed 10.0.0.1 from this Service. Another machine uses it. " +
-      `The MAC address of that machine is ${MAC}. ` +
+    "ClearAssignment: Removed 10.0.0.1 from this Service. " +
+      `The MAC address ${MAC} answers ARP or NDP for it, so another machine may use it. ` +
       "The condition metallb.io/AddressAssigned shows what the Service has now.",
   );
   world.service("b");

@@ -140,6 +140,8 @@ export interface InUse {
    *   whose MAC address isn't known.
    */
   readonly by: "leader" | "owner" | "host" | "cache";
+  /** The `host` has only answered ARP or NDP so far, as a switch's cache does too. */
+  readonly isUnconfirmed?: true;
   /** The node with this MAC address. */
   readonly node: string | undefined;
   /** Some of the nodes whose MAC addresses aren't known yet. The host may be one of them. */

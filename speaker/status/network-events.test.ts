@@ -3,7 +3,13 @@ import type { EventBody } from "../../lib/kube/objects.ts";
 import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
 import type { InUse } from "../election/election-protocol.ts";
-import { CONFLICT_LASTS_MS, NetworkEvents, RECORD_AGAIN_MS, STARTS_MS } from "./network-events.ts";
+import {
+  CONFLICT_LASTS_MS,
+  NetworkEvents,
+  RECORD_AGAIN_MS,
+  STARTS_MS,
+  UNCONFIRMED_MS,
+} from "./network-events.ts";
 
 function subject(hasMembership = true): {
   readonly clock: FakeClock;
@@ -86,6 +92,34 @@ test.each(["host", "leader", "owner"] as const)("a %s is a conflict unless it's 
   expect(seen).toEqual([]);
   events.take(inUse(by));
   expect(seen).toEqual([CONFLICT]);
+});
+
+test("a reply that may come from a switch's cache is no lasting conflict", async () => {
+  const { clock, events, seen, updates } = subject();
+  events.take(inUse("host", { isUnconfirmed: true }));
+  expect(updates).toEqual([{ addressConflicts: [{ address: "10.0.0.1", mac: MAC }] }]);
+  await clock.advance(UNCONFIRMED_MS);
+  expect(updates.at(-1)).toEqual({ addressConflicts: [] });
+  expect(seen).toEqual([expect.stringMatching(/UnexpectedARPReply: .* ARP suppression/)]);
+});
+
+test("it's a conflict once the host proves to be alive", async () => {
+  const { clock, events, seen, updates } = subject();
+  events.take(inUse("host", { isUnconfirmed: true }));
+  events.take(inUse("host"));
+  await clock.advance(2 * UNCONFIRMED_MS);
+  expect(updates.at(-1)).toEqual({ addressConflicts: [{ address: "10.0.0.1", mac: MAC }] });
+  expect(seen).toEqual([CONFLICT]);
+});
+
+test("a speaker that flaps doesn't delay the report about another one", async () => {
+  const { clock, events, seen } = subject();
+  events.take({ kind: "unreachable", node: "node2", isUnreachable: true });
+  for (let round = 0; round < 3; round++) {
+    events.take({ kind: "unreachable", node: "node3", isUnreachable: round % 2 === 0 });
+    await clock.advance(3_000);
+  }
+  expect(seen[0]).toMatch(/SpeakersUnreachable: .* node2/);
 });
 
 test("a host isn't reported while it may be a node whose speaker can run", async () => {

@@ -36,6 +36,12 @@ const MAX_FAULTS = 10_000;
 /** A conflict has ended if it isn't recorded again in this time (milliseconds). */
 export const CONFLICT_LASTS_MS = 2 * RECORD_AGAIN_MS;
 
+/**
+ * How long the SpeakerStatus lists a host that has only answered ARP or NDP (milliseconds). In this
+ * time, the controller gives a new Service another IP, in case it's a host with a firewall.
+ */
+export const UNCONFIRMED_MS = 5_000;
+
 export interface NetworkEventsOptions {
   readonly clock: Clock;
   readonly recorder: Pick<EventRecorder, "event">;
@@ -68,6 +74,15 @@ function describeUnexpectedReply({ address, mac, node }: InUse): string {
   );
 }
 
+function describeSilentHost({ address, mac }: AddressConflict): string {
+  return (
+    `ARP or NDP replies for ${address} name the MAC address ${mac}, which answers neither ping ` +
+    "nor TCP. Herald announces the IP anyway. If a switch with ARP suppression answers from its " +
+    "cache, you don't need to do anything. If it's a host with a firewall, remove the IP from " +
+    "that host, or from the pool."
+  );
+}
+
 export class NetworkEvents {
   readonly #options: NetworkEventsOptions;
   /** By node: whether its speaker has another key. */
@@ -79,6 +94,7 @@ export class NetworkEvents {
   readonly #startedAt: number;
   #hasWarned = false;
   #timer: Timer | undefined;
+  #recordAt = Infinity;
 
   constructor(options: NetworkEventsOptions) {
     this.#options = options;
@@ -103,8 +119,15 @@ export class NetworkEvents {
   }
 
   #recordIn(ms: number): void {
+    const { clock } = this.#options;
+    // The earliest call counts. Otherwise, a node that flaps would delay the report for good.
+    if (this.#recordAt <= clock.now() + ms) return;
+    this.#recordAt = clock.now() + ms;
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(ms, () => this.#record());
+    this.#timer = clock.after(ms, () => {
+      this.#recordAt = Infinity;
+      this.#record();
+    });
   }
 
   #record(): void {
@@ -137,18 +160,34 @@ export class NetworkEvents {
       this.#warn(address, { type: "Warning", reason: "UnexpectedARPReply", message });
       return;
     }
+    if (inUse.isUnconfirmed === true) {
+      this.#suspect(inUse);
+      return;
+    }
     // The key has no MAC address, because a host can invent any number of them.
     if (this.#mayBeOwnNode(inUse) || !this.#isDue(`conflict ${address}`)) return;
     this.#addConflict({ address, mac });
     this.#warn(address, warningOf(describeConflict({ address, mac })));
   }
 
-  #addConflict(conflict: AddressConflict): void {
+  /** A host that is alive is reported again in a moment, and replaces this entry. */
+  #suspect(inUse: InUse): void {
+    const { address, mac } = inUse;
+    if (this.#mayBeOwnNode(inUse) || this.#conflicts.has(address)) return;
+    if (!this.#isDue(`suspect ${address}`)) return;
+    const message = describeSilentHost(inUse);
+    this.#addConflict({ address, mac }, UNCONFIRMED_MS, () =>
+      this.#warn(address, { type: "Warning", reason: "UnexpectedARPReply", message }),
+    );
+  }
+
+  #addConflict(conflict: AddressConflict, lastsMs = CONFLICT_LASTS_MS, onEnd?: () => void): void {
     const { address } = conflict;
     this.#conflicts.get(address)?.expiry.cancel();
-    const expiry = this.#options.clock.after(CONFLICT_LASTS_MS, () => {
+    const expiry = this.#options.clock.after(lastsMs, () => {
       this.#conflicts.delete(address);
       this.#publishConflicts();
+      onEnd?.();
     });
     this.#conflicts.set(address, { conflict, expiry });
     this.#publishConflicts();

@@ -14,7 +14,7 @@ import type { Surroundings } from "./vip-view.ts";
 /** Most nodes with unknown MAC addresses that a report names. */
 const MAX_UNKNOWN_PEERS = 20;
 
-export type Responder = Pick<InUse, "by" | "node">;
+export type Responder = Pick<InUse, "by" | "node" | "isUnconfirmed">;
 
 export class ConflictDetector {
   /** The nodes on which a speaker pod of MetalLB runs. */
@@ -48,7 +48,8 @@ export class ConflictDetector {
       return isStarting && vip.hasCandidate(each);
     });
     if (migrating !== undefined && gateway === undefined) return { by: "owner", node: migrating };
-    return { by: kernelsAnswer === true ? "cache" : "host", node };
+    if (kernelsAnswer === true) return { by: "cache", node };
+    return { by: "host", node, isUnconfirmed: true };
   }
 
   /** Some of the members whose MAC addresses aren't known. */
