@@ -33,6 +33,7 @@ it("writes an OPEN that it reads again", () => {
     gracefulRestart: { isRestarting: true, seconds: 120 },
   } as const;
   expect(decodeOpen(encodeOpen(open))).toEqual(open);
+  expect(decodeOpen(encodeOpen(open, { isExtended: true }))).toEqual(open);
 });
 
 /** Version 4, AS 64513, a hold time of 90 s, and the identifier 10.0.0.1. */

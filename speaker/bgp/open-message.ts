@@ -58,19 +58,33 @@ const FORWARDING_PRESERVED = 0x80;
 /** A bound for the capabilities that we write ourselves. */
 const MAX_CAPABILITIES_LENGTH = 64;
 
-/** The body of a message. */
-export function encodeOpen(open: OpenMessage): Uint8Array {
+/** The body of a message. With `isExtended`, it has the format of RFC 9072. */
+export function encodeOpen(open: OpenMessage, { isExtended = false } = {}): Uint8Array {
   const capabilities = encodeCapabilities(open);
-  return new ByteWriter(12 + capabilities.length)
+  const { length } = capabilities;
+  const writer = new ByteWriter(16 + length)
     .u8(VERSION)
     .u16(open.asn > MAX_TWO_OCTET_ASN ? AS_TRANS : open.asn)
     .u16(open.holdTimeSeconds)
-    .u32(open.identifier)
-    .u8(2 + capabilities.length)
-    .u8(CAPABILITIES_PARAMETER)
-    .u8(capabilities.length)
-    .bytes(capabilities)
-    .finish();
+    .u32(open.identifier);
+  if (isExtended) {
+    writer
+      .u8(EXTENDED_LENGTHS)
+      .u8(EXTENDED_LENGTHS)
+      .u16(3 + length);
+    writer.u8(CAPABILITIES_PARAMETER).u16(length);
+  } else {
+    writer
+      .u8(2 + length)
+      .u8(CAPABILITIES_PARAMETER)
+      .u8(length);
+  }
+  return writer.bytes(capabilities).finish();
+}
+
+/** Whether the body of a message has the format of RFC 9072. */
+export function isExtendedOpen(body: Uint8Array): boolean {
+  return body[FIRST_TYPE_OFFSET - 1] !== 0 && body[FIRST_TYPE_OFFSET] === EXTENDED_LENGTHS;
 }
 
 function encodeCapabilities({
@@ -125,7 +139,7 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
     throw new BgpError("the router's BGP identifier is 0.0.0.0", Reason.badIdentifier);
   }
   const length = reader.u8();
-  const isExtended = length > 0 && body[FIRST_TYPE_OFFSET] === EXTENDED_LENGTHS;
+  const isExtended = isExtendedOpen(body);
   if (isExtended) reader.skip(1);
   const parameters = reader.within(isExtended ? reader.u16() : length);
   const found: Capabilities = {

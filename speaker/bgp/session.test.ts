@@ -3,7 +3,7 @@ import { parseCidr, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route, type Routes } from "../../lib/placement/route.ts";
 import { encodeMessage, type Message, MessageStream, MessageType } from "./message-stream.ts";
 import { decodeNotification, encodeNotification } from "./notification-message.ts";
-import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
+import { decodeOpen, encodeOpen, isExtendedOpen, type OpenMessage } from "./open-message.ts";
 import { BgpSession, type SessionOutput, type SessionSettings } from "./session.ts";
 
 const settings: SessionSettings = {
@@ -130,6 +130,18 @@ describe("a BGP session", () => {
       problem: undefined,
       prefixesSent: 1,
     });
+  });
+
+  it("sends an extended OPEN only after the router has sent one", () => {
+    const scene = new Scene();
+    const formats = [true, true, false, false].map((isExtended) => {
+      scene.timeout();
+      const [open] = scene.handle({ kind: "connected", local }).messages;
+      scene.receive(MessageType.open, encodeOpen(routerOpen, { isExtended }));
+      scene.receive(MessageType.notification, encodeNotification({ code: 2, subcode: 0 }));
+      return isExtendedOpen(open?.body ?? new Uint8Array());
+    });
+    expect(formats).toEqual([false, true, true, false]);
   });
 
   it("sends only what has changed", () => {
@@ -303,7 +315,8 @@ describe("the timers of a BGP session", () => {
     if (steps > 1) scene.receive(MessageType.open, encodeOpen(routerOpen));
     expect(scene.session.status.state).toBe(state);
     scene.timeout();
-    expect(scene.now).toBe(10_000);
+    // The time without an answer counts towards the connect time.
+    expect([scene.now, scene.waitMs]).toEqual([10_000, 500]);
     expect(scene.session.status).toMatchObject({ state: "Idle", problem });
   });
 });
@@ -452,13 +465,6 @@ describe("the end of a BGP session", () => {
       scene.establish();
       scene.handle({ kind: "disconnected", reason: "connection reset" });
     }
-  });
-
-  it("counts the time without an answer towards the connect time", () => {
-    const scene = new Scene();
-    scene.timeout();
-    scene.timeout();
-    expect([scene.now, scene.waitMs]).toEqual([10_000, 500]);
   });
 
   it("applies a shorter connect time at once", () => {

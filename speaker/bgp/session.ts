@@ -29,7 +29,7 @@ import {
   type Notification,
   Reason,
 } from "./notification-message.ts";
-import { decodeOpen, encodeOpen, type OpenMessage } from "./open-message.ts";
+import { decodeOpen, encodeOpen, isExtendedOpen, type OpenMessage } from "./open-message.ts";
 import { encodeEndOfRib, type UpdateContext } from "./update-message.ts";
 
 export interface SessionSettings {
@@ -153,6 +153,11 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   /** The negotiated hold time. 0: no hold timer. */
   #holdTimeSeconds = 0;
   #wasEstablished = false;
+  /**
+   * The router's OPEN on the last connection had the format of RFC 9072. FRR with
+   * `extended-optional-parameters` accepts no other, so the next attempt uses it too.
+   */
+  #usesExtendedOpen = false;
   /** When the last attempt started. */
   #attemptAt: Instant = -Infinity;
   /** The ConnectRetryCounter: attempts since a session was established. */
@@ -216,7 +221,11 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
     switch (input.kind) {
       case "connected":
         this.#local = input.local;
-        this.#send(MessageType.open, encodeOpen(this.#ownOpen()));
+        this.#send(
+          MessageType.open,
+          encodeOpen(this.#ownOpen(), { isExtended: this.#usesExtendedOpen }),
+        );
+        this.#usesExtendedOpen = false;
         this.#enter("OpenSent");
         break;
       case "disconnected":
@@ -318,6 +327,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
       return;
     }
     if (this.#state === "OpenSent" && type === MessageType.open) {
+      this.#usesExtendedOpen = isExtendedOpen(body);
       this.#accept(decodeOpen(body), now);
     } else if (this.#state === "OpenConfirm" && type === MessageType.keepalive) {
       this.#establish();
