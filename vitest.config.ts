@@ -29,6 +29,7 @@ const FILES = {
     "test/apiserver/node-token.test.ts",
     "test/chart/guides.test.ts",
     "test/chart/installation.test.ts",
+    "test/chart/switch.test.ts",
     "test/chart/without-helm.test.ts",
     "test/crds/crds.test.ts",
     "test/image/image.test.ts",

@@ -131,6 +131,11 @@ export const controllerFlags = defineFlags({
     default: "enabled",
     help: "Whether to serve the webhooks. onlywebhook serves them and doesn't assign addresses",
   },
+  "conversion-webhook": {
+    kind: "bool",
+    default: false,
+    help: "Also write the webhooks' certificate into the conversion webhook of the BGPPeer CRD",
+  },
   "webhook-http2": {
     kind: "bool",
     default: false,

@@ -48,6 +48,7 @@ const webhooks = new Webhooks({
   namespace: ownNamespace(flags.namespace),
   serviceName: flags["cert-service-name"],
   secretName: flags["webhook-secret"],
+  hasConversion: flags["conversion-webhook"],
   certificateFolder: flags["disable-cert-rotation"] ? flags["cert-dir"] : undefined,
 });
 await webhooks.run();

@@ -11,6 +11,7 @@ import { readCertificate } from "../../lib/server/serving-certificate.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_PORT } from "../flags.ts";
 import { currentCertificate } from "./certificate-secret.ts";
+import { CONVERSION_PATH, convert, registerConversion } from "./conversion.ts";
 import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
 import { register } from "./registration.ts";
 import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./review.ts";
@@ -34,6 +35,8 @@ export interface WebhooksOptions {
    */
   readonly certificateFolder?: string | undefined;
   readonly tls: TlsSettings;
+  /** Whether to register the certificate in the CRD of BGPPeer too. */
+  readonly hasConversion?: boolean;
   /**
    * For tests: an address and port to listen on, further names in the certificate, and a quick way
    * to make it.
@@ -102,11 +105,10 @@ export class Webhooks {
     });
     try {
       // The API server must trust a new certificate before it sees it.
-      const isNew = await register({
-        client,
-        service: { namespace, name: serviceName },
-        certificatePem: certificate.certificatePem,
-      });
+      const service = { namespace, name: serviceName };
+      const registration = { client, service, certificatePem: certificate.certificatePem };
+      const isNew = await register(registration);
+      if (this.#options.hasConversion === true) await registerConversion(registration);
       if (isNew) {
         log.info("webhooksRegistered", {
           msg: "The API server now trusts Herald's webhook certificate",
@@ -155,7 +157,7 @@ export function webhookRoutes({
       return encodeAdmissionReview(request, response);
     });
   }
-  return routes;
+  return routes.set(CONVERSION_PATH, async (body) => convert(body));
 }
 
 function decodeRequest(body: unknown): ReturnType<typeof decodeAdmissionReview> {

@@ -106,7 +106,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   it("takes a values file of MetalLB's to mean the same", () => {
     const { values = "", release } = MATRIX.find(({ name }) => name === "from-metallb") ?? {};
     const objects = renderedObjects({ values, ...(release === undefined ? {} : { release }) });
-    const speaker = find(objects, "DaemonSet", "lb-speaker");
+    const speaker = find(objects, "DaemonSet", "lb-herald-speaker");
     const { argv, env } = commandLine(speaker);
     const parsed = parseSpeakerFlags(argv, env);
     assert.ok(parsed.kind === "run");
@@ -121,10 +121,10 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       tolerations: [{ key: "dedicated" }],
       volumes: [{ name: "memberlist", secret: { secretName: "my-memberlist" } }],
     });
-    expect(commandLine(find(objects, "Deployment", "lb-controller")).env).toMatchObject({
+    expect(commandLine(find(objects, "Deployment", "lb-herald-controller")).env).toMatchObject({
       METALLB_ML_SECRET_NAME: "my-memberlist",
     });
-    expect(containerOf(find(objects, "Deployment", "lb-controller"))).toMatchObject({
+    expect(containerOf(find(objects, "Deployment", "lb-herald-controller"))).toMatchObject({
       readinessProbe: { initialDelaySeconds: 10, periodSeconds: 10 },
     });
   });

@@ -115,11 +115,11 @@ describe.each([
     await installMetalLbChart();
     const before = await objectsWith("app.kubernetes.io/instance=metallb");
 
-    await guide.run("Switch to Herald", attempts);
+    await guide.run("Switch step by step", attempts);
     await expectOnlyHerald("app.kubernetes.io/instance=metallb");
     expect(await read("daemonset/herald-speaker", "..args")).toContain("--lb-class=example.org/lb");
 
-    await guide.run("Return to MetalLB", twice);
+    await guide.run("Undo the steps", twice);
     expect(await objectsWith("app.kubernetes.io/instance=metallb")).toEqual(before);
     expect(await read("deployment/lb-controller", ".spec.replicas")).toBe("1");
     expect(await read("l2advertisements", ".items[*].metadata.name")).toBe("lan");
@@ -138,7 +138,7 @@ describe.each([
     await shell.run(`kubectl scale deployment/controller --replicas=0 ${HERE}`);
     await killWhileInstalling();
 
-    await guide.run("Switch to Herald");
+    await guide.run("Switch step by step");
     await expectOnlyHerald("app=metallb");
   });
 

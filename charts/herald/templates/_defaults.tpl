@@ -8,12 +8,12 @@ This puts the defaults back into .Values. Every template begins with it, because
 
 {{/*
 For lists, and for what the chart copies into objects, null is the way to remove a default. So they come back only with
-their whole section.
+their whole section. The excluded interfaces always do, because "helm upgrade --reuse-values" from MetalLB lacks them.
 */}}
 {{- define "herald.restoreSection" -}}
 {{- $removable := list "labels" "priorityClassName" "securityContext" "strategy" "tlsConfig" "updateStrategy" -}}
 {{- range $name, $default := .defaults -}}
-{{- if not (or (has $name $removable) (kindIs "slice" $default)) -}}
+{{- if not (or (has $name $removable) (and (kindIs "slice" $default) (ne $name "interfaces"))) -}}
 {{- $value := index $.values $name -}}
 {{- if kindIs "invalid" $value -}}
 {{- $_ := set $.values $name $default -}}

@@ -18,16 +18,28 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 {{- include "herald.refuseMetalLbSpeakers" . -}}
 {{- end -}}
 
+{{/* Empty if this object belongs to this release, so that the upgrade deletes it. Takes a list of the root and the object. */}}
+{{- define "herald.outlivesUpgrade" -}}
+{{- $release := (first .).Release -}}
+{{- $annotations := (last .).metadata.annotations | default dict -}}
+{{- $isOwn := and (eq (get $annotations "meta.helm.sh/release-name") $release.Name) (eq (get $annotations "meta.helm.sh/release-namespace") $release.Namespace) -}}
+{{- if not (and $isOwn $release.IsUpgrade) -}}true{{- end -}}
+{{- end -}}
+
 {{/* Two controllers would overwrite each other's assignments. "helm template" has no cluster to query, so it can't detect this. */}}
 {{- define "herald.refuseMetalLbController" -}}
 {{- range (lookup "apps/v1" "Deployment" "" "").items -}}
-{{- if and .spec.replicas (regexMatch "metallb.controller" (first .spec.template.spec.containers).image) -}}
-{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\nTo replace MetalLB, follow docs/guides/migrate-from-metallb.md. Don't run 'helm uninstall' on MetalLB or delete its manifests, because either one deletes your address pools." .metadata.namespace .metadata.name) -}}
+{{- if and .spec.replicas (regexMatch "metallb.controller" (first .spec.template.spec.containers).image) (include "herald.outlivesUpgrade" (list $ .)) -}}
+{{- $advice := "To replace MetalLB, follow" -}}
+{{- with get (.metadata.annotations | default dict) "meta.helm.sh/release-name" -}}
+{{- $advice = printf "To replace MetalLB, upgrade its own release %q to this chart. See" . -}}
+{{- end -}}
+{{- fail (printf "\n\nMetalLB's controller is still running (Deployment %s/%s). Nothing was changed.\n%s docs/guides/migrate-from-metallb.md. Don't run 'helm uninstall' on MetalLB or delete its manifests, because either one deletes your address pools." .metadata.namespace .metadata.name $advice) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* MetalLB's speakers can run alongside Herald's, but not with the same name or host ports. */}}
+{{/* MetalLB's speakers can run alongside Herald's, but not with the same host ports. */}}
 {{- define "herald.refuseMetalLbSpeakers" -}}
 {{- $ours := dict
   "prometheus.metricsPort" .Values.prometheus.metricsPort
@@ -36,14 +48,13 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 -}}
 {{- range $speakers := (lookup "apps/v1" "DaemonSet" "" "").items -}}
 {{- $containers := .spec.template.spec.containers -}}
-{{- if regexMatch "metallb.speaker" (first $containers).image -}}
+{{- if and (regexMatch "metallb.speaker" (first $containers).image) (include "herald.outlivesUpgrade" (list $ .)) -}}
 {{- $theirs := list -}}
 {{- range $containers -}}
 {{- range .ports }}{{ $theirs = append $theirs (int .containerPort) }}{{ end -}}
 {{- $theirs = append $theirs (int (dig "livenessProbe" "httpGet" "port" 0 .)) -}}
 {{- end -}}
 {{- $settings := list -}}
-{{- if eq .metadata.name (include "herald.speaker.name" $) }}{{ $settings = append $settings "fullnameOverride=herald" }}{{ end -}}
 {{- range $value, $port := $ours -}}
 {{- if has (int $port) $theirs -}}
 {{- $free := int $port -}}
@@ -52,7 +63,7 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 {{- end -}}
 {{- end -}}
 {{- with $settings -}}
-{{- fail (printf "\n\nHerald's speakers would use the same name or host ports as MetalLB's (DaemonSet %s/%s), and both run during the migration. Nothing was changed.\nRun this command again with: --set %s" $speakers.metadata.namespace $speakers.metadata.name (join "," .)) -}}
+{{- fail (printf "\n\nHerald's speakers would use the same host ports as MetalLB's (DaemonSet %s/%s), and both run during the migration. Nothing was changed.\nRun this command again with: --set %s" $speakers.metadata.namespace $speakers.metadata.name (join "," .)) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

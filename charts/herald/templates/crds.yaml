@@ -6,9 +6,13 @@ The annotation keeps them, and the users' resources, when the chart is uninstall
 {{- if include "herald.installsCrds" . }}
 {{- $labels := include "herald.labels" . | indent 4 }}
 {{- $metadata := printf "  labels:\n%s\n  annotations:\n    helm.sh/resource-policy: keep" $labels }}
+{{- $none := "strategy: None\n    webhook: null" }}
+{{- $service := printf "{name: metallb-webhook-service, namespace: %q, path: /convert}" .Release.Namespace }}
+{{- $webhook := printf "strategy: Webhook\n    webhook:\n      conversionReviewVersions: [v1]\n      clientConfig:\n        service: %s" $service }}
+{{- $conversion := ternary $webhook $none (ne (include "herald.keepsConversionWebhook" .) "") }}
 {{- range $path, $_ := .Files.Glob "definitions/*.yaml" }}
 {{- $withoutHeader := regexReplaceAll "^(#.*\n)+" ($.Files.Get $path) "" }}
 ---
-{{ $withoutHeader | replace "\nspec:\n" (printf "\n%s\nspec:\n" $metadata) | trim }}
+{{ $withoutHeader | replace "\nspec:\n" (printf "\n%s\nspec:\n" $metadata) | replace $none $conversion | trim }}
 {{- end }}
 {{- end }}

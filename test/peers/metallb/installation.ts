@@ -27,9 +27,16 @@ export function metalLbValues(): object {
     repository: reference.slice(0, reference.lastIndexOf(":")),
     tag: reference.slice(reference.lastIndexOf(":") + 1),
   });
+  // By default, the pods run for 10 to 20 s before they are Ready.
+  const readinessProbe = { initialDelaySeconds: 0, periodSeconds: 1 };
   return {
-    controller: { image: image(controller.reference) },
-    speaker: { image: image(speaker.reference), frr: { enabled: false }, ignoreExcludeLB: true },
+    controller: { image: image(controller.reference), readinessProbe },
+    speaker: {
+      image: image(speaker.reference),
+      readinessProbe,
+      frr: { enabled: false },
+      ignoreExcludeLB: true,
+    },
   };
 }
 
@@ -67,10 +74,18 @@ function installFile(name: string): string {
   return path;
 }
 
+/** Loads MetalLB's images onto the nodes of kind, unless they are there. */
+export async function loadMetalLb(lab: KindLab): Promise<void> {
+  const present = await lab.onNode(lab.nodes.at(-1) ?? "", ["ctr", "-n", "k8s.io", "images", "ls"]);
+  const missing = Object.values(metalLbImages()).filter(
+    ({ reference }) => !present.includes(reference),
+  );
+  for (const { reference, file } of missing) await lab.importProgram(reference, file);
+}
+
 /** Installs MetalLB's chart on kind, and waits until it's ready. */
 export async function installMetalLb(lab: KindLab): Promise<void> {
-  const { controller, speaker } = metalLbImages();
-  for (const { reference, file } of [controller, speaker]) await lab.importProgram(reference, file);
+  await loadMetalLb(lab);
   await lab.helm(
     [
       "install",

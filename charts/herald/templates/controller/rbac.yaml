@@ -63,6 +63,12 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [metallb-webhook-configuration]
     verbs: [get, patch]
+  {{- if include "herald.keepsConversionWebhook" . }}
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [bgppeers.metallb.io]
+    verbs: [get, patch]
+  {{- end }}
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
