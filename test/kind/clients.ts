@@ -1,21 +1,13 @@
-/**
- * Services whose pods survive the failure of any node, and clients that use all of them all the
- * time.
- */
+/** Clients that use Services all the time. */
 import assert from "node:assert/strict";
 import { AnswerWatch, type AnswersSeen, turnsOf } from "../lab/answer-watch.ts";
 import { eventually } from "../lab/eventually.ts";
-import { type Leadership, expectAnswersMatchStatus } from "../lab/observers/leaders.ts";
+import type { Leadership } from "../lab/observers/leaders.ts";
 import { metricOf } from "../lab/observers/metrics.ts";
 import { untilAnswerFrom } from "../lab/observers/observe.ts";
 import { type Attempts, type Protocol, Prober } from "../lab/prober.ts";
-import { advertisement, pool } from "../lab/resources.ts";
 import { Heartbeats } from "../lab/stalls.ts";
-import { deployment, service } from "../lab/walkthrough/manifests.ts";
-import { NODE3, type KindLab } from "./kind-lab.ts";
-
-/** The used Services. */
-export const NAMES = ["one", "two", "three"] as const;
+import type { KindLab } from "./kind-lab.ts";
 
 /** The leaders, by name of the Service. */
 export type Leaders = ReadonlyMap<string, Leadership>;
@@ -25,24 +17,6 @@ export const BUDGET = { timeoutMs: 180_000 } as const;
 
 /** Ports of the Services. */
 const PORTS = { tcpPort: 80, udpPort: 81 } as const;
-
-/**
- * Applies a pool, an advertisement, and the Services. Waits until each has a node that answers, and
- * a running pod.
- */
-export async function setScene(lab: KindLab): Promise<Leaders> {
-  await lab.apply(
-    `${pool("main", ["172.20.250.10-172.20.250.60"])}${advertisement("all")}---\n` +
-      deployment({ name: "shared", nodeName: NODE3, udp: true }),
-  );
-  await lab.apply(
-    NAMES.map((name) => service({ name, backend: "shared", udp: true })).join("---\n"),
-  );
-  await lab.kubectl(["rollout", "status", "deployment/shared", "--timeout=180s"], {
-    timeoutMs: 185_000,
-  });
-  return expectAnswersMatchStatus(lab, NAMES);
-}
 
 /**
  * Waits until the speakers of these nodes (by default, all) consider exactly the other speakers
@@ -62,21 +36,6 @@ export async function expectMembers(
       { ...BUDGET, what: `${node} knows ${nodes.length - 1} others` },
     );
   }
-}
-
-/** The expected nodes by Service. */
-export function nodesOf(leaders: Leaders): Map<string, string> {
-  return new Map([...leaders].map(([name, { node }]) => [name, node]));
-}
-
-/** The Service of that name. */
-export function leadershipOf(
-  leaders: Leaders,
-  name: string,
-): Leadership & { readonly name: string } {
-  const found = leaders.get(name);
-  assert.ok(found !== undefined, name);
-  return { name, ...found };
 }
 
 /** The results of one Service's client. */

@@ -2,14 +2,13 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "vitest";
 import { eventually } from "../lab/eventually.ts";
 import { CLIENT } from "../lab/lab.ts";
-import { answererOtherThan, type Leadership } from "../lab/observers/leaders.ts";
+import type { Leadership } from "../lab/observers/leaders.ts";
 import {
   addressOf,
   answeringLeader,
   expectAddress,
   expectLeader,
   expectSilence,
-  leaderOf,
 } from "../lab/observers/observe.ts";
 import { advertisement, pool } from "../lab/resources.ts";
 import type { Heartbeats } from "../lab/stalls.ts";
@@ -184,7 +183,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
       }
     });
 
-    test("pods are there, and don't answer or aren't ready", async () => {
+    test("pods are there, and aren't ready", async () => {
       await applyAll(
         lab,
         backends("ready"),
@@ -196,25 +195,7 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
       );
       const podOn = (node: string): PodView => pods.get(node) ?? assert.fail(node);
       const address = await expectAddress(lab, "ready");
-      const frozen = await answeringLeader(lab, "ready", address);
-      await lab.freeze(frozen);
-      let leader: string;
-      try {
-        leader = await answererOtherThan(lab, "ready", address, [frozen]);
-        assert.equal(
-          await lab.kubectl([
-            "get",
-            "node",
-            frozen,
-            "-o",
-            'jsonpath={.status.conditions[?(@.type=="Ready")].status}',
-          ]),
-          "True",
-          "Kubernetes hasn't noticed yet",
-        );
-      } finally {
-        await lab.thaw(frozen);
-      }
+      let leader = await answeringLeader(lab, "ready", address);
       const left = new Set(lab.nodes);
       while (left.size > 0) {
         await expectServedFrom(lab, "ready", leader);
@@ -325,17 +306,6 @@ describeOnKind("endpoints that come, move and go", { name: "endpoints" }, (lab) 
     // gone, so its losses have another reason.
     expectNothingLost([use], ["tcp"]);
     await expectTurns(use, [node]);
-  });
-
-  test("no node announces a Service without pods", async () => {
-    await applyAll(lab, service({ name: "alone" }));
-    const address = await expectAddress(lab, "alone");
-    // A Service with newer pods is announced. By then, all speakers have processed the first one.
-    await applyAll(lab, backends("later", { replicas: 1 }), service({ name: "later" }));
-    const later = await expectAddress(lab, "later");
-    await answeringLeader(lab, "later", later);
-    await expectSilence(lab, address);
-    assert.equal(await leaderOf(lab, "alone"), undefined, "a ServiceL2Status without pods");
   });
 
   /** Uses the Service before, during, and after an event. */

@@ -102,21 +102,25 @@ export class HttpResults {
     return Math.max(...this.failed.map(({ sentAt }) => sentAt));
   }
 
-  /** For the worst address, the time from its first failed connection to the end of its last. */
-  get outageMs(): number {
-    const spans = [...Map.groupBy(this.failed, ({ address }) => address).values()].map(
-      (failed) =>
-        Math.max(...failed.map(({ endedAt }) => endedAt)) -
-        Math.min(...failed.map(({ sentAt }) => sentAt)),
-    );
-    return Math.max(0, ...spans);
+  /** For the worst address, the longest time in which every new connection failed. */
+  get longestGapMs(): number {
+    const failingSince = new Map<string, number>();
+    let longest = 0;
+    for (const request of this.requests.toSorted((a, b) => a.sentAt - b.sentAt)) {
+      const since = failingSince.get(request.address);
+      if (since !== undefined) longest = Math.max(longest, request.sentAt - since);
+      if (hasFailed(request)) failingSince.set(request.address, since ?? request.sentAt);
+      else failingSince.delete(request.address);
+    }
+    return longest;
   }
 
   toString(): string {
     const errors = new Set([...this.failed, ...this.dropped].map(({ error }) => error));
     return (
       `${this.failed.length} of ${this.requests.length} new connections failed, ` +
-      `within ${this.outageMs} ms; ${this.dropped.length} open connections were dropped` +
+      `all of them for ${this.longestGapMs} ms; ` +
+      `${this.dropped.length} open connections were dropped` +
       (errors.size === 0 ? "" : ` (${[...errors].join(", ")})`)
     );
   }

@@ -74,8 +74,8 @@ export class KindLab extends Lab {
   }
 
   /**
-   * Makes later commands use the API server of another node. `powerOff` and `freeze` do this
-   * themselves, but a watch that is already running stays with its API server.
+   * Makes later commands use the API server of another node. `powerOff` does this itself, but
+   * a watch that is already running stays with its API server.
    */
   avoid(node: string): void {
     this.#cluster.avoid(node);
@@ -152,30 +152,6 @@ export class KindLab extends Lab {
    */
   async onNode(node: string, argv: readonly string[]): Promise<string> {
     return docker("exec", node, ...argv);
-  }
-
-  /**
-   * Sends a signal to a program of Herald on a node.
-   *
-   * @throws Error when none runs there
-   */
-  async signal(
-    program: "controller" | "speaker",
-    node: string,
-    signal: "KILL" | "STOP",
-  ): Promise<void> {
-    await this.onNode(node, ["pkill", `-${signal}`, "-f", `/opt/herald/${program}.mjs`]);
-  }
-
-  /** Stops all programs of a node. Its kernel continues to answer. */
-  async freeze(node: string): Promise<void> {
-    this.avoid(node);
-    await docker("pause", node);
-  }
-
-  /** Ends `freeze`. */
-  async thaw(node: string): Promise<void> {
-    await docker("unpause", node);
   }
 
   /** Loads an image from an archive onto every node. */
@@ -272,7 +248,9 @@ export class KindLab extends Lab {
     await this.kubectl(["delete", "namespace", HERALD_NAMESPACE, "--ignore-not-found"]);
     const global = await this.kubectl([
       "get",
-      "customresourcedefinitions,clusterroles,clusterrolebindings,validatingwebhookconfigurations",
+      "customresourcedefinitions,clusterroles,clusterrolebindings," +
+        "validatingwebhookconfigurations,validatingadmissionpolicies," +
+        "validatingadmissionpolicybindings",
       "-o",
       "name",
     ]);

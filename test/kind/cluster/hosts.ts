@@ -93,11 +93,10 @@ export class KindHosts extends Cluster {
     await docker("kill", node);
   }
 
-  /** Docker gives the node the lowest free address, so restore several in the order of theirs. */
   override async restore(node: string): Promise<void> {
     await docker("start", node);
     await this.#attach(node);
-    // The node has another MAC, which real hardware wouldn't.
+    // Newer versions of Docker give the node another MAC, which real hardware wouldn't.
     for (const host of HOSTS) {
       const flush = ["-n", this.namespace(host), "neighbor", "flush", "to", this.address(node)];
       await run("ip", flush);

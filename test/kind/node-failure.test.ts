@@ -1,0 +1,110 @@
+/** A new installation with default values, with an ingress controller and the API server's VIP. */
+import assert from "node:assert/strict";
+import { afterAll, beforeEach, onTestFailed, onTestFinished, test } from "vitest";
+import { eventually } from "../lab/eventually.ts";
+import { PageCommands } from "../lab/page-commands.ts";
+import { Heartbeats } from "../lab/stalls.ts";
+import { BUDGET, expectMembers } from "./clients.ts";
+import { activeControllerManager } from "./cluster/control-plane.ts";
+import { API_SERVER_VIP } from "./cluster/create.ts";
+import { describeOnKind } from "./describe-on-kind.ts";
+import { HttpClient } from "./http-client.ts";
+import { INGRESS_VIP, installIngress } from "./ingress.ts";
+
+describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
+  const guide = new PageCommands(lab, "docs/guides/api-server-vip.md", {
+    "192.168.1.100": API_SERVER_VIP,
+    // kubeadm gives the label another value than k3s.
+    'control-plane: "true"': 'control-plane: ""',
+  });
+
+  beforeEach(async () => {
+    await lab.untilWhole();
+    await guide.run("Reserve the address");
+    await guide.run("Create the Service");
+    await nodesThroughVip();
+  });
+
+  afterAll(async () => {
+    const where = ["--namespace=kube-system", "--ignore-not-found", "--wait=false"];
+    await lab.kubectl(["delete", "service,daemonset", "api-server", ...where]);
+    guide.close();
+  });
+
+  test("serves kubectl and an application when the node of their VIPs loses power", async () => {
+    await installIngress(lab);
+    await expectMembers(lab);
+    // The worst case: nothing updates the EndpointSlices until its Lease has expired.
+    const victim = await activeControllerManager(lab);
+    for (const service of ["default/traefik", "kube-system/api-server"]) {
+      await eventually(
+        async () => {
+          const { code, stdout, stderr } = await lab.herald(["move", service, victim, "--yes"]);
+          assert.equal(code, 0, stdout + stderr);
+        },
+        { ...BUDGET, what: `${service} to move to ${victim}` },
+      );
+    }
+    const client = await HttpClient.start(lab, { addresses: [INGRESS_VIP] });
+    onTestFinished(async () => void (await client.stop()));
+
+    await lab.powerOff(victim);
+    onTestFailed(() => lab.restore(victim));
+    const nodes = await nodesThroughVip();
+    assert.match(nodes, new RegExp(`^${victim} +Ready `, "m"), "Kubernetes hasn't noticed yet");
+    // Kubernetes gives no reason when it marks a pod.
+    await eventually(async () => assert.equal(await readinessOn(victim), "FalseNodeDown"), {
+      ...BUDGET,
+      what: "Herald to mark Traefik's pod",
+    });
+    await client.untilSteady();
+    console.log(`${victim} lost its power: ${client.results().toString()}`);
+
+    const leaders = (): Promise<string[]> =>
+      Promise.all([API_SERVER_VIP, INGRESS_VIP].map((address) => lab.answerer(address)));
+    const heartbeats = await Heartbeats.start(lab);
+    const next = await leaders();
+    await lab.restore(victim);
+    await lab.untilWhole();
+    await expectMembers(lab);
+    await heartbeats.hold(async () => assert.deepEqual(await leaders(), next), [victim]);
+    await heartbeats.stop();
+  });
+
+  test("serves kubectl through the guide's pods for k3s", async () => {
+    await guide.run("On k3s, add pods that stand for the API servers");
+    const targets = [
+      "get",
+      "endpointslices",
+      "--namespace=kube-system",
+      "--selector=kubernetes.io/service-name=api-server",
+      "-o=jsonpath={..targetRef.name}",
+    ];
+    await eventually(
+      async () => assert.match(await lab.kubectl(targets), /^(api-server-\w+ ?){3}$/),
+      {
+        ...BUDGET,
+        what: "the Service to select these pods",
+      },
+    );
+    await nodesThroughVip();
+  });
+
+  function nodesThroughVip(): Promise<string> {
+    return eventually(() => guide.run("Use the VIP"), {
+      ...BUDGET,
+      what: "kubectl to work through the VIP",
+    });
+  }
+
+  /** Status and reason of the Ready condition of Traefik's pod on a node. */
+  function readinessOn(node: string): Promise<string> {
+    return lab.kubectl([
+      "get",
+      "pods",
+      "--selector=app=traefik",
+      `--field-selector=spec.nodeName=${node}`,
+      '-o=jsonpath={range .items[0].status.conditions[?(@.type=="Ready")]}{.status}{.reason}{end}',
+    ]);
+  }
+});

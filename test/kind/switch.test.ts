@@ -1,0 +1,153 @@
+/** From MetalLB to Herald and back, in each way that the migration guide describes. */
+import assert from "node:assert/strict";
+import { afterAll, describe, onTestFinished, test } from "vitest";
+import { eventually } from "../lab/eventually.ts";
+import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { AddressHistory } from "../lab/observers/address-history.ts";
+import { PageCommands } from "../lab/page-commands.ts";
+import { Heartbeats } from "../lab/stalls.ts";
+import { BUDGET, expectMembers } from "./clients.ts";
+import { describeOnKind } from "./describe-on-kind.ts";
+import type { HttpResults } from "./http-client.ts";
+import type { KindLab } from "./kind-lab.ts";
+import { type Noticed, VIPS, serveWithMetalLb, whileServing } from "./switch.ts";
+
+/** Share of new connections that can exceed their timeout only because the machine is busy. */
+const LATE_CONNECTIONS = 0.05;
+
+describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
+  const guide = new PageCommands(lab, "docs/guides/migrate-from-metallb.md", {
+    "oci://REGISTRY/herald": "charts/herald",
+    "REGISTRY/herald-image": "herald",
+  });
+  afterAll(() => guide.close());
+
+  test("are served through a change of the chart by server-side apply, and back", async () => {
+    const { release, addresses } = await serveWithMetalLb(lab, "server-side apply");
+    const expectSameAddresses = await watchAddresses(lab);
+    const { regular } = await observe("the switch", addresses, () => release.deploy("herald"));
+    expectServed(regular);
+    await expectConversion(lab);
+    await observe("the way back", addresses, () => release.deploy("metallb"));
+    await expectSameAddresses();
+  });
+
+  describe("in a Helm release", () => {
+    /** The VIPs, if the previous test has left them with MetalLB. */
+    let left: readonly string[] | undefined;
+
+    async function servedByMetalLb(): Promise<readonly string[]> {
+      const addresses = left;
+      left = undefined;
+      return addresses ?? (await serveWithMetalLb(lab, "helm upgrade")).addresses;
+    }
+
+    test("are served through `helm upgrade` to Herald's chart, and back", async () => {
+      const addresses = await servedByMetalLb();
+      const expectSameAddresses = await watchAddresses(lab);
+      await guide.run("Pull the image first");
+      const { regular } = await observe("the switch", addresses, () =>
+        guide.run("Change the chart"),
+      );
+      expectServed(regular);
+      await observe("the way back", addresses, () => guide.run("Revert the change"));
+      await expectSameAddresses();
+      left = addresses;
+    });
+
+    test("stay on their nodes in a switch step by step, and in an upgrade of Herald", async () => {
+      const addresses = await servedByMetalLb();
+      const expectSameAddresses = await watchAddresses(lab);
+      const heartbeats = await Heartbeats.start(lab);
+      const noticed = await observe("the switch step by step", addresses, async () => {
+        await guide.run("Switch step by step");
+        await expectMembers(lab);
+      });
+      await heartbeats.hold(() => expectUndisturbed(noticed));
+      await heartbeats.stop();
+      await tagImage(lab, "next");
+      expectUndisturbed(
+        await observe("the upgrade", addresses, async () => {
+          await lab.startHerald({ values: { image: { tag: "next" } } });
+          await expectMembers(lab);
+        }),
+      );
+      await observe("the way back", addresses, () =>
+        lab.changeRelease(() => guide.run("Undo the steps")),
+      );
+      await expectSameAddresses();
+    });
+  });
+
+  async function observe(
+    what: string,
+    addresses: readonly string[],
+    change: () => Promise<unknown>,
+  ): Promise<Noticed> {
+    const noticed = await whileServing(lab, addresses, change);
+    console.log(`${what}: ${noticed.moved.length} VIPs moved; ${noticed.regular.toString()}`);
+    console.log(`${what}, for a new client: ${noticed.newcomer.toString()}`);
+    return noticed;
+  }
+});
+
+/** The client could connect all the time. */
+function expectServed(client: HttpResults): void {
+  const { failed, requests } = client;
+  assert.ok(failed.length <= LATE_CONNECTIONS * requests.length, client.toString());
+}
+
+/** Both clients could connect all the time, and no connection was dropped. */
+function expectUndisturbed({ regular, newcomer, moved }: Noticed): void {
+  expectServed(regular);
+  expectServed(newcomer);
+  assert.deepEqual({ moved, dropped: regular.dropped }, { moved: [], dropped: [] });
+}
+
+/** Returns a check that no Service had another address or none meanwhile, and no pool is new. */
+async function watchAddresses(lab: KindLab): Promise<() => Promise<void>> {
+  const pools = (): Promise<string> =>
+    lab.kubectl(["get", "ipaddresspools", "-A", "-o=jsonpath={.items[*].metadata.uid}"]);
+  const history = new AddressHistory(lab);
+  onTestFinished(() => history.stop());
+  await eventually(() => assert.ok(history.size > VIPS), {
+    ...BUDGET,
+    what: "the watch to show every Service",
+  });
+  const before = await pools();
+  return async () => assert.deepEqual([await pools(), history.moves()], [before, []]);
+}
+
+/** The CRD of BGPPeer still has MetalLB's conversion webhook, and Herald serves it. */
+async function expectConversion(lab: KindLab): Promise<void> {
+  const peer = JSON.stringify({
+    apiVersion: "metallb.io/v1beta1",
+    kind: "BGPPeer",
+    metadata: { name: "old", namespace: HERALD_NAMESPACE },
+    spec: { myASN: 64512, peerASN: 64513, peerAddress: "172.20.0.100" },
+  });
+  const create = ["create", "--dry-run=server", "--filename=-", "--output=jsonpath={.spec.myASN}"];
+  await eventually(async () => assert.equal(await lab.kubectl(create, { input: peer }), "64512"), {
+    ...BUDGET,
+    what: "the API server to convert a BGPPeer",
+  });
+}
+
+/** Gives the current image another tag on every node. */
+async function tagImage(lab: KindLab, tag: string): Promise<void> {
+  const image = await lab.kubectl([
+    "get",
+    "daemonsets",
+    "-n",
+    HERALD_NAMESPACE,
+    "-l",
+    `${COMPONENT_LABEL}=speaker`,
+    "-o",
+    "jsonpath={.items[0].spec.template.spec.containers[0].image}",
+  ]);
+  const from = `docker.io/library/${image}`;
+  const to = `docker.io/library/${image.replace(/:.*/, `:${tag}`)}`;
+  for (const node of lab.nodes) {
+    await lab.onNode(node, ["ctr", "--namespace", "k8s.io", "images", "tag", "--force", from, to]);
+  }
+}

@@ -1,0 +1,96 @@
+/** The switch from MetalLB to Herald and back, while clients use 20 VIPs. */
+import assert from "node:assert/strict";
+import { eventually } from "../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { CLIENT } from "../lab/lab.ts";
+import { addressesOfAll } from "../lab/observers/observe.ts";
+import { service } from "../lab/walkthrough/manifests.ts";
+import { loadMetalLb, metalLbValues } from "../peers/metallb/installation.ts";
+import { Release, type Tool } from "../peers/metallb/release.ts";
+import { BUDGET } from "./clients.ts";
+import { HttpClient, type HttpResults } from "./http-client.ts";
+import { installIngress } from "./ingress.ts";
+import type { KindLab } from "./kind-lab.ts";
+
+/** Number of VIPs: that of Traefik, and those of Services that lead straight to the application. */
+export const VIPS = 20;
+
+/** Number of connections per VIP that stay open. */
+export const OPEN_CONNECTIONS = 2;
+
+/** What the clients noticed of a change. */
+export interface Noticed {
+  /** A client that already knows the MAC addresses of the VIPs. */
+  readonly regular: HttpResults;
+  /** A client that doesn't, so it needs a speaker that answers. */
+  readonly newcomer: HttpResults;
+  /** The VIPs that have another node afterwards. */
+  readonly moved: readonly string[];
+}
+
+/** Clears the cluster, and serves the VIPs with MetalLB. */
+export async function serveWithMetalLb(
+  lab: KindLab,
+  tool: Tool,
+): Promise<{ readonly release: Release; readonly addresses: readonly string[] }> {
+  await Promise.all([lab.clear(), loadMetalLb(lab)]);
+  await lab.kubectl(["create", "namespace", HERALD_NAMESPACE]);
+  const release = new Release(lab, tool, metalLbValues());
+  await release.deploy("metallb");
+  await installIngress(lab);
+  const services = Array.from({ length: VIPS - 1 }, (_, index) =>
+    service({
+      name: `direct-${index}`,
+      backend: "web",
+      externalTrafficPolicy: index % 2 === 0 ? "Cluster" : "Local",
+    }),
+  );
+  await lab.apply(services.join("---\n"));
+  await lab.waitForHerald();
+  const addresses = await eventually(
+    async () => {
+      const given = [...(await addressesOfAll(lab)).values()].filter((each) => each !== undefined);
+      assert.equal(given.length, VIPS);
+      return given;
+    },
+    { ...BUDGET, what: `${VIPS} addresses` },
+  );
+  return { release, addresses };
+}
+
+/** Makes a change while two clients use the VIPs, until the pods and the clients have settled. */
+export async function whileServing(
+  lab: KindLab,
+  addresses: readonly string[],
+  change: () => Promise<unknown>,
+): Promise<Noticed> {
+  const before = await answerers(lab, addresses);
+  const [regular, newcomer] = await Promise.all([
+    HttpClient.start(lab, { addresses, perSecond: 2, openConnections: OPEN_CONNECTIONS }),
+    HttpClient.start(lab, { addresses, perSecond: 2, isNewcomer: true }),
+  ]);
+  try {
+    await change();
+    await lab.waitForHerald();
+    const after = await answerers(lab, addresses);
+    await Promise.all([regular.untilSteady(), newcomer.untilSteady()]);
+    const moved = addresses.filter((_, index) => before[index] !== after[index]);
+    return { regular: regular.results(), newcomer: newcomer.results(), moved };
+  } finally {
+    await Promise.all([regular.stop(), newcomer.stop()]);
+  }
+}
+
+/** Waits until exactly one node answers for each address, and returns their MACs. */
+function answerers(lab: KindLab, addresses: readonly string[]): Promise<string[]> {
+  const answerer = (address: string): Promise<string> =>
+    eventually(
+      async () => {
+        const macs = [...new Set(await lab.arping(CLIENT, address, { count: 2 }))];
+        assert.equal(macs.length, 1, macs.join(" "));
+        return macs.join();
+      },
+      { ...BUDGET, what: `one node to answer for ${address}` },
+    );
+  return Promise.all(addresses.map(answerer));
+}
