@@ -13,6 +13,8 @@ export interface OnLabOptions {
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
   readonly podNetwork?: PodNetwork;
+  /** Hosts, pods, and Services have no IPv4 addresses. */
+  readonly ipv6Only?: boolean;
   readonly herald?: HeraldOptions;
   /** Changes the lab before Herald starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;

@@ -56,6 +56,8 @@ export interface LabOptions {
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
   readonly podNetwork?: PodNetwork;
+  /** Hosts, pods, and Services have no IPv4 addresses. */
+  readonly ipv6Only?: boolean;
   /** Without kube-proxy, nodes answer for VIPs, but forward nothing. The default is true. */
   readonly kubeProxy?: boolean;
 }
@@ -94,6 +96,7 @@ export class Lab {
         stays: options.stays ?? false,
         nodeGraceSeconds: options.nodeGraceSeconds,
         podNetwork: options.podNetwork,
+        ipv6Only: options.ipv6Only,
         kubeProxy: options.kubeProxy,
       }),
     );

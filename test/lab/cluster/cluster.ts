@@ -72,7 +72,7 @@ export class Cluster {
     nodeCount: number,
     options: { readonly stays: boolean } & Pick<
       LabState,
-      "nodeGraceSeconds" | "podNetwork" | "kubeProxy"
+      "nodeGraceSeconds" | "podNetwork" | "kubeProxy" | "ipv6Only"
     >,
   ): Promise<Cluster> {
     const { stays, ...settings } = options;
@@ -383,7 +383,7 @@ export class Cluster {
 
   /** The hosts, with the ranges of their pods unless an overlay carries those. */
   #routedHosts(): Host[] {
-    const hosts = hostsOf(this.state.nodeCount);
+    const hosts = hostsOf(this.state.nodeCount, this.state.ipv6Only);
     if (this.state.podNetwork !== "overlay") return hosts;
     return hosts.map(({ name, ipv4, ipv6, mac }) => ({ name, ipv4, ipv6, mac }));
   }

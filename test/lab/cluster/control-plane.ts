@@ -4,15 +4,22 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { join } from "node:path";
 import { poll } from "../poll.ts";
 import { programPath, searchPath } from "../programs.ts";
-import { CONTROL_HOST, POD_RANGES, SERVICE_RANGES, hostsOf, namespaceOf } from "./hosts.ts";
+import {
+  byFamily,
+  CONTROL_HOST,
+  POD_RANGES,
+  SERVICE_RANGES,
+  hostsOf,
+  namespaceOf,
+} from "./hosts.ts";
 import { nsenterArgv, type ProcessTable } from "./processes.ts";
-import type { LabFolder, LabState } from "./state.ts";
+import { type LabFolder, type LabState, readState } from "./state.ts";
 
 /** Seconds without a renewed Lease after which a Node is no longer Ready; Kubernetes has 50. */
 export const NODE_GRACE_SECONDS = 20;
 
 const ETCD_CLIENT = "http://127.0.0.1:2379";
-const API_ADDRESS = hostsOf(0)[0]?.ipv4 ?? "";
+const { ipv4: API_IPV4 = "", ipv6: API_IPV6 = "" } = hostsOf(0)[0] ?? {};
 /** A clean stop would wait for its clients, which never disconnect. */
 const STOP_GRACE_MS = 300;
 const START_BUDGET_MS = 120_000;
@@ -112,7 +119,7 @@ export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
     `--kubeconfig=${folder.kubeconfig}`,
     `--hostname-override=${node}`,
     "--proxy-mode=iptables",
-    `--cluster-cidr=${POD_RANGES}`,
+    `--cluster-cidr=${ofLab(folder, POD_RANGES).join()}`,
     // Otherwise, it would change limits of the whole machine.
     "--conntrack-max-per-core=0",
     "--conntrack-tcp-timeout-established=0",
@@ -125,7 +132,14 @@ export function kubeProxyArgv(folder: LabFolder, node: string): string[] {
 }
 
 /** Address of the API server for all hosts of the lab. */
-export const API_SERVER_URL = `https://${API_ADDRESS}:6443`;
+export function apiServerUrl(folder: LabFolder): string {
+  return `https://${ofLab(folder, [API_IPV4, `[${API_IPV6}]`])[0]}:6443`;
+}
+
+/** Of an IPv4 and an IPv6 value, those that the lab uses. */
+function ofLab(folder: LabFolder, values: readonly [string, string]): [string, ...string[]] {
+  return byFamily(readState(folder) ?? {}, ...values);
+}
 
 function isApiReady(folder: LabFolder, namespace: string): boolean {
   if (!existsSync(folder.certificate)) return false;
@@ -139,7 +153,7 @@ function isApiReady(folder: LabFolder, namespace: string): boolean {
       folder.certificate,
       "-H",
       `Authorization: Bearer ${readToken(folder)}`,
-      `${API_SERVER_URL}/readyz`,
+      `${apiServerUrl(folder)}/readyz`,
     ];
     return (
       execFileSync("nsenter", nsenterArgv(namespace, curl), {
@@ -170,6 +184,7 @@ function etcdArgv(folder: LabFolder): string[] {
 
 function apiServerArgv(folder: LabFolder): string[] {
   const key = join(folder.path, "service-accounts.key");
+  const [address] = ofLab(folder, [API_IPV4, API_IPV6]);
   return [
     programPath("kube-apiserver"),
     `--etcd-servers=${ETCD_CLIENT}`,
@@ -178,9 +193,9 @@ function apiServerArgv(folder: LabFolder): string[] {
     "--service-account-issuer=https://kubernetes.default.svc",
     `--service-account-key-file=${key}`,
     `--service-account-signing-key-file=${key}`,
-    `--service-cluster-ip-range=${SERVICE_RANGES}`,
-    `--advertise-address=${API_ADDRESS}`,
-    `--bind-address=${API_ADDRESS}`,
+    `--service-cluster-ip-range=${ofLab(folder, SERVICE_RANGES).join()}`,
+    `--advertise-address=${address}`,
+    `--bind-address=${address}`,
     "--authorization-mode=RBAC",
     // The lab's pods get no tokens.
     "--disable-admission-plugins=ServiceAccount",
@@ -236,7 +251,7 @@ export function writeKubeconfig({
   folder,
   path,
   token,
-  server = API_SERVER_URL,
+  server = apiServerUrl(folder),
 }: {
   readonly folder: LabFolder;
   readonly path: string;
@@ -245,7 +260,7 @@ export function writeKubeconfig({
   readonly server?: string;
 }): void {
   const certificate = readFileSync(folder.certificate).toString("base64");
-  const serverName = server === API_SERVER_URL ? {} : { "tls-server-name": "kubernetes" };
+  const serverName = server === apiServerUrl(folder) ? {} : { "tls-server-name": "kubernetes" };
   const config = {
     apiVersion: "v1",
     kind: "Config",

@@ -22,6 +22,18 @@ export interface Host {
   readonly mac: string;
   /** Set if the host is a Kubernetes Node, or runs pods anyway. */
   readonly pods?: HostLinks;
+  /** Neither the host nor its pods use their IPv4 addresses. */
+  readonly ipv6Only?: boolean | undefined;
+}
+
+/** The values for the families that a host or a lab has. The first is that of its primary one. */
+export function byFamily<T>({ ipv6Only }: Pick<Host, "ipv6Only">, ipv4: T, ipv6: T): [T, ...T[]] {
+  return ipv6Only === true ? [ipv6] : [ipv4, ipv6];
+}
+
+/** The addresses of a host, the primary one first. */
+export function ipsOf(host: Host): [string, ...string[]] {
+  return byFamily(host, host.ipv4, host.ipv6);
 }
 
 /** The host outside of the cluster that tests use as a client. It's also the default gateway. */
@@ -30,10 +42,11 @@ export const UPSTREAM_HOST = "client";
 export const BACKEND_HOST = "backend";
 export const CONTROL_HOST = "control";
 
-export const SERVICE_RANGES = "10.96.0.0/16,fd00:96::/112";
+export const SERVICE_RANGES = ["10.96.0.0/16", "fd00:96::/112"] as const;
 /** The Service `kubernetes` always has the first address. */
 export const API_SERVER_ADDRESS = "10.96.0.1";
-export const POD_RANGES = "10.244.0.0/16,fd00:244::/32";
+export const API_SERVER_IPV6_ADDRESS = "fd00:96::1";
+export const POD_RANGES = ["10.244.0.0/16", "fd00:244::/32"] as const;
 export const POD_PREFIX_LENGTH = { ipv4: 24, ipv6: 64 } as const;
 
 /** A node's number is part of its pods' range, and 250 is that of the host `backend`. */
@@ -48,14 +61,14 @@ const FIRST_NODES = 80;
 export const MAX_LAB_NAME_LENGTH = 24;
 
 /** All hosts of a lab with this number of nodes, except for the switch. */
-export function hostsOf(nodeCount: number): Host[] {
+export function hostsOf(nodeCount: number, ipv6Only = false): Host[] {
   const hosts = [host(CONTROL_HOST, 2)];
   for (let number = 1; number <= nodeCount; number += 1) {
     const suffix = number <= FIRST_NODES ? 10 + number : 256 + number;
     hosts.push({ ...host(`node${number}`, suffix), pods: links(number) });
   }
   hosts.push(host(UPSTREAM_HOST, 100), { ...host(BACKEND_HOST, 200), pods: links(250) });
-  return hosts;
+  return ipv6Only ? hosts.map((each) => ({ ...each, ipv6Only })) : hosts;
 }
 
 /** Names of the nodes, in order: node1, node2, ... */

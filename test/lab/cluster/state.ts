@@ -18,6 +18,8 @@ export interface LabState {
   readonly nodeGraceSeconds?: number | undefined;
   /** The default is `routed`. */
   readonly podNetwork?: PodNetwork | undefined;
+  /** Hosts, pods, and Services have no IPv4 addresses. Only with the `routed` pod network. */
+  readonly ipv6Only?: boolean | undefined;
   /** More flags for the API server. */
   readonly apiServerArgs?: readonly string[];
   /** Whether the nodes run kube-proxy. The default is true. */

@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { networkInterfaces } from "node:os";
 import { promisify } from "node:util";
 import {
+  byFamily,
   type Host,
   type HostLinks,
   POD_PREFIX_LENGTH,
@@ -171,7 +172,7 @@ function quoted(name: string): string {
 
 async function configureHost(lab: string, host: Host, hosts: readonly Host[]): Promise<void> {
   await batch(namespaceOf(lab, host.name), addressCommands(host, hosts, "eth0"));
-  if (host.pods) await configurePods(lab, host.name, host.pods);
+  if (host.pods) await configurePods(lab, host, host.pods);
 }
 
 /** The commands of ip(8) that give a host its addresses and routes on this interface. */
@@ -180,15 +181,21 @@ export function addressCommands(host: Host, hosts: readonly Host[], card: string
   const lines = [
     "link set lo up",
     `link set ${card} up`,
-    `addr replace ${host.ipv4}/16 dev ${card}`,
-    `addr replace ${host.ipv6}/64 dev ${card} nodad`,
+    ...byFamily(
+      host,
+      `addr replace ${host.ipv4}/16 dev ${card}`,
+      `addr replace ${host.ipv6}/64 dev ${card} nodad`,
+    ),
   ];
   // A process that connects to a Service needs a route before kube-proxy's rule changes the
   // address.
   if (upstream && upstream !== host) {
     lines.push(
-      `route replace default via ${upstream.ipv4}`,
-      `route replace ::/0 via ${upstream.ipv6}`,
+      ...byFamily(
+        host,
+        `route replace default via ${upstream.ipv4}`,
+        `route replace ::/0 via ${upstream.ipv6}`,
+      ),
     );
   }
   // Only hosts in the cluster know the pods' ranges. The client is outside of it.
@@ -196,15 +203,19 @@ export function addressCommands(host: Host, hosts: readonly Host[], card: string
     for (const other of hosts) {
       if (!other.pods || other.name === host.name) continue;
       lines.push(
-        `route replace ${other.pods.ipv4Range} via ${other.ipv4}`,
-        `route replace ${other.pods.ipv6Range} via ${other.ipv6}`,
+        ...byFamily(
+          host,
+          `route replace ${other.pods.ipv4Range} via ${other.ipv4}`,
+          `route replace ${other.pods.ipv6Range} via ${other.ipv6}`,
+        ),
       );
     }
   }
   return lines;
 }
 
-async function configurePods(lab: string, node: string, pods: HostLinks): Promise<void> {
+async function configurePods(lab: string, host: Host, pods: HostLinks): Promise<void> {
+  const node = host.name;
   const inner = namespaceOf(lab, podsHost(node));
   const outer = namespaceOf(lab, node);
   const exists = await run("ip", ["-n", outer, "link", "show", "pods"]).then(
@@ -214,17 +225,26 @@ async function configurePods(lab: string, node: string, pods: HostLinks): Promis
   await batch(outer, [
     ...(exists ? [] : [`link add pods type veth peer name eth0 netns ${inner}`]),
     "link set pods up",
-    `addr replace ${pods.ipv4Gateway}/${POD_PREFIX_LENGTH.ipv4} dev pods`,
-    `addr replace ${pods.ipv6Gateway}/${POD_PREFIX_LENGTH.ipv6} dev pods nodad`,
+    ...byFamily(
+      host,
+      `addr replace ${pods.ipv4Gateway}/${POD_PREFIX_LENGTH.ipv4} dev pods`,
+      `addr replace ${pods.ipv6Gateway}/${POD_PREFIX_LENGTH.ipv6} dev pods nodad`,
+    ),
   ]);
   await batch(inner, [
     "link set lo up",
     "link set eth0 up",
     // The pods' addresses are added one by one. Until then, the route needs another address.
-    `addr replace ${pods.ipv4Last}/${POD_PREFIX_LENGTH.ipv4} dev eth0`,
-    `addr replace ${pods.ipv6Last}/${POD_PREFIX_LENGTH.ipv6} dev eth0 nodad`,
-    `route replace default via ${pods.ipv4Gateway}`,
-    `route replace ::/0 via ${pods.ipv6Gateway}`,
+    ...byFamily(
+      host,
+      `addr replace ${pods.ipv4Last}/${POD_PREFIX_LENGTH.ipv4} dev eth0`,
+      `addr replace ${pods.ipv6Last}/${POD_PREFIX_LENGTH.ipv6} dev eth0 nodad`,
+    ),
+    ...byFamily(
+      host,
+      `route replace default via ${pods.ipv4Gateway}`,
+      `route replace ::/0 via ${pods.ipv6Gateway}`,
+    ),
   ]);
 }
 

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { createInterface } from "node:readline";
-import { API_SERVER_URL, readToken } from "../cluster/control-plane.ts";
+import { apiServerUrl, readToken } from "../cluster/control-plane.ts";
 import type { LabFolder } from "../cluster/state.ts";
 import { pause } from "../poll.ts";
 
@@ -44,6 +44,7 @@ export interface WatchEvent<T> {
  */
 export class Api {
   readonly #agent: Agent;
+  readonly #url: string;
   readonly #token: string;
 
   constructor(folder: LabFolder) {
@@ -52,6 +53,7 @@ export class Api {
       maxSockets: 16,
       ca: readFileSync(folder.certificate),
     });
+    this.#url = apiServerUrl(folder);
     this.#token = readToken(folder);
   }
 
@@ -136,11 +138,7 @@ export class Api {
         // Node frames the body of a DELETE only when its length is given.
         headers["Content-Length"] = String(Buffer.byteLength(text));
       }
-      const call = request(
-        `${API_SERVER_URL}${path}`,
-        { method, headers, agent: this.#agent },
-        resolve,
-      );
+      const call = request(`${this.#url}${path}`, { method, headers, agent: this.#agent }, resolve);
       call.on("error", reject);
       call.end(text);
     });

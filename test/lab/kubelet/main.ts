@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
-import { BACKEND_HOST, type Host, hostsOf } from "../cluster/hosts.ts";
+import { ipsOf, BACKEND_HOST, type Host, hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
 import { type LabFolder, type LabState, labFolder, readState } from "../cluster/state.ts";
 import { pause } from "../poll.ts";
@@ -72,7 +72,7 @@ class KubeletSimulator {
   }
 
   run(): void {
-    for (const host of hostsOf(this.#state.nodeCount)) {
+    for (const host of hostsOf(this.#state.nodeCount, this.#state.ipv6Only)) {
       if (host.pods && host.name !== BACKEND_HOST) this.#addNode(host);
     }
     void this.#api.follow<Node>("/api/v1/nodes", (event) => this.#noteNode(event));
@@ -203,7 +203,7 @@ class KubeletSimulator {
   async #bind(uid: string, pod: Pod): Promise<void> {
     if (pod.metadata.deletionTimestamp !== undefined || this.#bound.has(uid)) return;
     if (requestedNode(pod) === BACKEND_HOST && !this.#reporters.has(BACKEND_HOST)) {
-      const host = hostsOf(0).find((candidate) => candidate.name === BACKEND_HOST);
+      const host = hostsOf(0, this.#state.ipv6Only).find(({ name }) => name === BACKEND_HOST);
       if (host) this.#addNode(host);
     }
     const placed = [...this.#pods].flatMap(([other, otherPod]) => {
@@ -261,9 +261,7 @@ class KubeletSimulator {
     const program = this.#programs.get(uid);
     const wantsReady = pod.metadata.annotations?.[READY_ANNOTATION] !== "false";
     const view = {
-      ips: program
-        ? [host.ipv4, host.ipv6]
-        : (this.#backends.get(host.name)?.addressesOf(uid) ?? []),
+      ips: program ? ipsOf(host) : (this.#backends.get(host.name)?.addressesOf(uid) ?? []),
       ready: wantsReady && (program?.ready ?? true),
       restarts: program?.restarts ?? this.#powerCuts.get(uid) ?? 0,
     };

@@ -1,4 +1,4 @@
-import { BACKEND_HOST, type Host } from "../cluster/hosts.ts";
+import { byFamily, ipsOf, BACKEND_HOST, type Host } from "../cluster/hosts.ts";
 import { pause } from "../poll.ts";
 import { type Api, ApiError } from "./api.ts";
 import { HOSTNAME_LABEL, type Node, isConditionTrue } from "./pods.ts";
@@ -55,7 +55,8 @@ export class NodeStatusReporter {
 
   /** Creates the Node and its Lease, and reports the Node as Ready. */
   async register(kubeletVersion: string): Promise<void> {
-    const { name, ipv4, ipv6, pods } = this.host;
+    const { name, pods } = this.host;
+    const podCIDRs = pods && byFamily(this.host, pods.ipv4Range, pods.ipv6Range);
     const isBackend = name === BACKEND_HOST;
     await this.#createOnce("/api/v1/nodes", {
       apiVersion: "v1",
@@ -71,16 +72,15 @@ export class NodeStatusReporter {
         },
       },
       spec: {
-        podCIDR: pods?.ipv4Range,
-        podCIDRs: pods && [pods.ipv4Range, pods.ipv6Range],
+        podCIDR: podCIDRs?.[0],
+        podCIDRs,
         ...(isBackend ? { taints: [{ key: "lab.herald/backend", effect: "NoSchedule" }] } : {}),
       },
     });
     const resources = { cpu: "8", memory: "16Gi", pods: "200" };
     await this.#patchStatus({
       addresses: [
-        { type: "InternalIP", address: ipv4 },
-        { type: "InternalIP", address: ipv6 },
+        ...ipsOf(this.host).map((address) => ({ type: "InternalIP", address })),
         { type: "Hostname", address: name },
       ],
       capacity: resources,

@@ -8,7 +8,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
-import { type Host, POD_PREFIX_LENGTH, namespaceOf } from "../cluster/hosts.ts";
+import { byFamily, type Host, POD_PREFIX_LENGTH, namespaceOf } from "../cluster/hosts.ts";
 import { nsenterArgv, type ProcessTable } from "../cluster/processes.ts";
 import { podsHost } from "../cluster/topology.ts";
 import { NODE } from "../programs.ts";
@@ -186,7 +186,8 @@ export class PodBackends {
   }
 
   #addresses(number: number): string[] {
-    return [`${this.#host.pods?.ipv4Prefix}${number}`, `${this.#host.pods?.ipv6Prefix}${number}`];
+    const { pods } = this.#host;
+    return byFamily(this.#host, `${pods?.ipv4Prefix}${number}`, `${pods?.ipv6Prefix}${number}`);
   }
 
   async #addAddresses(numbers: readonly number[]): Promise<void> {
@@ -194,11 +195,10 @@ export class PodBackends {
   }
 
   #addressLines(verb: "replace" | "del", number: number): string[] {
-    const [ipv4, ipv6] = this.#addresses(number);
-    return [
-      `addr ${verb} ${ipv4}/${POD_PREFIX_LENGTH.ipv4} dev eth0`,
-      `addr ${verb} ${ipv6}/${POD_PREFIX_LENGTH.ipv6} dev eth0`,
-    ];
+    const lengths = byFamily<number>(this.#host, POD_PREFIX_LENGTH.ipv4, POD_PREFIX_LENGTH.ipv6);
+    return this.#addresses(number).map(
+      (ip, index) => `addr ${verb} ${ip}/${lengths[index]} dev eth0`,
+    );
   }
 
   async #ip(lines: readonly string[]): Promise<void> {

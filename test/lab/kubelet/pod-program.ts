@@ -1,7 +1,14 @@
 import { writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { Cgroup } from "../cluster/cgroups.ts";
-import { API_SERVER_ADDRESS, type Host, namespaceOf } from "../cluster/hosts.ts";
+import {
+  API_SERVER_IPV6_ADDRESS,
+  byFamily,
+  ipsOf,
+  API_SERVER_ADDRESS,
+  type Host,
+  namespaceOf,
+} from "../cluster/hosts.ts";
 import {
   type ProcessRecord,
   type ProcessTable,
@@ -167,7 +174,7 @@ export class PodProgram {
     if (probe === undefined) {
       return { host: "127.0.0.1", port: this.#healthPort(), path: "/readyz" };
     }
-    return { host: this.#options.host.ipv4, port: probe.port, path: probe.path };
+    return { host: ipsOf(this.#options.host)[0], port: probe.port, path: probe.path };
   }
 
   #healthPort(): number {
@@ -184,17 +191,17 @@ export class PodProgram {
       "metadata.name": pod.metadata.name,
       "metadata.namespace": pod.metadata.namespace ?? "",
       "spec.nodeName": host.name,
-      "status.podIP": host.ipv4,
-      "status.hostIP": host.ipv4,
+      "status.podIP": ipsOf(host)[0],
+      "status.hostIP": ipsOf(host)[0],
     };
     const environment: Record<string, string> = {
       KUBECONFIG: kubeconfig,
-      KUBERNETES_SERVICE_HOST: API_SERVER_ADDRESS,
+      KUBERNETES_SERVICE_HOST: byFamily(host, API_SERVER_ADDRESS, API_SERVER_IPV6_ADDRESS)[0],
       KUBERNETES_SERVICE_PORT: "443",
       METALLB_NODE_NAME: host.name,
       METALLB_POD_NAME: pod.metadata.name,
       METALLB_NAMESPACE: pod.metadata.namespace ?? HERALD_NAMESPACE,
-      METALLB_HOST: host.ipv4,
+      METALLB_HOST: ipsOf(host)[0],
       METALLB_ML_SECRET_NAME: "memberlist",
     };
     for (const entry of pod.spec.containers[0]?.env ?? []) {

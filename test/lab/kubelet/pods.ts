@@ -1,5 +1,5 @@
 import type { Resources } from "../cluster/cgroups.ts";
-import type { Host } from "../cluster/hosts.ts";
+import { ipsOf, type Host } from "../cluster/hosts.ts";
 import type { ApiObject } from "./api.ts";
 
 /** The fields of a Pod that the lab uses. */
@@ -225,8 +225,8 @@ export function runningStatus(pod: Pod, host: Host, view: PodView, now: string):
     status: {
       phase: "Running",
       startTime,
-      hostIP: host.ipv4,
-      hostIPs: [{ ip: host.ipv4 }, { ip: host.ipv6 }],
+      hostIP: ipsOf(host)[0],
+      hostIPs: ipsOf(host).map((ip) => ({ ip })),
       podIP: view.ips[0],
       // A pod with a new sandbox has other addresses, which the patch would add to the old ones.
       podIPs: [...view.ips.map((ip) => ({ ip })), { $patch: "replace" }],

@@ -13,7 +13,7 @@ import { startLivePage } from "../../../cli/page/live-page.ts";
 import { createKubeClient, loadKubeConfig } from "../../../lib/kube/http-client.ts";
 import { systemClock as clock } from "../../../lib/runtime/clock.ts";
 import { buildPage } from "../../../scripts/build-plugin.ts";
-import { API_SERVER_URL } from "../cluster/control-plane.ts";
+import { apiServerUrl } from "../cluster/control-plane.ts";
 import { UPSTREAM_HOST, hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";
 import { labFolder } from "../cluster/state.ts";
@@ -125,7 +125,7 @@ async function invite(lab: Lab, playground: LabPlayground): Promise<void> {
   });
   const ports = await receivePorts();
   const url = forward(ports.page, page.url);
-  const server = new URL(forward(ports.apiServer, API_SERVER_URL)).origin;
+  const server = new URL(forward(ports.apiServer, apiServerUrl(labFolder(NAME)))).origin;
   console.log(`
 The node is plugged in again. Now it's your turn. Open the live map, and pull a plug:
 

@@ -1,0 +1,52 @@
+/** A cluster in which no node, pod, or Service has an IPv4 address. */
+import assert from "node:assert/strict";
+import { onTestFinished, test } from "vitest";
+import { describeOnLab } from "../describe-on-lab.ts";
+import { eventually } from "../eventually.ts";
+import { CLIENT } from "../lab.ts";
+import { expectNeighbor } from "../observers/neighbors.ts";
+import { expectAddress, leaderOf, WITHIN } from "../observers/observe.ts";
+import { advertisement, pool } from "../resources.ts";
+import { app } from "../walkthrough/manifests.ts";
+
+const POOL = pool("main", ["fd00:20::1000-fd00:20::10ff"]);
+const CONFIGURATION = `${POOL}${advertisement("all")}---\n`;
+const REASONS = "--output=jsonpath={.status.conditions[*].reason}";
+
+describeOnLab(
+  "an IPv6-only cluster",
+  { name: "ipv6-only", nodes: 3, ipv6Only: true, herald: { controllers: 1 } },
+  (lab) => {
+    /** The only leader, once it answers the client. */
+    async function servingLeader(address: string, not = ""): Promise<string> {
+      const leader = await eventually(
+        async () => {
+          const node = await leaderOf(lab(), "web");
+          assert.ok(node !== undefined && node !== not);
+          return node;
+        },
+        { ...WITHIN, what: "one leader" },
+      );
+      await expectNeighbor(lab(), address, leader);
+      const url = `http://[${address}]/`;
+      await eventually(() => lab().curl(CLIENT, url), { ...WITHIN, what: `${url} answers` });
+      return leader;
+    }
+
+    test("serves a Service, tests it, and fails over after a power loss", async () => {
+      const { stdout } = await lab().exec("node1", ["ip", "-4", "addr", "show", "scope", "global"]);
+      assert.equal(stdout, "");
+      await lab().apply(CONFIGURATION + app({ name: "web" }));
+      const address = await expectAddress(lab(), "web");
+      const first = await servingLeader(address);
+      await eventually(
+        async () =>
+          assert.match(await lab().kubectl(["get", "service/web", REASONS]), /\bReachable/),
+        { ...WITHIN, what: "a connection test from another node" },
+      );
+      await lab().powerOff(first);
+      onTestFinished(() => lab().restore(first));
+      await servingLeader(address, first);
+    });
+  },
+);
