@@ -74,6 +74,7 @@ interface Result {
   readonly status: number | null;
   /** The end of the output. */
   readonly summary: string;
+  readonly stdout: string;
   readonly checkout: string;
 }
 
@@ -95,16 +96,20 @@ function run(command: string, changes: Readonly<Record<string, string>>): Result
     env,
     encoding: "utf8",
   });
-  return { status, summary: stdout.split(/^Summary.*\n/m).at(-1) ?? "", checkout };
+  return { status, summary: stdout.split(/^Summary.*\n/m).at(-1) ?? "", stdout, checkout };
 }
 
 test("both commands together run each file once, and name retries and allowed skips", () => {
-  const { status, summary, checkout } = run(".ci/run", {
+  const { status, summary, stdout, checkout } = run(".ci/run", {
+    "new-directory/new.test.ts": testFile('test("passes", () => console.log("chatter"));'),
     "test/kind/new.test.ts": FAILS_ONCE,
     "test/lab/walkthrough/walkthrough.test.ts": FAILS_ONCE,
     "test/lab/new/new.test.ts": testFile('test.skip("needs kernel support for VRF", () => {});'),
   });
   expect(status, summary).toBe(0);
+  expect(stdout).not.toContain("chatter");
+  expect(readFileSync(join(checkout, "test-results/main/unit.log"), "utf8")).toContain("chatter");
+  expect(summary).toMatch(/\n6 passed, 0 failed\n$/);
   const ran = readFileSync(join(checkout, "ran"), "utf8").trim().split("\n");
   expect(ran.toSorted()).toEqual(Object.keys(TESTS));
   expect(summary).toContain("needed a retry: test/kind/new.test.ts > fails once: the first try");
@@ -115,17 +120,24 @@ test("both commands together run each file once, and name retries and allowed sk
 });
 
 test("a global setup that throws fails make test-e2e, and the other parts still run", () => {
-  const { status, summary } = run("make test-e2e", {
+  const { status, summary, stdout } = run("make test-e2e", {
     "test/kind/global-setup.ts": 'export function setup() { throw new Error("no cluster"); }',
   });
   expect(status).not.toBe(0);
+  expect(stdout).toContain("no cluster");
   expect(summary).toMatch(/^kind: FAILED/m);
   expect(summary).toMatch(/^situations: passed/m);
   expect(summary).toMatch(/^lab: passed/m);
 });
 
 test("a unit test isn't retried, and its failure fails CI although make test-e2e passes", () => {
-  const { status, summary } = run(".ci/run", { "new-directory/new.test.ts": FAILS_ONCE });
+  const { status, summary, stdout } = run(".ci/run", {
+    "new-directory/new.test.ts": FAILS_ONCE,
+    "package.json": JSON.stringify({ type: "module", scripts: { check: "echo too wide; false" } }),
+  });
+  expect(stdout).toMatch(/Error: the first try\n.*new\.test\.ts:\d+/);
+  expect(stdout).toContain("too wide");
+  expect(summary).toMatch(/\n6 passed, 2 failed\n$/);
   expect(status).not.toBe(0);
   expect(summary).toContain("FAILED: new-directory/new.test.ts > fails once: the first try");
   expect(summary).toMatch(/^main tests: FAILED/m);
