@@ -5,6 +5,7 @@ nav:
   - Guides:
       - guides/try-the-playground.md
       - guides/install.md
+      - guides/gitops.md
       - guides/migrate-from-metallb.md
       - guides/*
   - concepts

@@ -50,10 +50,11 @@ describe.skipIf(missing !== undefined)(
 
     it("exists", () => expect(examples.length).toBeGreaterThan(10));
 
-    // The API server here doesn't have the Gateway API.
+    // The API server here doesn't have the CRDs of the Gateway API, Flux, and Argo CD.
     it.each(
       examples.filter(
-        ({ text }) => text.includes("apiVersion:") && !text.includes("gateway.networking"),
+        ({ text }) =>
+          text.includes("apiVersion:") && !/gateway\.networking|fluxcd|argoproj/.test(text),
       ),
     )("$where is accepted by the API server and by Herald", async ({ text }) => {
       const { code, stderr } = await server.kubectl(

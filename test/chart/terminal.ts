@@ -8,6 +8,7 @@ import { CHECKOUT, programPath } from "../lab/programs.ts";
 
 /** A migration with failures runs about a hundred commands, also on a busy machine. */
 export const TIMEOUT_MS = 900_000;
+const MAX_OUTPUT = 16 * 1024 * 1024;
 
 /** Replacements for the commands that would wait for pods. */
 export const WITHOUT_PODS = { "rollout status": "get" } as const;
@@ -22,7 +23,11 @@ export class LocalTerminal implements Terminal {
   }
 
   /** Runs a program in the checkout. A failed command doesn't reject. */
-  exec(_host: string, [program = "", ...args]: readonly string[]): Promise<KubectlResult> {
+  exec(
+    _host: string,
+    [program = "", ...args]: readonly string[],
+    { input = "" }: { readonly input?: string } = {},
+  ): Promise<KubectlResult> {
     const path = [dirname(this.helmPath), dirname(programPath("kubectl")), process.env["PATH"]];
     const env = {
       KUBECONFIG: this.kubeconfig,
@@ -31,19 +36,21 @@ export class LocalTerminal implements Terminal {
       HOME: dirname(this.kubeconfig),
     };
     return new Promise((resolve) => {
-      execFile(
+      const child = execFile(
         program,
         args,
-        { cwd: CHECKOUT, env, timeout: TIMEOUT_MS },
+        { cwd: CHECKOUT, env, timeout: TIMEOUT_MS, maxBuffer: MAX_OUTPUT },
         (error, stdout, stderr) => resolve({ code: error === null ? 0 : 1, stdout, stderr }),
       );
+      // A script can end before it reads anything.
+      child.stdin?.on("error", () => undefined).end(input);
     });
   }
 
   /** Runs a script, and returns its output. An error fails the test. */
-  async run(script: string): Promise<string> {
+  async run(script: string, input = ""): Promise<string> {
     const argv = ["bash", "-e", "-o", "pipefail", "-c", script];
-    const { code, stdout, stderr } = await this.exec("client", argv);
+    const { code, stdout, stderr } = await this.exec("client", argv, { input });
     assert.equal(code, 0, `${script}\n${stdout}\n${stderr}`);
     return stdout;
   }

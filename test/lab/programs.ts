@@ -54,6 +54,7 @@ const OBSERVER_PROGRAMS = ["arping", "tcpdump"] as const;
 
 export type ProgramName =
   | (typeof KUBERNETES_PROGRAMS)[number]
+  | "kube-scheduler"
   | (typeof SYSTEM_PROGRAMS)[number]
   | (typeof OBSERVER_PROGRAMS)[number]
   | "helm";
@@ -112,7 +113,8 @@ export function searchedFolders(name: ProgramName): string[] {
 }
 
 /** The part of scripts/setup that installs a program. */
-function setupPart(name: ProgramName): "kubernetes" | "debian" | "helm" {
+function setupPart(name: ProgramName): "kubernetes" | "debian" | "helm" | "all" {
+  if (name === "kube-scheduler") return "all";
   if (name === "helm") return "helm";
   return isOneOf(KUBERNETES_PROGRAMS, name) ? "kubernetes" : "debian";
 }
