@@ -1,6 +1,6 @@
 /**
- * Lets the speakers hand addresses over to another node. They do so when the preferred node of the
- * Services changes.
+ * Lets the speakers hand addresses over to another node. They do so while it's the preferred node
+ * of the Services.
  */
 import { PREFERRED_NODE } from "../lib/config/annotations.ts";
 import type { ClusterView } from "../lib/diagnosis/cluster/cluster-view.ts";
@@ -23,14 +23,13 @@ import { renderFor } from "./output/print.ts";
  */
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 200;
-/** Time in which every speaker has received a change of a Service. */
-const SETTLED_MS = 1000;
 
 export interface HandOver {
   /** "namespace/name" of all Services that move together. */
   readonly services: readonly string[];
-  readonly from: string;
   readonly to: string;
+  /** The Services keep `to` as their preferred node. */
+  readonly pins?: boolean;
 }
 
 export interface HandOverContext {
@@ -57,20 +56,26 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
 }
 
 /**
- * Hands the addresses over. The Services keep `to` as their preferred node. Returns false if it
- * doesn't take the addresses in time.
+ * Hands the addresses over. Returns false if the node doesn't take them in time. Afterwards, each
+ * Service has the preferred node that it had before, unless a move with `pins` has worked.
  */
-export async function handOver(
-  { services, from, to }: HandOver,
+export async function handOver(move: HandOver, context: HandOverContext): Promise<boolean> {
+  let isMoved = false;
+  try {
+    for (const key of move.services) await prefer(key, move.to, context);
+    isMoved = await hasMoved(move, context);
+    return isMoved;
+  } finally {
+    for (const key of isMoved && move.pins === true ? [] : move.services) {
+      await prefer(key, context.view.services.get(key)?.info.preferredNode ?? null, context);
+    }
+  }
+}
+
+async function hasMoved(
+  { services, to }: HandOver,
   { client, clock, view }: HandOverContext,
 ): Promise<boolean> {
-  // An address moves only when a preference changes. If the node failed after an earlier move, the
-  // annotation still names it.
-  if (services.some((key) => view.services.get(key)?.info.preferredNode === to)) {
-    await prefer(services, from, { client, view });
-    await sleep(clock, SETTLED_MS);
-  }
-  await prefer(services, to, { client, view });
   const end = clock.now() + TIMEOUT_MS;
   while (clock.now() < end) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
@@ -81,32 +86,27 @@ export async function handOver(
   return false;
 }
 
-/**
- * Sets the preferred node of these Services and next hops. With null, they have none, and stay
- * where they are.
- */
-export async function prefer(
-  services: readonly string[],
+/** Sets the preferred node of a Service or a next hop. With null, it has none. */
+async function prefer(
+  key: string,
   node: string | null,
-  { client, view: { cluster, snapshot, table } }: Pick<HandOverContext, "client" | "view">,
+  { client, view: { cluster, snapshot, table } }: HandOverContext,
 ): Promise<void> {
   const annotate = (value: string | null): object => ({
     metadata: { annotations: { [PREFERRED_NODE]: value } },
   });
-  for (const key of services) {
-    const [namespace = "", name = ""] = key.split("/");
-    const [address = ""] = isNextHop(key) ? table.addressesOf(key) : [];
-    const advertisement = cluster.parts.config.l2Advertisements.find(
-      ({ nextHops }) => nextHops?.includes(address) === true,
+  const [namespace = "", name = ""] = key.split("/");
+  const [address = ""] = isNextHop(key) ? table.addressesOf(key) : [];
+  const advertisement = cluster.parts.config.l2Advertisements.find(
+    ({ nextHops }) => nextHops?.includes(address) === true,
+  );
+  if (advertisement === undefined) {
+    await client.patch(serviceType, { namespace, name }, annotate(node));
+  } else {
+    await client.patch(
+      l2Advertisements,
+      { namespace: snapshot.namespace, name: advertisement.name },
+      annotate(node === null ? null : `${address}=${node}`),
     );
-    if (advertisement === undefined) {
-      await client.patch(serviceType, { namespace, name }, annotate(node));
-    } else {
-      await client.patch(
-        l2Advertisements,
-        { namespace: snapshot.namespace, name: advertisement.name },
-        annotate(node === null ? null : `${address}=${node}`),
-      );
-    }
   }
 }

@@ -140,7 +140,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
     reconcilers.tableReconciler.endpointsOf(service),
   );
   const reconcilers: Reconcilers = createReconcilers(context, reporters, bgp, tester);
-  const metalLbSpeakers = createMetalLbSpeakers(context, reconcilers);
+  const metalLbSpeakers = createMetalLbSpeakers(context);
   const counters = registerMetrics(context, announced, bgp);
 
   followApiService(context);
@@ -349,15 +349,10 @@ function createReconcilers(
   return { tableReconciler, configReconciler };
 }
 
-function createMetalLbSpeakers(
-  { options, thread }: Context,
-  { tableReconciler }: Reconcilers,
-): MetalLbSpeakers {
+function createMetalLbSpeakers({ options, thread }: Context): MetalLbSpeakers {
   const { namespace, client, clock, random, log } = options;
-  const onNodes = (names: readonly string[]): void => {
+  const onNodes = (names: readonly string[]): void =>
     thread.send({ kind: "metalLbNodes", nodes: names });
-    tableReconciler.setMetalLbNodes(names);
-  };
   return new MetalLbSpeakers({ namespace, client, clock, random, log, onNodes });
 }
 

@@ -99,7 +99,7 @@ describe("Speaker with membership", () => {
     expect(cluster.theLeader("172.20.255.200")).not.toBe(leader);
   });
 
-  it("tells which Nodes are NotReady when none has changed for 15 s", async () => {
+  it("tells which Nodes are NotReady, after each change", async () => {
     const { api, clock, threads } = await started({ membership: true });
     const lists = (): unknown =>
       threads.get("node1")?.told.filter(({ kind }) => kind === "notReady");
@@ -109,11 +109,10 @@ describe("Speaker with membership", () => {
       ["node2", "True"],
     ] as const) {
       api.put(nodes, { metadata: { name }, status: { conditions: [{ type: "Ready", status }] } });
-      await clock.advance(14_000);
+      await clock.advance(100);
     }
-    expect(lists()).toEqual([]);
-    await clock.advance(1_100);
-    expect(lists()).toEqual([{ kind: "notReady", nodes: ["node3"] }]);
+    const expected = [["node2"], ["node2", "node3"], ["node3"]];
+    expect(lists()).toEqual(expected.map((names) => ({ kind: "notReady", nodes: names })));
   });
 
   it("tells on which nodes MetalLB's speakers run, and doesn't count its own", async () => {
@@ -130,24 +129,20 @@ describe("Speaker with membership", () => {
     expect(reported()).toEqual({ kind: "metalLbNodes", nodes: [] });
   });
 
-  it("leaves a VIP to the node in MetalLB's status only while MetalLB runs there", async () => {
+  it("tells which node MetalLB's status names for a VIP", async () => {
     const { api, clock, threads } = await started({ membership: true });
-    const candidates = async (): Promise<string[] | undefined> => {
+    const named = async (): Promise<string | undefined> => {
       await clock.advance(100);
-      const row = threads.get("node1")?.rows.get("172.20.255.200");
-      return row?.candidates.map(({ node }) => node);
+      return threads.get("node1")?.rows.get("172.20.255.200")?.metalLbNode;
     };
     const labels = { "metallb.io/service-name": "svc1", "metallb.io/service-namespace": "default" };
-    api.put(pods, metalLbSpeaker("node2", MANIFEST_LABELS));
     api.put(serviceL2Statuses, {
       metadata: { name: "l2-abcde", namespace, labels },
       status: { node: "node3", serviceName: "svc1", serviceNamespace: "default" },
     });
-    expect(await candidates()).toEqual(["node1", "node2", "node3"]);
-    api.put(pods, metalLbSpeaker("node3", MANIFEST_LABELS));
-    expect(await candidates()).toEqual(["node3"]);
-    api.remove(pods, { namespace, name: "metallb-node3" });
-    expect(await candidates()).toEqual(["node1", "node2", "node3"]);
+    expect(await named()).toBe("node3");
+    api.remove(serviceL2Statuses, { namespace, name: "l2-abcde" });
+    expect(await named()).toBeUndefined();
   });
 
   it("doesn't delete MetalLB's status objects as fast as MetalLB writes them again", async () => {

@@ -50,21 +50,31 @@ describe("kubectl herald move", () => {
     });
   });
 
-  it("changes the annotation twice if it names the node already", async () => {
-    const web = service("web", "10.0.0.1", { annotations: { [PREFERRED]: "node2" } });
-    const seen = new Set<string | undefined>();
-    const move = speakers();
+  it.each([
+    ["", undefined],
+    [" --pin", "node2"],
+  ])("with 'move%s', leaves the preferred node %s", async (flag, preferred) => {
+    const client = new FakeKubeClient();
     const { code } = await herald(
-      "move 10.0.0.1 node2 --yes",
-      { services: [web] },
-      {
-        meanwhile: (client) => {
-          seen.add(preferredOf(client));
-          if (seen.size > 1) move(client);
-        },
-      },
+      `move web node2 -y${flag}`,
+      {},
+      { client, meanwhile: speakers() },
     );
-    expect([code, [...seen]]).toEqual([0, ["node1", "node2"]]);
+    expect([code, preferredOf(client)]).toEqual([0, preferred]);
+  });
+
+  it("refuses a move that a preference would undo, unless it replaces the preference", async () => {
+    const web = service("web", "10.0.0.1", { annotations: { [PREFERRED]: "node1" } });
+    const cluster = { services: [web] };
+    expect(await herald("move web node2 -y", cluster)).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/^node1 would take 10.0.0.1 from node2 at once, .*add --pin/s),
+    });
+    const client = new FakeKubeClient();
+    expect((await herald("move web node2 -y --pin", cluster, { client })).code).toBe(1);
+    expect(preferredOf(client), "after a move that has failed").toBe("node1");
+    const pinned = await herald("move web node2 -y --pin", cluster, { meanwhile: speakers() });
+    expect(pinned.code).toBe(0);
   });
 
   it("moves the Services that share the address together", async () => {
@@ -79,7 +89,7 @@ describe("kubectl herald move", () => {
       (
         await herald("move web node2 -y", cluster, {
           meanwhile: (client) => {
-            mail = preferredOf(client, "mail");
+            mail ??= preferredOf(client, "mail");
             move(client);
           },
         })

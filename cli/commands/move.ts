@@ -17,6 +17,7 @@ import { paragraph } from "../output/blocks.ts";
 import { print, sentence, withProgress } from "../output/print.ts";
 
 interface MoveFlags extends ClusterFlags {
+  readonly pin: boolean;
   readonly yes: boolean;
 }
 
@@ -25,7 +26,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     const cluster = await openCluster(this, flags);
     const { client, view } = cluster;
     const key = serviceToMove(wanted, cluster);
-    const plan = planMove(view, key, to);
+    const plan = planMove(view, key, to, flags.pin);
     const finish = (moved: boolean, message: string): void => {
       const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;
       print(this, flags.output, sentence({ service: key, to, moved, message }, message, exitCode));
@@ -43,24 +44,29 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
       paragraph(`This moves ${addresses} of ${listOf(plan.services)} from ${from} to ${to}.`),
       paragraph(`New connections continue to work. ${established}`),
     ];
-    if (!flags.yes && !(await isConfirmed(this, warning))) {
+    if (from !== to && !flags.yes && !(await isConfirmed(this, warning))) {
       finish(false, "Nothing was changed.");
       return;
     }
 
     const began = this.clock.now();
     const moved = await withProgress(this, `Waiting for ${to} to take over ${addresses}`, () =>
-      handOver({ ...plan, to }, { client, clock: this.clock, view }),
+      handOver({ ...plan, to, pins: flags.pin }, { client, clock: this.clock, view }),
     );
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
     const failure =
       `${to} didn't take over ${addresses} within ${seconds} s, so ${from} is still the leader. ` +
       "Run 'kubectl herald status' to find the cause, and try again.";
-    finish(moved, moved ? `Moved ${addresses} from ${from} to ${to} in ${seconds} s.` : failure);
+    const success = [
+      ...(from === to ? [] : [`Moved ${addresses} from ${from} to ${to} in ${seconds} s.`]),
+      ...(flags.pin ? [`To unpin it from ${to}, remove the annotation ${PREFERRED_NODE}.`] : []),
+    ];
+    finish(moved, moved ? success.join(" ") : failure);
   },
   parameters: {
     flags: {
       ...clusterFlags,
+      pin: toggle("Make the node the preferred one, so that the address always returns to it"),
       yes: toggle("Skip the confirmation prompt"),
     },
     aliases: { ...clusterAliases, y: "yes" },
@@ -71,7 +77,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     fullDescription:
       "Moves the address of a Service to another node. New connections continue to work. " +
       "Established connections may break.\n" +
-      `The Service gets the annotation ${PREFERRED_NODE}.\n` +
+      `The Service has the annotation ${PREFERRED_NODE} meanwhile. With --pin, it keeps it.\n` +
       "Exit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.",
   },
 });

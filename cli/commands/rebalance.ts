@@ -8,7 +8,7 @@ import { type BalancingMove, planRebalance } from "../../lib/diagnosis/planning/
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
-import { handOver, isConfirmed, prefer } from "../hand-over.ts";
+import { handOver, isConfirmed } from "../hand-over.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { nodeNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
@@ -30,7 +30,7 @@ const ALWAYS_FIRST =
   "With the current settings, every address fails back to its highest-ranked node, " +
   "so a move wouldn't last. " +
   "Set the Helm value speaker.layer2.failback to sticky, " +
-  "or choose nodes with 'kubectl herald move'.";
+  "or choose nodes with 'kubectl herald move --pin'.";
 
 const NOT_BY_NAMESPACE =
   "Nothing was changed. This command moves the addresses of all namespaces, so leave out -n. " +
@@ -46,7 +46,7 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
     if (limitOf(cluster) !== undefined) throw new CliError(NOT_BY_NAMESPACE);
     if (drain !== undefined) checkNode(drain, view);
     const plan = planRebalance(view, drain);
-    if (view.cluster.parts.speakers.movesToFirst && plan.length === 0) {
+    if (view.cluster.parts.speakers.failback === "rank" && plan.length === 0) {
       throw new CliError(ALWAYS_FIRST);
     }
     const finish = (
@@ -119,10 +119,7 @@ async function execute(
     const step = `Move ${plan.indexOf(move) + 1} of ${plan.length}: ${addresses} to ${to}`;
     const isMoved = await withProgress(context, step, async () => {
       if (moved.length > 0) await sleep(clock, pauseSeconds * 1000);
-      // Remove the preference afterwards, so that the next run can move the address again.
-      return handOver(move, { client, clock, view }).finally(() =>
-        prefer(move.services, null, { client, view }),
-      );
+      return handOver(move, { client, clock, view });
     });
     if (isMoved) {
       moved.push(move);

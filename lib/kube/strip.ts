@@ -97,9 +97,10 @@ function stripPod(object: KubeObject): object {
 }
 
 function stripNode(object: KubeObject): object {
-  const { status } = object as Node;
+  const { spec, status } = object as Node;
   if (status === undefined) return {};
   return {
+    ...(spec?.unschedulable === true && { spec: { unschedulable: true } }),
     status: {
       ...defined(status, ["addresses", "daemonEndpoints"]),
       ...conditionsOf(status, ["Ready", "NetworkUnavailable"]),
@@ -118,9 +119,13 @@ function conditionsOf(
 
 const NO_ADDRESSES = { addresses: [] };
 
-/** Without the addresses of the endpoints. A cluster can have hundreds of thousands. */
+/**
+ * Without the addresses of the endpoints, because a cluster can have hundreds of thousands. The
+ * names of their pods stay only during a rolling update.
+ */
 function stripEndpointSlice(object: KubeObject): object {
   const { metadata, addressType, endpoints, ports } = object as EndpointSlice;
+  const isRolling = endpoints?.some(({ conditions }) => conditions?.terminating === true);
   return {
     metadata: {
       ...identityOf(metadata),
@@ -128,7 +133,8 @@ function stripEndpointSlice(object: KubeObject): object {
     },
     addressType,
     endpoints: (endpoints ?? []).map((endpoint) => {
-      return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES);
+      const pod = isRolling === true ? { targetRef: { name: endpoint.targetRef?.name } } : {};
+      return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES, pod);
     }),
     ...(ports === null || ports?.length === 0 ? { ports: [] } : {}),
   };

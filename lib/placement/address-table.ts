@@ -37,9 +37,9 @@ export interface AddressRow {
   /** Of the first Service that has the address. */
   readonly sample?: ClientSample | undefined;
   /** See `Announcement`. */
-  readonly localNodes?: readonly string[] | undefined;
-  /** See `Announcement`. */
   readonly order?: readonly string[] | undefined;
+  /** See `Announcement`. */
+  readonly metalLbNode?: string | undefined;
 }
 
 /** The changes of the rows since the last delta. */
@@ -157,15 +157,16 @@ export class AddressTable {
       .sort(compareText)
       .flatMap((key) => this.#services.get(key) ?? []);
     const candidates = mergeCandidates(announcements);
-    const { order, localNodes } = announcements[0] ?? {};
+    const { order } = announcements[0] ?? {};
+    const metalLbNode = announcements.find((each) => each.metalLbNode !== undefined)?.metalLbNode;
     return addresses.map((address) => ({
       address,
       group,
       candidates,
       interfaces: this.#interfacesOf(address),
       sample: this.#sampleOf(address),
-      ...(localNodes === undefined ? {} : { localNodes }),
       ...(order === undefined ? {} : { order }),
+      ...(metalLbNode === undefined ? {} : { metalLbNode }),
     }));
   }
 
@@ -196,40 +197,37 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
   const [first, ...others] = announcements;
   if (first === undefined) return [];
   if (others.every((other) => other.candidates === first.candidates)) return first.candidates;
-  const scores = new Map(first.candidates.map((candidate) => [candidate.node, candidate.score]));
+  const common = new Map(first.candidates.map((candidate) => [candidate.node, candidate]));
   for (const other of others) {
     const theirs = new Map(other.candidates.map((candidate) => [candidate.node, candidate.score]));
-    for (const [node, score] of scores) {
+    for (const [node, candidate] of common) {
       const their = theirs.get(node);
-      if (their === undefined) scores.delete(node);
-      else scores.set(node, Math.max(score, their));
+      if (their === undefined) common.delete(node);
+      else common.set(node, { ...candidate, score: Math.max(candidate.score, their) });
     }
   }
-  if (scores.size === 0) return first.candidates;
-  return [...scores].map(([node, score]) => ({ node, score }));
+  return common.size === 0 ? first.candidates : [...common.values()];
 }
 
 function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return (
-    sameTexts(a.addresses, b.addresses) &&
-    sameInterfaces(a.interfaces, b.interfaces) &&
-    sameCandidates(a.candidates, b.candidates) &&
-    sameSample(a.sample, b.sample) &&
-    sameTexts(a.localNodes ?? [], b.localNodes ?? []) &&
-    sameTexts(a.order ?? [], b.order ?? [])
-  );
+  return sameTexts(a.addresses, b.addresses) && samePlacement(a, b);
 }
 
 function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
+  return a !== undefined && a.group === b.group && samePlacement(a, b);
+}
+
+/** What a row takes from the announcements of its Services. */
+type Placement = Omit<AddressRow, "address" | "group">;
+
+function samePlacement(a: Placement, b: Placement): boolean {
   return (
-    a !== undefined &&
-    a.group === b.group &&
     sameInterfaces(a.interfaces, b.interfaces) &&
     sameCandidates(a.candidates, b.candidates) &&
     sameSample(a.sample, b.sample) &&
-    sameTexts(a.localNodes ?? [], b.localNodes ?? []) &&
-    sameTexts(a.order ?? [], b.order ?? [])
+    sameTexts(a.order ?? [], b.order ?? []) &&
+    a.metalLbNode === b.metalLbNode
   );
 }
 
@@ -252,5 +250,6 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  return a.every(({ node, score }, index) => node === b[index]?.node && score === b[index]?.score);
+  const keys = ["node", "score", "isCordoned", "isOutdated"] as const;
+  return a.every((candidate, index) => keys.every((key) => candidate[key] === b[index]?.[key]));
 }

@@ -191,7 +191,6 @@ describe("who may announce", () => {
     ];
     expect(evaluate({ service: service({ localTraffic: true }), endpoints })).toMatchObject({
       candidates: [{ node: "node2" }],
-      localNodes: ["node1", "node2"],
     });
   });
 

@@ -11,7 +11,14 @@ export interface Fault {
   readonly nextStep: string;
 }
 
-export function describeConflict({ address, mac }: AddressConflict): Fault {
+export function describeConflict({ address, mac, node }: AddressConflict): Fault {
+  if (node !== undefined) {
+    return {
+      reason: "AddressConflict",
+      message: `Node ${node} has ${address} on an interface (${mac}), but can't announce it.`,
+      nextStep: "Remove the address from the pool.",
+    };
+  }
   return {
     reason: "AddressConflict",
     message: `Another machine uses ${address}. Its MAC address is ${mac}.`,

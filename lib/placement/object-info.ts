@@ -50,6 +50,7 @@ export function nodeInfo(node: Node): NodeInfo {
     networkUnavailable: (node.status?.conditions ?? []).some(
       (condition) => condition.type === "NetworkUnavailable" && condition.status === "True",
     ),
+    ...(node.spec?.unschedulable === true && { isCordoned: true }),
   };
 }
 
@@ -62,10 +63,12 @@ export function isNotReady({ status }: Node | Pod): boolean {
 
 /** The endpoints of a slice, without their addresses. */
 export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
-  return (slice.endpoints ?? []).map(({ nodeName, conditions }) => ({
+  return (slice.endpoints ?? []).map(({ nodeName, conditions, targetRef }) => ({
     nodeName,
     ready: conditions?.ready,
     serving: conditions?.serving,
+    terminating: conditions?.terminating,
+    replicaSet: targetRef?.name?.replace(/-[^-]*$/, ""),
   }));
 }
 

@@ -37,6 +37,8 @@ export interface DownNode {
 export interface AddressConflict {
   readonly address: string;
   readonly mac: string;
+  /** Set if the machine is a node of this cluster. */
+  readonly node?: string;
 }
 
 /** An IP address that a pool shouldn't contain. */

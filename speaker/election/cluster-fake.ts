@@ -4,9 +4,9 @@
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
+import { addressOf, linkOf, rowOf } from "./context-fake.ts";
 import type { ElectionInput, ElectionOptions, ElectionOutput } from "./election-protocol.ts";
 import { Election } from "./election.ts";
-import { addressOf, linkOf, rowOf } from "./surroundings-fake.ts";
 import { PROFILES } from "./timing.ts";
 
 type Kind = ElectionOutput["kind"];

@@ -1,9 +1,9 @@
 /** How one speaker answers the messages of others, and what it tells them on its own. */
 import { describe, expect, test } from "vitest";
 import { FakeCluster } from "./cluster-fake.ts";
+import { addressOf, claimOf, infoOf, VIP } from "./context-fake.ts";
 import { Envelopes } from "./messages/envelope.ts";
 import type { Body, MemberRecord, Message } from "./messages/message.ts";
-import { addressOf, claimOf, infoOf, VIP } from "./surroundings-fake.ts";
 
 const envelopes = new Envelopes([], { next: () => 0 });
 const gossip = { kind: "gossip", wantsReply: false } as const;
@@ -36,18 +36,6 @@ class Speaker {
   sent(): (Message & { to: string })[] {
     return sentIn(this.cluster);
   }
-
-  /** The other members whose records travel with an acknowledgement to "b". */
-  rumors(): string[] {
-    const [ack] = this.receive("b", { kind: "ping", sequence: 1 });
-    return (ack?.records ?? []).map(({ node }) => node).filter((node) => node > "b");
-  }
-
-  /** Passes all rumors on until none is left. */
-  exhaustRumors(): this {
-    for (let count = 0; count < 10; count++) this.rumors();
-    return this;
-  }
 }
 
 function sentIn(cluster: FakeCluster): (Message & { to: string })[] {
@@ -74,7 +62,7 @@ describe("a relay", () => {
   test("probes the target, and passes on what it's accused of", () => {
     const accusation = record("c", { state: "suspect" });
     const request = { kind: "pingReq", sequence: 7, target: "c" } as const;
-    const speaker = new Speaker().exhaustRumors();
+    const speaker = new Speaker();
     expect(speaker.receive("b", request, [record("b"), accusation, accusation])).toMatchObject([
       {
         to: addressOf("c"),
@@ -115,22 +103,6 @@ describe("push-pull", () => {
 });
 
 describe("a rumor", () => {
-  test.each<[string, Partial<MemberRecord>, string[]]>([
-    ["passes on that a member has left", { state: "left", incarnation: 2 }, ["c"]],
-    ["doesn't pass on a refuted suspicion", { incarnation: 2 }, []],
-  ])("%s", (_, change, rumors) => {
-    const speaker = new Speaker();
-    expect(speaker.rumors()).toEqual(["c"]);
-    speaker.exhaustRumors().receive("c", gossip, [record("c", change)]);
-    expect(speaker.rumors()).toEqual(rumors);
-  });
-
-  test("doesn't pass on a suspicion", () => {
-    const speaker = new Speaker().exhaustRumors();
-    speaker.cluster.runUntil(120);
-    expect(speaker.rumors()).toEqual([]);
-  });
-
   test("of a death is sent to all members by an observer, but not by those that verify it", () => {
     const others = "bcdefghijklmnopqrst";
     const speaker = new Speaker(others);

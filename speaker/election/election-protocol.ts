@@ -5,6 +5,7 @@
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
+import type { ClientSample } from "../../lib/placement/eligibility.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import type { LeaderIdentity } from "../layer2/probe-token.ts";
 import type { Machine } from "../machine.ts";
@@ -76,7 +77,7 @@ export type ElectionInput =
   | { readonly kind: "announcement"; readonly address: string; readonly mac: string }
   /** The host answered `checkHost`. */
   | { readonly kind: "hostAlive"; readonly address: string }
-  /** After `leads` with `waitsForDataPlane`: the wait is over, and this node announces the VIP. */
+  /** After `leads` with `waitsForDataPlane`: the wait is over. */
   | { readonly kind: "forwarding"; readonly address: string }
   /** Leaves the cluster. With `handsOver`, hands all VIPs over first. `stopped` follows. */
   | { readonly kind: "stop"; readonly handsOver: boolean }
@@ -85,7 +86,7 @@ export type ElectionInput =
 
 /** What this node must do for a VIP. */
 export type VipOutput =
-  /** Answer for the VIP on exactly these interfaces. `taken` is false if it did so before. */
+  /** It answers for the VIP on exactly these interfaces. `taken` is false if it did so before. */
   | {
       readonly kind: "leads";
       readonly address: string;
@@ -94,10 +95,11 @@ export type VipOutput =
       readonly taken: boolean;
       /** The node that led the VIP last, if that's known and isn't this one. */
       readonly previous?: string | undefined;
-      /** Stay silent until the node forwards the VIP's traffic, and then send `forwarding`. */
+      /** Send `forwarding` when the node forwards the VIP's traffic, such as `sample`. */
       readonly waitsForDataPlane: boolean;
+      readonly sample?: ClientSample | undefined;
     }
-  /** Continue to answer, but send no gratuitous ARP, because another node takes over. */
+  /** It still answers, but its gratuitous ARPs end, because another node takes over. */
   | { readonly kind: "handingOver"; readonly address: string; readonly to: string }
   | { readonly kind: "lost"; readonly address: string; readonly reason: LostReason }
   /** This node would lead the VIP, but no node has a usable interface for it. */
@@ -106,8 +108,13 @@ export type VipOutput =
       readonly address: string;
       readonly wanted: readonly string[] | "all";
     }
-  /** Start the schedule of gratuitous ARPs again, because clients may have cached another node. */
-  | { readonly kind: "reannounce"; readonly address: string }
+  /** Start the schedule of gratuitous ARPs, because clients may have cached another node. */
+  | {
+      readonly kind: "announce";
+      readonly address: string;
+      /** Indexes of interfaces that need no new schedule. */
+      readonly except?: readonly number[] | undefined;
+    }
   /** Send one gratuitous ARP. */
   | { readonly kind: "refresh"; readonly address: string }
   /** Send an ARP probe or a neighbor solicitation with this speaker's nonce. */
@@ -134,16 +141,19 @@ export interface InUse {
   readonly mac: string;
   /**
    * - `leader`: a live speaker that this one exchanges no messages with.
-   * - `owner`: the node `node` or the gateway has the address itself, or MetalLB on that node.
+   * - `owner`: the node `node` or the gateway has the address itself.
+   * - `metallb`: MetalLB's speaker on the node `node`.
    * - `host`: a host with an unknown MAC address.
    * - `cache`: a switch, a proxy, or a kernel, in the name of `node`, of the gateway, or of a Node
    *   whose MAC address isn't known.
    */
-  readonly by: "leader" | "owner" | "host" | "cache";
+  readonly by: "leader" | "owner" | "metallb" | "host" | "cache";
   /** The `host` has only answered ARP or NDP so far, as a switch's cache does too. */
   readonly isUnconfirmed?: true;
   /** The node with this MAC address. */
   readonly node: string | undefined;
+  /** The VIP has been without a leader since an earlier probe, and stays so because of this. */
+  readonly blocks?: boolean;
   /** Some of the nodes whose MAC addresses aren't known yet. The host may be one of them. */
   readonly unknownPeers: readonly string[];
 }
@@ -229,12 +239,19 @@ export type LostReason =
   | "Stopping"
   | "InUse";
 
-/** The election, as the packet thread uses it. */
+/** How this node answers for a VIP that it leads. */
+export interface Answer {
+  readonly interfaces: readonly NetworkInterface[];
+  /** It waits for the data plane, and answers only the probes of other speakers. */
+  readonly isPending: boolean;
+}
+
+/** The election, as the packet thread uses it. The thread keeps no copy of who answers. */
 export interface Elector extends Machine<ElectionInput, ElectionOutput> {
   /** What this node's replies to probes say about it. */
   readonly identity: LeaderIdentity;
-  /** This node receives nothing, so others may lead its VIPs. It must send no gratuitous ARP. */
-  readonly isCutOff: boolean;
+  /** The VIPs that this node leads or is handing over, by address. */
+  readonly answers: ReadonlyMap<string, Answer>;
   /** The leader's MAC address, if this node is the VIP's proxy responder on that interface. */
   proxyMac(address: string, interfaceIndex: number): string | undefined;
 }

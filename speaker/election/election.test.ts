@@ -1,8 +1,8 @@
 /** The nodes rank in alphabetical order. In a settled cluster, "a" leads, and it's 3,000 ms. */
 import { describe, expect, test } from "vitest";
 import { FakeCluster } from "./cluster-fake.ts";
+import { addressOf, linkOf, rowOf, VIP } from "./context-fake.ts";
 import type { ElectionInput } from "./election-protocol.ts";
-import { addressOf, linkOf, rowOf, VIP } from "./surroundings-fake.ts";
 
 const stop = { kind: "stop", handsOver: false } as const;
 const handOver = { kind: "stop", handsOver: true } as const;
@@ -34,7 +34,7 @@ describe("a speaker that starts", () => {
   test("gets a VIP from its first leader during the installation", () => {
     const cluster = new FakeCluster("ab").start("b").runUntil(3_000).start("a").runUntil(5_000);
     expect(cluster.moves()).toEqual([
-      "2605 b leads FirstInRank",
+      "1105 b leads FirstInRank",
       "4000 a leads HandedOver",
       "4000 b lost HandedOver",
     ]);
@@ -134,15 +134,10 @@ describe("a failure", () => {
     expect(cluster.runUntil(8_000).moves()).toEqual(["7105 b leads LeaderDead"]);
   });
 
-  test("of this node's own link cuts it off, and it takes the VIP when it receives again", () => {
-    const cluster = FakeCluster.settled("ab");
-    expect(cluster.election("b").isCutOff).toBe(false);
-    cluster.tell("b", { kind: "row", row: rowOf("a") }).isolate("b").hasGateway = false;
-    cluster.runUntil(4_000).tell("b", { kind: "row", row: rowOf("b") });
-    expect(cluster.runUntil(6_000).election("b").isCutOff).toBe(true);
-    expect(cluster.moves()).toEqual([]);
-    cluster.tell("b", { kind: "frame" }).runUntil(6_000);
-    expect(cluster.moves()).toEqual(["6000 b leads LeaderNotFresh"]);
+  test("of all other hosts delays the takeover by the hold time", () => {
+    const cluster = FakeCluster.settled("ab").powerOff("a");
+    cluster.hasGateway = false;
+    expect(cluster.runUntil(9_000).moves()).toEqual(["7425 b leads LeaderDead"]);
   });
 
   test("of one link changes nothing, because a third node relays probes and claims", () => {
@@ -152,19 +147,6 @@ describe("a failure", () => {
     cluster.tell("abc", { kind: "row", row: rowOf("c") }).runUntil(9_000);
     cluster.tell("abc", { kind: "row", row: rowOf("a") }).runUntil(10_000);
     expect(cluster.election("b").leaderOf(VIP)).toBe("a");
-  });
-});
-
-describe("a handover with the policy Local", () => {
-  test.each([
-    ["waits for the data plane while the old leader's pod drains", ["a", "b"], true],
-    ["doesn't wait when the old leader's pod is gone", ["b"], false],
-  ])("%s", (_, localNodes, waitsForDataPlane) => {
-    const cluster = FakeCluster.settled("ab");
-    cluster.tell("ab", { kind: "row", row: rowOf("b", { localNodes }) }).runUntil(4_000);
-    expect(cluster.outputs("leads")).toMatchObject([
-      { on: "b", reason: "HandedOver", waitsForDataPlane },
-    ]);
   });
 });
 
@@ -188,7 +170,7 @@ describe("the quorum", () => {
     expect(cluster.moves()).toEqual(["4345 b leads LeaderDead"]);
     cluster.forgetOutputs().blocked.clear();
     expect(cluster.runUntil(7_000).moves()).toEqual(["5100 b lost BetterClaim"]);
-    expect(cluster.outputs("reannounce")).toContainEqual(expect.objectContaining({ on: "a" }));
+    expect(cluster.outputs("announce")).toContainEqual(expect.objectContaining({ on: "a" }));
   });
 });
 
@@ -205,13 +187,6 @@ describe("a stall of the process", () => {
     const cluster = stalledUntil(4_200);
     expect(hasQuorum(cluster, "a")).toBe(true);
     expect(cluster.runUntil(6_000).outputs("member", "leads", "lost")).toEqual([]);
-  });
-
-  test("doesn't count as being cut off", () => {
-    const cluster = FakeCluster.settled("ab");
-    cluster.paused.add("a").add("b");
-    cluster.runUntil(4_000).paused.clear();
-    expect(cluster.tell("a", { kind: "timeout" }).election("a").isCutOff).toBe(false);
   });
 
   test("of more than 900 ms suspends the quorum for 1 s", () => {

@@ -15,6 +15,7 @@ import { type Instant, isDue, type Random } from "../machine.ts";
 import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
 import type {
+  Answer,
   ElectionInput,
   ElectionOptions,
   ElectionOutput,
@@ -101,7 +102,7 @@ export class Election implements Elector {
         emit({ kind: "nodeDown", node: name, silentForMs, isObserved });
       },
     });
-    const isReceiving = (now: Instant): boolean => detector.isReceiving(now);
+    const isReceiving = (): boolean => detector.isReceiving(this.#now);
     this.#options = options;
     this.#envelopes = envelopes;
     this.#membership = membership;
@@ -117,8 +118,8 @@ export class Election implements Elector {
     return this.#vips.identity;
   }
 
-  get isCutOff(): boolean {
-    return !this.#detector.isReceiving(this.#now);
+  get answers(): ReadonlyMap<string, Answer> {
+    return this.#vips.answers;
   }
 
   proxyMac(address: string, interfaceIndex: number): string | undefined {
@@ -144,9 +145,10 @@ export class Election implements Elector {
     const phase = this.#phase;
     if (phase.kind === "stopped") return undefined;
     if (this.#haveMembersChanged || this.#gossip.hasWork) return this.#now;
+    const degradedAt = this.#degraded?.at ?? Infinity;
     const next = Math.min(
+      degradedAt > this.#now ? degradedAt : Infinity,
       this.#detector.nextTimeout(),
-      this.#degraded?.at ?? Infinity,
       this.#own.info.hasQuorum ? Infinity : (this.#majoritySince ?? Infinity) + CATCH_UP_MS,
       phase.kind === "joining" ? phase.until : Infinity,
       phase.kind === "serving" ? this.#vips.nextTimeout() : Infinity,
@@ -186,8 +188,9 @@ export class Election implements Elector {
   #timeout(now: Instant): void {
     const isNewInterval = this.#detector.timeout(now);
     this.#updateQuorum(now, isNewInterval);
-    if (this.#degraded !== undefined && now >= this.#degraded.at) {
-      this.#vips.setInterfaces(this.#degraded.interfaces);
+    const degraded = this.#degraded;
+    if (degraded !== undefined && now >= degraded.at && this.#detector.mayJudge(degraded.at, now)) {
+      this.#vips.setInterfaces(degraded.interfaces);
       this.#degraded = undefined;
     }
     if (this.#phase.kind === "joining" && isDue(this.#phase.until, now)) this.#serve();
@@ -265,14 +268,13 @@ export class Election implements Elector {
     // Only the observers know of a suspicion. Busy machines cause many, so they must cost little.
     if (wasRunning && isRunning(member)) return;
     if (before === "dead" && state === "dead") return this.#vips.memberChanged(node);
-    this.#gossip.spread(node);
     if (state === "dead") {
       if (this.#detector.observed.has(node)) this.#gossip.broadcast(node);
       this.#peers.empty(node);
     }
     this.#vips.memberChanged(node);
     // During its absence, the member may have announced VIPs to clients on its side.
-    if (before === "dead" && this.#peers.infoOf(node) !== undefined) this.#vips.memberReturned();
+    if (before === "dead" && this.#peers.infoOf(node) !== undefined) this.#vips.announceAgain();
   }
 
   #forget(node: string): void {
@@ -303,13 +305,19 @@ export class Election implements Elector {
     this.#majoritySince = undefined;
   }
 
-  /** A link that flaps is as harmless as a short silence, so its loss counts only later. */
+  /** The loss of a link counts like the silence of a member, so a short one moves nothing. */
   #setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
+    this.#detector.setLink(
+      interfaces.some(({ usable }) => usable),
+      now,
+    );
     if (this.#vips.wouldLose(interfaces)) {
       const at = this.#degraded?.at ?? now + this.#options.profile.outageMs;
       this.#degraded = { interfaces, at };
       return;
     }
+    // The flap has ended the schedules of gratuitous ARP.
+    if (now < (this.#degraded?.at ?? -Infinity)) this.#vips.announceAgain();
     this.#degraded = undefined;
     this.#vips.setInterfaces(interfaces);
   }

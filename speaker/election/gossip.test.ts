@@ -1,23 +1,23 @@
 import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../lib/runtime/random.ts";
+import { addressOf, claimOf, infoOf, type Peer, contextOf, VIP } from "./context-fake.ts";
 import { Gossip } from "./gossip.ts";
 import type { Member } from "./membership/membership.ts";
 import { Envelopes } from "./messages/envelope.ts";
 import type { ListUpdate, MemberRecord, Message } from "./messages/message.ts";
-import { addressOf, claimOf, infoOf, type Peer, surroundingsOf, VIP } from "./surroundings-fake.ts";
 import { PROFILES } from "./timing.ts";
-import type { Surroundings } from "./vip/vip-view.ts";
+import type { VipContext } from "./vip/vip-view.ts";
 
 /** The gossip of the live node "c", which has the incarnation 101. */
 class Node {
-  readonly around: Surroundings;
+  readonly around: VipContext;
   readonly gossip: Gossip;
   readonly verified: string[] = [];
   readonly #sent: (Message & { to: string })[] = [];
 
   constructor(peers: Record<string, Peer> = { a: {}, b: {} }) {
     const envelopes = new Envelopes([], seededRandom(1));
-    this.around = surroundingsOf({ peers });
+    this.around = contextOf({ peers });
     this.around.membership.announce("alive");
     this.gossip = new Gossip({
       ...this.around,
@@ -76,19 +76,6 @@ describe("a probe", () => {
     const node = new Node({ a: {}, b: { state: "suspect" }, d: { state: "unseen" } });
     expect(["a", "b", "d"].map((to) => node.probe(to))).toEqual(["c", "cb", "c"]);
     expect(node.probe("a", "b")).toBe("cb");
-  });
-
-  test("passes a rumor on five times among three nodes", () => {
-    const node = new Node();
-    node.gossip.spread("b");
-    const probes = Array.from({ length: 6 }, () => node.probe());
-    expect(probes).toEqual(["cb", "cb", "cb", "cb", "cb", "c"]);
-  });
-
-  test("carries the four rumors that have waited longest", () => {
-    const node = new Node(healthy("abdefg"));
-    for (const each of "bdefg") node.gossip.spread(each);
-    expect([node.probe(), node.probe()]).toEqual(["cbdef", "cgbde"]);
   });
 });
 

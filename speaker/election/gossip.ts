@@ -1,8 +1,7 @@
 /**
- * Spreads the state of members and claims, in three ways:
+ * Spreads the state of members and claims, in two ways:
  *
  * - **Broadcast.** A change that moves VIPs goes directly to every member.
- * - **Gossip.** Each member passes recent changes on with its next probes (SWIM §4.1).
  * - **Push-pull.** Acknowledgements carry a digest. Two members whose digests differ exchange all
  *   their records, which repairs what was lost.
  *
@@ -20,10 +19,6 @@ import type { Envelopes } from "./messages/envelope.ts";
 import type { Body, ListUpdate, MemberRecord, Rumor } from "./messages/message.ts";
 import type { Profile } from "./timing.ts";
 
-/** Most rumors in one probe, so that it fits into one datagram. */
-const MAX_RUMORS = 4;
-/** A member passes a rumor on this many times the logarithm of the cluster's size. SWIM's λ. */
-const RETRANSMIT_FACTOR = 3;
 /** Most records in one message of a push-pull, so that reading it is a short step. */
 const MAX_RECORDS = 100;
 /** Most lists that are sent in one step. The packet thread answers ARP in between. */
@@ -44,8 +39,6 @@ export interface GossipOptions {
 
 export class Gossip {
   readonly #options: GossipOptions;
-  /** The members with recent changes, and how often each is still passed on. */
-  readonly #rumors = new Map<string, number>();
   readonly #pulledAt = new Map<string, Instant>();
   /** The lists that others have pulled, by requester. */
   readonly #outbox = new Map<string, Set<string>>();
@@ -72,26 +65,19 @@ export class Gossip {
     return this.#outbox.size > 0 || this.#options.own.hasChanges;
   }
 
-  /** Passes the member's new state on. */
-  spread(node: string): void {
-    const transmissions = RETRANSMIT_FACTOR * Math.log2(this.#options.membership.size + 1);
-    this.#rumors.set(node, Math.ceil(transmissions));
-  }
-
   forget(node: string): void {
-    this.#rumors.delete(node);
     this.#pulledAt.delete(node);
     this.#outbox.delete(node);
   }
 
   /**
-   * Sends a probe or an acknowledgement, with recent rumors. A receiver that is accused learns it
-   * at once, so that it can refute (Lifeguard's buddy system).
+   * Sends a probe or an acknowledgement. A receiver that is accused learns it at once, so
+   * that it can refute (Lifeguard's buddy system).
    */
   send(to: Member, body: Body, passOn: readonly MemberRecord[] = []): void {
     const accused = to.state === "alive" ? [] : [to.node];
-    const nodes = [this.#options.membership.node, ...accused, ...this.#takeRumors()];
-    this.#post([to], body, [...this.#recordsOf(new Set(nodes)), ...passOn]);
+    const records = this.#recordsOf([this.#options.membership.node, ...accused]);
+    this.#post([to], body, [...records, ...passOn]);
   }
 
   /** What this node knows about a member, for a relay to pass on. */
@@ -208,16 +194,6 @@ export class Gossip {
     if (due.length === 0) return;
     for (const node of due) this.#pulledAt.set(node, now);
     this.#post([from], { kind: "pull", publishers: due });
-  }
-
-  /** The rumors that have waited longest. */
-  #takeRumors(): string[] {
-    const taken = this.#rumors.entries().take(MAX_RUMORS).toArray();
-    for (const [node, transmissions] of taken) {
-      this.#rumors.delete(node);
-      if (transmissions > 1) this.#rumors.set(node, transmissions - 1);
-    }
-    return taken.map(([node]) => node);
   }
 
   #versionOf(node: string): number {

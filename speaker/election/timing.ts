@@ -11,7 +11,7 @@ export interface Profile {
   readonly retryIntervalMs: number;
   /** The longest outage of a node or a link that causes no failover. */
   readonly outageMs: number;
-  /** How long a silent speaker keeps its VIPs while its kernel answers. */
+  /** How long a silent speaker keeps its VIPs if its kernel answers, or if all hosts are silent. */
   readonly holdMs: number;
 }
 
@@ -54,13 +54,13 @@ export function detectionTimeMs({ probeIntervalMs, ackTimeoutMs, outageMs }: Pro
 export const RESTART_HOLD_MS = 20_000;
 /**
  * Time in which a speaker learns the claims of the others: after its start, and after it regained
- * the quorum.
+ * the quorum or the network.
  */
 export const CATCH_UP_MS = 1_000;
+/** If a turn of the packet thread is this much too late, the process was paused. */
+export const PAUSE_MS = 100;
 /** How long a backup waits for each candidate that ranks before it. VRRP's skew time. */
 export const SKEW_MS = 1_500;
-/** The longest time for which a backup waits for a candidate that may be busy with other VIPs. */
-export const MAX_BACKLOG_MS = 30_000;
 /** How long a next hop waits for the starting speaker that routers probably remember. */
 export const NEXT_HOP_WAIT_MS = 5_000;
 /** Time between two ARP probes, and from the last one to the announcement (RFC 5227 §2.1.1). */
@@ -72,9 +72,13 @@ export const SLOW_PROBE_INTERVAL_MS = 250;
  * time between two defenses of a VIP (RFC 5227 §2.4).
  */
 export const RECHECK_MS = 3_000;
-/** The longest time for which a leader answers while its successor gets ready. */
+/** The longest wait for a node's data plane. In a handover, the old leader answers meanwhile. */
 export const HANDOVER_MS = 3_000;
 /** Time between two gratuitous ARPs for a VIP that doesn't move. */
 export const REFRESH_MS = 60_000;
-/** How long a VIP's first leader holds it for a better candidate whose speaker hasn't started. */
-export const INSTALLATION_MS = 60_000;
+/** How long the first leader of a VIP yields to the first node in rank, whose start may be late. */
+export const NEW_VIP_MS = 60_000;
+/** How long a Node's readiness must stay the same until it moves VIPs. */
+export const READINESS_DELAY_MS = 15_000;
+/** The same at most, for a Node whose readiness keeps changing. */
+export const MAX_READINESS_DELAY_MS = 60_000;

@@ -46,7 +46,7 @@ beforeEach(() => {
 
 describe("announcer", () => {
   test("announces for 30 seconds, at growing intervals", () => {
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 1000);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 1000);
     runUntil(200_000);
     expect(sent.map(({ at }) => at - 1000)).toEqual(ANNOUNCE_SCHEDULE_MS);
     expect(announcer.nextTimeout()).toBeUndefined();
@@ -56,7 +56,7 @@ describe("announcer", () => {
     announcer = new Announcer(unsolicitedAdvertisement);
     handle({ kind: "interfaceUp", interfaceIndex: ETH0, mac: MAC }, 0);
     const [output] = announcer.handle(
-      { kind: "gained", address: "fd00::80", interfaceIndexes: [ETH0] },
+      { kind: "announce", address: "fd00::80", interfaceIndexes: [ETH0] },
       0,
     );
     if (output === undefined) throw new Error("nothing said");
@@ -76,7 +76,7 @@ describe("announcer", () => {
 
   test("broadcasts gratuitous ARP with the VIP as sender and target", () => {
     const [output] = announcer.handle(
-      { kind: "gained", address: VIP, interfaceIndexes: [ETH0] },
+      { kind: "announce", address: VIP, interfaceIndexes: [ETH0] },
       0,
     );
     if (output === undefined) throw new Error("nothing sent");
@@ -94,64 +94,56 @@ describe("announcer", () => {
   });
 
   test("is silent at once when the address is lost", () => {
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
-    handle({ kind: "lost", address: VIP }, 60);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 0);
+    handle({ kind: "cancel", address: VIP }, 60);
     runUntil(200_000);
     expect(sent).toHaveLength(1);
     expect(announcer.nextTimeout()).toBeUndefined();
   });
 
-  test("a new interface gets its own schedule", () => {
+  test("starts again on exactly the interfaces that are named", () => {
     handle({ kind: "interfaceUp", interfaceIndex: ETH1, mac: MAC }, 0);
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 40);
-    runUntil(200_000);
-    const on = (index: number): Instant[] =>
-      sent.filter(({ interfaceIndex }) => interfaceIndex === index).map(({ at }) => at);
-    expect(on(ETH0)).toEqual(ANNOUNCE_SCHEDULE_MS);
-    expect(on(ETH1)).toEqual(ANNOUNCE_SCHEDULE_MS.map((ms) => 40 + ms));
-  });
-
-  test("an interface that is taken away changes nothing for the others", () => {
-    handle({ kind: "interfaceUp", interfaceIndex: ETH1, mac: MAC }, 0);
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 0);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 0);
     sent = [];
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 40);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH1] }, 40);
     runUntil(200_000);
-    expect(sent.map(({ at, interfaceIndex }) => [at, interfaceIndex])).toEqual(
-      ANNOUNCE_SCHEDULE_MS.slice(1).map((at) => [at, ETH0]),
+    expect(sent.map(({ at, interfaceIndex }) => [at - 40, interfaceIndex])).toEqual(
+      ANNOUNCE_SCHEDULE_MS.map((at) => [at, ETH1]),
     );
   });
 
-  test("starts again on an interface with a new MAC", () => {
-    handle({ kind: "interfaceUp", interfaceIndex: ETH1, mac: MAC }, 0);
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 0);
-    sent = [];
-    handle({ kind: "interfaceUp", interfaceIndex: ETH0, mac: MAC }, 40);
-    handle(
-      { kind: "interfaceUp", interfaceIndex: ETH1, mac: parseMacAddress("02:00:00:00:00:0b") },
-      40,
-    );
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0, ETH1] }, 40);
-    expect(sent.map(({ interfaceIndex }) => interfaceIndex)).toEqual([ETH1]);
+  test("leaves the schedule of an excepted interface alone", () => {
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 0);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0], except: [ETH0] }, 40);
+    runUntil(200_000);
+    expect(sent.map(({ at }) => at)).toEqual(ANNOUNCE_SCHEDULE_MS);
+  });
+
+  test("a refresh is one announcement, and changes no schedule", () => {
+    const once = { kind: "refresh", address: VIP, interfaceIndexes: [ETH0] } as const;
+    handle(once, 0);
+    handle({ ...once, kind: "announce" }, 1000);
+    handle(once, 1010);
+    runUntil(2000);
+    expect(sent.map(({ at }) => at)).toEqual([0, 1000, 1010, 1050, 1500]);
   });
 
   test("a wake-up that comes late is one announcement, not all that were missed", () => {
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 0);
     handle({ kind: "timeout" }, 4000);
     expect(sent.map(({ at }) => at)).toEqual([0, 4000]);
   });
 
   test("sends nothing on an interface that is down", () => {
     handle({ kind: "interfaceDown", interfaceIndex: ETH0 }, 0);
-    handle({ kind: "gained", address: VIP, interfaceIndexes: [ETH0] }, 0);
+    handle({ kind: "announce", address: VIP, interfaceIndexes: [ETH0] }, 0);
     runUntil(2000);
     expect(sent).toEqual([]);
   });
 
   test("sends everything at the rate limit, and never exceeds it", () => {
     const many = Array.from({ length: 2000 }, (_, index) => `10.0.${index >> 8}.${index & 0xff}`);
-    for (const address of many) handle({ kind: "gained", address, interfaceIndexes: [ETH0] }, 0);
+    for (const address of many) handle({ kind: "announce", address, interfaceIndexes: [ETH0] }, 0);
     expect(sent).toHaveLength(ANNOUNCEMENT_LIMIT.burst);
     runUntil(60_000);
     expect(new Set(sent.map(({ address }) => address)).size).toBe(many.length);

@@ -21,7 +21,7 @@ import { ArpOperation, encodeArpPacket } from "./arp-packet.ts";
 import { FrameBudget, type FrameLimit } from "./frame-budget.ts";
 import { encodeNeighborMessage } from "./ndp-packet.ts";
 
-/** When an address is announced, in milliseconds after it was gained. */
+/** When an address is announced, in milliseconds after its schedule began. */
 export const ANNOUNCE_SCHEDULE_MS: readonly number[] = [
   0, 50, 500, 1500, 3000, 6000, 12_000, 30_000,
 ];
@@ -30,21 +30,19 @@ export const ANNOUNCEMENT_LIMIT: FrameLimit = { perSecond: 500, burst: 10 };
 
 export type AnnouncerInput =
   /**
-   * This node has the address on exactly these interfaces. The schedule starts on interfaces that
-   * are up and didn't have it yet. Canonical text, of the machine's family.
+   * `announce` starts the schedule of the address, on exactly those of the interfaces that are up.
+   * `refresh` sends one announcement there, and a running schedule continues. `address`: canonical
+   * text, of the machine's family.
    */
   | {
-      readonly kind: "gained";
+      readonly kind: "announce" | "refresh";
       readonly address: string;
       readonly interfaceIndexes: readonly number[];
+      /** Those of them on which no new schedule starts. */
+      readonly except?: readonly number[] | undefined;
     }
-  | { readonly kind: "lost"; readonly address: string }
-  /** One additional announcement of an address that was gained. Its schedule continues. */
-  | { readonly kind: "refresh"; readonly address: string }
-  /**
-   * Nothing is announced there until the next "gained". If the interface had the same MAC before,
-   * its schedule continues.
-   */
+  | { readonly kind: "cancel"; readonly address: string }
+  /** If the interface had the same MAC before, its schedules continue. */
   | { readonly kind: "interfaceUp"; readonly interfaceIndex: number; readonly mac: MacAddress }
   | { readonly kind: "interfaceDown"; readonly interfaceIndex: number }
   | { readonly kind: "timeout" };
@@ -56,15 +54,16 @@ export interface AnnouncerOutput {
   readonly address: string;
 }
 
-interface Announced {
-  readonly gainedAt: Instant;
+/** A schedule that hasn't ended. */
+interface Schedule {
+  readonly beganAt: Instant;
   /** Index of the next announcement in the schedule. */
   step: number;
 }
 
 interface Sender {
   readonly mac: MacAddress;
-  readonly announced: Map<string, Announced>;
+  readonly schedules: Map<string, Schedule>;
   readonly deadlines: Deadlines;
   readonly budget: FrameBudget;
 }
@@ -86,18 +85,18 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
 
   handle(input: AnnouncerInput, now: Instant): AnnouncerOutput[] {
     switch (input.kind) {
-      case "gained":
+      case "announce":
         for (const [index, sender] of this.#senders) {
           if (!input.interfaceIndexes.includes(index)) forget(sender, input.address);
-          else if (!sender.announced.has(input.address)) begin(sender, input.address, now);
+          else if (input.except?.includes(index) !== true) begin(sender, input.address, now);
         }
         break;
-      case "lost":
+      case "cancel":
         for (const sender of this.#senders.values()) forget(sender, input.address);
         break;
       case "refresh":
-        for (const { announced, deadlines } of this.#senders.values()) {
-          if (announced.has(input.address)) deadlines.setEarlier(input.address, now);
+        for (const index of input.interfaceIndexes) {
+          this.#senders.get(index)?.deadlines.setEarlier(input.address, now);
         }
         break;
       case "interfaceUp":
@@ -133,19 +132,19 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
 function newSender(mac: MacAddress): Sender {
   return {
     mac,
-    announced: new Map(),
+    schedules: new Map(),
     deadlines: new Deadlines(),
     budget: new FrameBudget(ANNOUNCEMENT_LIMIT),
   };
 }
 
 function begin(sender: Sender, address: string, now: Instant): void {
-  sender.announced.set(address, { gainedAt: now, step: 0 });
+  sender.schedules.set(address, { beganAt: now, step: 0 });
   sender.deadlines.set(address, now);
 }
 
 function forget(sender: Sender, address: string): void {
-  sender.announced.delete(address);
+  sender.schedules.delete(address);
   sender.deadlines.clear(address);
 }
 
@@ -159,21 +158,22 @@ function takeDue(sender: Sender, now: Instant): DueAnnouncement[] {
   const due: DueAnnouncement[] = [];
   while (isDue(sender.deadlines.next(), now) && sender.budget.take(now)) {
     const address = sender.deadlines.takeDue(now) ?? "";
-    const announced = sender.announced.get(address);
-    if (announced === undefined) continue;
-    due.push({ address, step: announced.step });
+    const schedule = sender.schedules.get(address);
+    due.push({ address, step: schedule?.step ?? 0 });
+    if (schedule === undefined) continue;
     // A refresh doesn't use up a step of the schedule.
-    if (isDue(nextStepAt(announced), now)) announced.step += 1;
-    const nextAt = nextStepAt(announced);
+    if (isDue(nextStepAt(schedule), now)) schedule.step += 1;
+    const nextAt = nextStepAt(schedule);
     // After a late wake-up, missed steps are spaced at least a millisecond apart.
-    if (nextAt !== undefined) sender.deadlines.set(address, Math.max(nextAt, now + 1));
+    if (nextAt === undefined) sender.schedules.delete(address);
+    else sender.deadlines.set(address, Math.max(nextAt, now + 1));
   }
   return due;
 }
 
-function nextStepAt({ gainedAt, step }: Announced): Instant | undefined {
+function nextStepAt({ beganAt, step }: Schedule): Instant | undefined {
   const offset = ANNOUNCE_SCHEDULE_MS[step];
-  return offset === undefined ? undefined : gainedAt + offset;
+  return offset === undefined ? undefined : beganAt + offset;
 }
 
 /** For IPv4. The target hardware address is zero, because receivers ignore it (RFC 5227 §3). */

@@ -9,13 +9,14 @@
  */
 
 import type { ClientSample } from "../../lib/placement/eligibility.ts";
+import { HANDOVER_MS } from "../election/timing.ts";
 import type { ClientConnection } from "../linux/probes/forwarding-probe.ts";
 import { type Instant, isDue } from "../machine.ts";
 
 /** Time between two forwarding probes of the addresses that wait. */
 export const PROBE_INTERVAL_MS = 20;
 /** After this time, the address is announced anyway. */
-export const WAIT_AT_MOST_MS = 3_000;
+export const WAIT_AT_MOST_MS = HANDOVER_MS;
 /**
  * kube-proxy writes the rules of many Services at once. So after this many failed probes, the
  * others wait for the next round.

@@ -66,7 +66,7 @@ export class AnnouncedServices {
         const before = this.#led.get(message.address);
         // If this node had the address already, only the interfaces have changed.
         this.#led.set(message.address, {
-          sinceUnixMs: message.sinceUnixMs,
+          sinceUnixMs: before?.sinceUnixMs ?? message.sinceUnixMs,
           reason: before?.reason ?? message.reason,
           interfaces: message.interfaces.map(({ name, mac }) => ({ name, mac })),
         });

@@ -165,9 +165,11 @@ export class NetworkEvents {
       return;
     }
     // The key has no MAC address, because a host can invent any number of them.
-    if (this.#mayBeOwnNode(inUse) || !this.#isDue(`conflict ${address}`)) return;
-    this.#addConflict({ address, mac });
-    this.#warn(address, warningOf(describeConflict({ address, mac })));
+    const isHarmless = inUse.blocks !== true && this.#mayBeOwnNode(inUse);
+    if (isHarmless || !this.#isDue(`conflict ${address}`)) return;
+    const conflict = { address, mac, ...(node === undefined ? {} : { node }) };
+    this.#addConflict(conflict);
+    this.#warn(address, warningOf(describeConflict(conflict)));
   }
 
   /** A host that is alive is reported again in a moment, and replaces this entry. */
@@ -175,7 +177,7 @@ export class NetworkEvents {
     const { address, mac } = inUse;
     if (this.#mayBeOwnNode(inUse) || this.#conflicts.has(address)) return;
     if (!this.#isDue(`suspect ${address}`)) return;
-    const message = describeSilentHost(inUse);
+    const message = describeSilentHost({ address, mac });
     this.#addConflict({ address, mac }, UNCONFIRMED_MS, () =>
       this.#warn(address, { type: "Warning", reason: "UnexpectedARPReply", message }),
     );

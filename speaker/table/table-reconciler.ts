@@ -28,7 +28,7 @@ import {
   serviceInfo,
   serviceKeyOfSlice,
 } from "../../lib/placement/object-info.ts";
-import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { ToPacketThread } from "../io/packet/thread-protocol.ts";
 import type { BgpView } from "../peering/bgp-announcer.ts";
@@ -40,12 +40,6 @@ import type { ServedService } from "../peering/route-timing.ts";
  * Services that would be most of the work.
  */
 export const GATHER_MS = 50;
-
-/**
- * The election learns which Nodes are NotReady when none has changed for this time (milliseconds).
- * After an outage of the control plane, all VIPs would otherwise go to the first that recovers.
- */
-export const READINESS_SETTLES_MS = 15_000;
 
 export interface TableReconcilerOptions {
   readonly eligibility: EligibilityOptions;
@@ -65,7 +59,6 @@ export class TableReconciler {
   readonly #options: TableReconcilerOptions;
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #notReady = new Set<string>();
-  #metalLbNodes: ReadonlySet<string> = new Set();
   readonly #slices = new ObjectsByService<EndpointSlice>(serviceKeyOfSlice);
   readonly #outcomes = new Map<string, string>();
   readonly #dirty = new Set<string>();
@@ -77,7 +70,6 @@ export class TableReconciler {
   #scheduled = false;
   #flushedAt = Number.NEGATIVE_INFINITY;
   #isFirst = true;
-  #readinessTimer: Timer | undefined;
 
   constructor(options: TableReconcilerOptions) {
     this.#options = options;
@@ -118,7 +110,9 @@ export class TableReconciler {
 
   /** MetalLB may have chosen another node for the Service ("namespace/name"). */
   metalLbChanged(service: string): void {
-    if (this.#metalLbNodes.size > 0) this.#invalidate(service);
+    const { table, nodeOfMetalLb } = this.#options;
+    const isKnown = table.announcementOf(service)?.metalLbNode === nodeOfMetalLb(service);
+    if (!isKnown) this.#invalidate(service);
   }
 
   endpointsChanged(change: Change<EndpointSlice>): void {
@@ -161,22 +155,11 @@ export class TableReconciler {
     if (before === undefined || !isSameNode(before, info)) this.#invalidateAll();
   }
 
-  /** Takes the nodes on which a speaker of MetalLB runs. */
-  setMetalLbNodes(nodes: readonly string[]): void {
-    this.#metalLbNodes = new Set(nodes);
-    this.#invalidateAll();
-  }
-
   #noteReadiness(node: string, notReady: boolean): void {
     if (this.#notReady.has(node) === notReady) return;
     if (notReady) this.#notReady.add(node);
     else this.#notReady.delete(node);
-    const { clock, send } = this.#options;
-    const tell = (): void => send({ kind: "notReady", nodes: [...this.#notReady] });
-    this.#readinessTimer?.cancel();
-    if (this.#started) this.#readinessTimer = clock.after(READINESS_SETTLES_MS, tell);
-    else tell();
-    this.#invalidateAll();
+    this.#options.send({ kind: "notReady", nodes: [...this.#notReady] });
   }
 
   /**
@@ -281,15 +264,9 @@ export class TableReconciler {
       this.#serving(key),
       this.#coverageOf(this.#config),
     );
-    if (eligibility.kind !== "announce") return eligibility;
-    // During a migration, the VIP stays on its node, even if MetalLB is too slow to answer a probe.
-    // A status that names a node without MetalLB is left over or forged.
-    const chosen = this.#options.nodeOfMetalLb(key);
-    if (chosen === undefined || !this.#metalLbNodes.has(chosen)) return eligibility;
-    const kept = eligibility.candidates.filter(
-      ({ node }) => node === chosen && !this.#notReady.has(node),
-    );
-    return kept.length === 0 ? eligibility : { ...eligibility, candidates: kept };
+    const metalLbNode = this.#options.nodeOfMetalLb(key);
+    const isPlain = eligibility.kind !== "announce" || metalLbNode === undefined;
+    return isPlain ? eligibility : { ...eligibility, metalLbNode };
   }
 
   #coverageOf(config: Config): Coverage {
@@ -380,7 +357,9 @@ function isSameService(a: Service, b: Service): boolean {
 
 /** Whether two versions of a Node are the same for eligibility. */
 function isSameNode(a: NodeInfo, b: NodeInfo): boolean {
-  return a.networkUnavailable === b.networkUnavailable && sameLabels(a.labels, b.labels);
+  const isSameState =
+    a.networkUnavailable === b.networkUnavailable && a.isCordoned === b.isCordoned;
+  return isSameState && sameLabels(a.labels, b.labels);
 }
 
 function sameLabels(

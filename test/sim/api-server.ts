@@ -5,7 +5,8 @@
  */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
-import type { ElectionInput, ListedPeer } from "../../speaker/election/election-protocol.ts";
+import type { ListedPeer } from "../../speaker/election/election-protocol.ts";
+import type { PacketThreadMessage } from "../../speaker/io/packet/table-queue.ts";
 import type { Instant } from "../../speaker/machine.ts";
 import type { NodeId } from "./events.ts";
 
@@ -32,7 +33,7 @@ interface View {
 
 export interface ApiOptions {
   at(at: Instant, task: (now: Instant) => void): void;
-  feed(node: NodeId, input: ElectionInput, now: Instant): void;
+  feed(node: NodeId, message: PacketThreadMessage, now: Instant): void;
   /** There is a process that receives changes. */
   hasProcess(node: NodeId): boolean;
 }
@@ -45,6 +46,8 @@ export class ApiServer {
   >();
   readonly #views: readonly View[];
   #pods: readonly ListedPeer[];
+  /** The last broadcast of each kind, for speakers that start or reconnect. */
+  readonly #lists = new Map<string, PacketThreadMessage>();
   #version = 0;
   #changedAt: Instant = 0;
 
@@ -62,7 +65,7 @@ export class ApiServer {
     }));
   }
 
-  /** When a row last changed. */
+  /** When a row or a list last changed. */
   get changedAt(): Instant {
     return this.#changedAt;
   }
@@ -100,9 +103,11 @@ export class ApiServer {
   }
 
   /** Tells all running speakers, as a change of Nodes or pods does. */
-  broadcast(input: ElectionInput, now: Instant): void {
+  broadcast(message: PacketThreadMessage, now: Instant): void {
+    this.#lists.set(message.kind, message);
+    this.#changedAt = now;
     for (const [node, { isAway, isHung }] of this.#views.entries()) {
-      if (!isAway && !isHung) this.#options.feed(node, input, now);
+      if (!isAway && !isHung) this.#options.feed(node, message, now);
     }
   }
 
@@ -160,20 +165,23 @@ export class ApiServer {
   #sync(node: NodeId, upTo: number, now: Instant): void {
     const view = this.#view(node);
     if (view.isAway || view.isHung || !this.#options.hasProcess(node)) return;
-    const feed = (input: ElectionInput): void => this.#options.feed(node, input, now);
+    const feed = (message: PacketThreadMessage): void => this.#options.feed(node, message, now);
     if (!view.hasListed) {
       feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
     }
+    if (!view.isFresh) for (const message of this.#lists.values()) feed(message);
+    const upsert: AddressRow[] = [];
+    const remove: string[] = [];
     for (const [address, { row, version }] of this.#rows) {
       if (version <= view.version || (version > upTo && view.hasListed)) continue;
-      if (row !== undefined) feed({ kind: "row", row });
-      else if (view.hasListed) feed({ kind: "removeRow", address });
+      if (row !== undefined) upsert.push(row);
+      else if (view.hasListed) remove.push(address);
     }
     view.version = view.hasListed ? Math.max(view.version, upTo) : this.#version;
-    if (!view.hasListed) {
-      view.hasListed = true;
-      feed({ kind: "ready" });
+    if (!view.hasListed || upsert.length + remove.length > 0) {
+      feed({ kind: "slice", upsert, remove, isLast: true });
     }
+    view.hasListed = true;
     this.#setFresh(node, true, now);
   }
 

@@ -106,11 +106,19 @@ export function killAll(cluster: Cluster, node: NodeId): void {
   cluster.node(node).hasDataPlane = false;
 }
 
-/** The speakers stall for `stallMs` in each second, and read what they receive late. */
+export interface Slowness {
+  /** In each second. */
+  readonly stallMs: number;
+  readonly readDelayMs?: number;
+  /** How many times longer each step takes. */
+  readonly slowdown?: number;
+}
+
+/** The speakers stall, read what they receive late, and get less CPU time. */
 export function busy(
   cluster: Cluster,
   nodes: readonly NodeId[],
-  { stallMs, readDelayMs = 0 }: { readonly stallMs: number; readonly readDelayMs?: number },
+  { stallMs, readDelayMs = 0, slowdown = 1 }: Slowness,
 ): End {
   const end = cluster.fault("busy", `${list(nodes)} for ${stallMs.toFixed(0)} ms in each second`);
   let isOver = false;
@@ -122,12 +130,12 @@ export function busy(
     cluster.at(cluster.now + stallMs, (now) => node.resume(now));
   };
   for (const node of nodes.map((id) => cluster.node(id))) {
-    node.readDelayMs = readDelayMs;
+    Object.assign(node, { readDelayMs, slowdown });
     cluster.at(cluster.now + 1000 * cluster.random.next(), () => stall(node));
   }
   return () => {
     isOver = true;
-    for (const id of nodes) cluster.node(id).readDelayMs = 0;
+    for (const id of nodes) Object.assign(cluster.node(id), { readDelayMs: 0, slowdown: 1 });
     cluster.at(cluster.now + stallMs, end);
   };
 }

@@ -1,6 +1,8 @@
 /** The network interfaces of a simulated node, as its kernel reports them. */
 
-import type { NetworkInterface, OwnAddress } from "../../speaker/layer2/network-interface.ts";
+import type { OwnAddress } from "../../speaker/layer2/network-interface.ts";
+import type { Link } from "../../speaker/linux/network/interfaces.ts";
+import { parseMacAddress } from "../../speaker/wire/mac-address.ts";
 import { macOf, type NodeId } from "./events.ts";
 
 /** The interface to the network of the speakers, which all nodes have. */
@@ -11,6 +13,7 @@ export const FIRST_INTERFACE = 2;
  */
 export const SECOND = { interface: 3, prefix: "198.51.100." } as const;
 const FIRST_BOND_PORT = 10;
+const IPVS_LINK = { ...linkOf("kube-ipvs0", 9, "02:00:00:02:00:00"), noArp: true };
 
 /** The interface to the network with this address, and with its clients. */
 export function interfaceTo(address: string): number {
@@ -24,7 +27,7 @@ export class Interfaces {
   readonly #address: string;
   /** By interface: whether it has a carrier. */
   readonly #carriers = new Map<number, boolean>([[FIRST_INTERFACE, true]]);
-  readonly #bondPorts: NetworkInterface[] = [];
+  readonly #bondPorts: Link[] = [];
   readonly #moreAddresses: OwnAddress[] = [];
 
   constructor(node: NodeId, address: string) {
@@ -43,28 +46,31 @@ export class Interfaces {
 
   addBondPort(mac: string): void {
     const index = FIRST_BOND_PORT + this.#bondPorts.length;
-    this.#bondPorts.push({ name: `port${index}`, index, mac, usable: false, reason: "enslaved" });
+    this.#bondPorts.push({ ...linkOf(`port${index}`, index, mac), master: FIRST_INTERFACE });
   }
 
   addAddresses(addresses: readonly string[]): void {
     this.#moreAddresses.push(...addresses.map((address) => ({ address, prefixLength: 32 })));
   }
 
-  list(): NetworkInterface[] {
+  list(): Link[] {
     const interfaces = [...this.#carriers.keys()].map((index) => this.#describe(index));
-    return [...interfaces, ...this.#bondPorts];
+    return [...interfaces, ...this.#bondPorts, IPVS_LINK];
   }
 
-  #describe(index: number): NetworkInterface {
+  #describe(index: number): Link {
     const host = this.#node + 1;
-    const usable = this.hasCarrier(index);
-    const state = usable ? { usable } : { usable, reason: "noCarrier" as const };
-    const ipv6 = this.carriesIpv6 ? ({ hasIpv6: true } as const) : {};
-    const common = { name: `eth${index}`, index, mac: macOf(this.#node), ...ipv6, ...state };
-    if (index !== FIRST_INTERFACE) {
-      return { ...common, addresses: [{ address: `${SECOND.prefix}${host}`, prefixLength: 24 }] };
-    }
-    const addresses = [{ address: this.#address, prefixLength: 16 }, ...this.#moreAddresses];
-    return { ...common, isNodeInterface: true, addresses };
+    const ipv4 =
+      index === FIRST_INTERFACE
+        ? [{ address: this.#address, prefixLength: 16 }, ...this.#moreAddresses]
+        : [{ address: `${SECOND.prefix}${host}`, prefixLength: 24 }];
+    const ipv6 = this.carriesIpv6 ? [{ address: `fe80::${host}`, prefixLength: 64 }] : [];
+    const link = linkOf(`eth${index}`, index, macOf(this.#node));
+    return { ...link, carrier: this.hasCarrier(index), addresses: [...ipv4, ...ipv6] };
   }
+}
+
+function linkOf(name: string, index: number, mac: string): Link {
+  const flags = { up: true, carrier: true, broadcast: true, noArp: false };
+  return { name, index, mac: parseMacAddress(mac), ...flags };
 }

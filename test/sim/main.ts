@@ -6,6 +6,7 @@
  *   seeds or more, every kind of event must happen.
  * - `--scenarios [--only TEXT] [--seed N] [--seeds N]`: runs the scenarios whose name contains the
  *   text. With `--seeds`, it runs the fast ones with this number of seeds.
+ * - `--rules [--only TEXT]`: switches each rule of the election off. Its scenario must fail.
  * - `--canaries`: runs machines with an error on purpose. A rule must find each error.
  * - `--figures [--only size|profiles|pauses|loss] [--nodes N,N,...]`: prints the tables of
  *   docs/contributing/leadership-simulation.md.
@@ -14,11 +15,14 @@
  * number of seeds at a time.
  */
 
+import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { Worker } from "node:worker_threads";
 import { runCanary } from "./canary-run.ts";
 import { printFigures } from "./figures.ts";
 import { machines } from "./machines.ts";
+import { rules } from "./rules.ts";
 import type { RunResult } from "./run.ts";
 import { canaries } from "./sabotage.ts";
 import { scenarios, SEEDS } from "./scenarios/all.ts";
@@ -39,6 +43,7 @@ const { values } = parseArgs({
     nodes: { type: "string" },
     scenarios: { type: "boolean", default: false },
     only: { type: "string", default: "" },
+    rules: { type: "boolean", default: false },
     canaries: { type: "boolean", default: false },
     figures: { type: "boolean", default: false },
     machine: { type: "string", default: "election" },
@@ -61,6 +66,7 @@ const nodes = values.nodes === undefined || values.figures ? undefined : number(
 process.exitCode = (await run()) ? 0 : 1;
 
 async function run(): Promise<boolean> {
+  if (values.rules) return runRules();
   if (values.canaries) return runCanaries();
   if (values.scenarios) return runScenarios();
   if (!values.figures) return runAllSeeds();
@@ -117,6 +123,19 @@ async function runScenarios(): Promise<boolean> {
   );
   process.stdout.write(`sim: ${jobs.length - failed} of ${jobs.length} runs of scenarios passed\n`);
   return failed === 0;
+}
+
+async function runRules(): Promise<boolean> {
+  const chosen = rules.filter(({ name }) => name.includes(values.only));
+  let needed = 0;
+  for (const rule of chosen) {
+    const worker = new Worker(new URL("rule-thread.ts", import.meta.url), { workerData: rule });
+    const [problem] = (await once(worker, "message")) as [string | undefined];
+    if (problem === undefined) needed += 1;
+    printLine(problem === undefined ? `needed  ${rule.name}` : `FAILED  ${rule.name}: ${problem}`);
+  }
+  printLine(`sim: ${needed} of ${chosen.length} rules are needed`);
+  return needed === chosen.length;
 }
 
 function runCanaries(): boolean {

@@ -9,14 +9,14 @@ import type {
   ElectionOptions,
   ElectionOutput,
 } from "../../speaker/election/election-protocol.ts";
+import { FakeElector } from "../../speaker/io/packet/election-fake.ts";
 import type { NetworkInterface } from "../../speaker/layer2/network-interface.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
-import type { ElectionMachine } from "./node.ts";
 
 /** A node without a message for this time counts as away. */
 const SILENCE_MS = 800;
 
-export class NaiveElection implements ElectionMachine {
+export class NaiveElection extends FakeElector {
   readonly #options: ElectionOptions;
   readonly #lastSeenAt = new Map<string, Instant>();
   readonly #rows = new Map<string, AddressRow>();
@@ -30,6 +30,7 @@ export class NaiveElection implements ElectionMachine {
 
   /** @param returnersFirst returning nodes come before the others */
   constructor(options: ElectionOptions, random: Random, returnersFirst = false) {
+    super();
     this.#options = options;
     this.#returnersFirst = returnersFirst;
     random.next();
@@ -39,7 +40,7 @@ export class NaiveElection implements ElectionMachine {
     return this.#next;
   }
 
-  handle(input: ElectionInput, now: Instant): ElectionOutput[] {
+  decide(input: ElectionInput, now: Instant): ElectionOutput[] {
     const outputs: ElectionOutput[] = [];
     this.#next ??= now;
     if (input.kind === "datagram") {

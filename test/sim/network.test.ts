@@ -117,7 +117,7 @@ describe("datagrams", () => {
 
 describe("kernels", () => {
   const ask = (host: number): NetworkInput => ({ kind: "probeKernel", from: 0, address: to(host) });
-  const answers = (): number => arrived.filter(({ input }) => input.kind === "kernelAlive").length;
+  const answers = (): number => arrived.filter(({ input }) => input.kind === "kernelReply").length;
 
   test("answer by themselves, also without a process", () => {
     for (const isRunning of [true, false]) {
@@ -153,19 +153,13 @@ describe("kernels", () => {
     expect(network.unread).toBe(10);
   });
 
-  test("all others receive a broadcast, and a request is answered", () => {
-    perform({ kind: "broadcast", from: 0 });
+  test("all others receive an ARP request, and the host with the address answers it", () => {
+    perform({ kind: "probe", from: 0, address: to(2), bytes: bytes("a") });
     run(10);
     expect(arrived.map(({ host, from }) => [host, from]).toSorted()).toEqual([
+      [0, 2],
       [1, 0],
       [2, 0],
-    ]);
-    arrived = [];
-    perform({ kind: "arp", from: 0, to: 2 });
-    run(10);
-    expect(arrived.map(({ host, from }) => [host, from])).toEqual([
-      [2, 0],
-      [0, 2],
     ]);
   });
 });

@@ -189,10 +189,7 @@ const absences: Phase = {
     const awayMs = 6500 + 2000 * random.next();
     cluster.fault("absent", `${nodes.map(nodeName).join(", ")} for ${awayMs.toFixed(0)} ms`)();
     for (const node of nodes) {
-      // A single remaining node can only know that its network works from the kernel of a node
-      // whose process has ended.
-      const mayBeOff = !cluster.isBare || cluster.nodes.length - nodes.length >= 2;
-      if (random.next() < 0.5 && mayBeOff) faults.powerOffForGood(cluster, node);
+      if (random.next() < 0.5) faults.powerOffForGood(cluster, node);
       else faults.killForGood(cluster, node);
       cluster.at(cluster.now + awayMs, () => faults.comeBack(cluster, node));
     }
@@ -213,13 +210,14 @@ const lasting: Phase = {
   name: "busy",
   begin(cluster, random) {
     const [node] = someNodes(cluster, random, 1);
-    if (node === undefined || cluster.isBare) return 0;
+    if (node === undefined) return 0;
     const ends = [faults.replay(cluster, node)];
     const fail = pick(random, [faults.dropInbound, faults.powerOffForGood, faults.killAll]);
     // Stalls delay a verdict by their length, and the hold of a silent speaker leaves little room.
     const stallMs = (fail === faults.killAll ? 150 : 400) * random.next();
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== node);
-    ends.push(faults.busy(cluster, others, { stallMs, readDelayMs: 30 * random.next() }));
+    const slowness = { stallMs, readDelayMs: 30 * random.next(), slowdown: between(random, 1, 10) };
+    ends.push(faults.busy(cluster, others, slowness));
     const end = fail(cluster, node);
     if (end !== undefined) ends.push(end);
     cluster.at(cluster.now + LASTING_MS, () => {

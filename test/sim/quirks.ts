@@ -1,6 +1,6 @@
 /** Ways in which real networks treat ARP differently from a plain switch. They can be combined. */
 
-import { macOf } from "./events.ts";
+import { hostOfMac, macOf } from "./events.ts";
 import type { HostId } from "./links.ts";
 
 export class Quirks {
@@ -10,7 +10,7 @@ export class Quirks {
   filtersSpoofing = false;
   /** Hosts that answer for every address, as routers with local proxy ARP do. */
   readonly proxies = new Set<HostId>();
-  /** Hosts whose kernels answer for every VIP, as with IPVS without strictARP. */
+  /** Hosts whose kernels answer for every IPv4 VIP, as with IPVS without strictARP. */
   readonly kernelsAnswer = new Set<HostId>();
   /** Hosts whose frames arrive with another MAC address, as behind a Wi-Fi bridge or a bond. */
   readonly rewrittenMacs = new Map<HostId, string>();
@@ -49,10 +49,11 @@ export class Quirks {
   /** The host that receives frames to this MAC address. */
   hostOf(mac: string): HostId {
     const [rewritten] = [...this.rewrittenMacs].find(([, shown]) => shown === mac) ?? [];
-    return rewritten ?? Number.parseInt(mac.slice(-5).replace(":", ""), 16);
+    return rewritten ?? hostOfMac(mac);
   }
 
   #has(host: HostId, address: string): boolean {
-    return this.kernelsAnswer.has(host) || this.foreign.get(host)?.has(address) === true;
+    const isKernels = this.kernelsAnswer.has(host) && !address.includes(":");
+    return isKernels || this.foreign.get(host)?.has(address) === true;
   }
 }

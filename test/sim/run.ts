@@ -26,7 +26,7 @@ export interface RunResult {
   readonly seed: number;
   readonly nodes: number;
   readonly groups: number;
-  /** No gateway and no client. The network contains only the nodes. */
+  /** The nodes have no default route, and the other hosts only listen. */
   readonly isBare: boolean;
   readonly virtualMs: Instant;
   readonly moves: number;

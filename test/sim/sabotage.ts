@@ -3,11 +3,10 @@
  * error must find it. Otherwise, the simulation doesn't check this rule.
  */
 
-import type { ElectionOutput } from "../../speaker/election/election-protocol.ts";
+import type { ElectionOutput, Elector } from "../../speaker/election/election-protocol.ts";
 import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { MachineFactory } from "./cluster.ts";
 import { machines } from "./machines.ts";
-import type { ElectionMachine } from "./node.ts";
 import { cutOff } from "./scenarios/terms.ts";
 import { wrapped } from "./wrapped.ts";
 
@@ -22,7 +21,7 @@ export interface Canary {
   readonly machine: MachineFactory;
 }
 
-function election(...[options, random, wallMs]: Parameters<MachineFactory>): ElectionMachine {
+function election(...[options, random, wallMs]: Parameters<MachineFactory>): Elector {
   const factory = machines["election"];
   if (factory === undefined) throw new Error("no election");
   return factory(options, random, wallMs);
@@ -39,7 +38,7 @@ export const canaries: readonly Canary[] = [
   {
     name: "naive",
     broken: "the first candidate with a recent message leads, without claims or probes",
-    rule: "a node that receives nothing takes no address",
+    rule: "a node that receives nothing takes no address at first",
     machine: machines["naive"] ?? election,
   },
   {
@@ -64,7 +63,7 @@ export const canaries: readonly Canary[] = [
     name: "terms",
     broken: "terms start at 1 if no node remembers higher ones",
     rule: "terms only grow",
-    machine: (options, random) => election(options, random, () => 0),
+    machine: (options, random) => election(options, random, () => 1),
   },
   {
     name: "suspicion",
@@ -83,7 +82,7 @@ export const canaries: readonly Canary[] = [
   {
     name: "phantom frames",
     broken: "nodes count frames that never arrived",
-    rule: "a node that receives nothing takes no address",
+    rule: "a node that receives nothing takes no address at first",
     machine: (options, random, wallMs) =>
       wrapped(election(options, random, wallMs), (handle, input) => {
         if (input.kind !== "timeout") return handle(input);

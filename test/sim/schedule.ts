@@ -26,13 +26,13 @@ export const TAIL_MS = 8000;
 const REST_MS = 5000;
 
 /**
- * One of this number of seeds has only two nodes, and one of this number has only nodes in its
+ * One of this number of seeds has only two nodes, and one of this number has a silent
  * network. One of twelve has both.
  */
 export const TWO_NODES_EVERY = 6;
 export const BARE_EVERY = 4;
 
-/** Whether the seed's network contains only nodes: no gateway, no client. */
+/** Whether the seed's network has no default route, and no host that sends ARP. */
 export function isBareIn(seed: number): boolean {
   return seed % BARE_EVERY === 1;
 }

@@ -47,7 +47,6 @@ export interface World {
   readonly api: ApiServer;
   readonly gateway: HostId;
   readonly client: HostId;
-  readonly isBare: boolean;
   /** When a failure last began or ended. */
   readonly changedAt: Instant;
   /** Nodes that own the address, including paused and silent ones. */

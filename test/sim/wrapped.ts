@@ -1,7 +1,10 @@
 /** Changes a machine from outside. */
 
-import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
-import type { ElectionMachine } from "./node.ts";
+import type {
+  ElectionInput,
+  ElectionOutput,
+  Elector,
+} from "../../speaker/election/election-protocol.ts";
 
 type Wrap = (
   handle: (input: ElectionInput) => ElectionOutput[],
@@ -9,14 +12,12 @@ type Wrap = (
 ) => ElectionOutput[];
 
 /** A machine whose inputs and outputs pass through `wrap`. */
-export function wrapped(machine: ElectionMachine, wrap: Wrap): ElectionMachine {
+export function wrapped(machine: Elector, wrap: Wrap): Elector {
   return {
     handle: (input, now) => wrap((inner) => machine.handle(inner, now), input),
     nextTimeout: () => machine.nextTimeout(),
-    proxyMac: (address, index) => machine.proxyMac?.(address, index),
-    get isCutOff() {
-      return machine.isCutOff;
-    },
+    proxyMac: (address, index) => machine.proxyMac(address, index),
+    answers: machine.answers,
     get identity() {
       return machine.identity;
     },

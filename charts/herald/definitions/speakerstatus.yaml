@@ -91,6 +91,11 @@ spec:
                         description: MAC address of the other machine.
                         type: string
                         pattern: ^([0-9a-f]{2}:){5}[0-9a-f]{2}$
+                      node:
+                        description: Name of the other machine, if it's a node of this cluster.
+                        type: string
+                        maxLength: 253
+                        pattern: ^[a-z0-9.-]+$
                 addressesWithoutInterface:
                   description: >-
                     The VIPs that this node would lead, but for which no node has a usable network

@@ -13,8 +13,8 @@ export interface Speakers {
   /** Names of the nodes that have a speaker pod in any state. */
   readonly all: ReadonlySet<string>;
   readonly settings: Omit<EligibilityOptions, "node">;
-  /** Failback is on: a VIP always goes to its highest-ranked node, even if it has a leader. */
-  readonly movesToFirst: boolean;
+  /** `rank`: a VIP always goes to its highest-ranked node, even if it has a leader. */
+  readonly failback: "sticky" | "rank";
   /** Leaders answer ping for their VIPs. */
   readonly answerPing: boolean;
 }
@@ -54,7 +54,7 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
   return {
     ready: nodesOf(speakers.filter(isReady)),
     all: nodesOf(speakers),
-    movesToFirst: flag("failback") === "rank",
+    failback: flag("failback") === "rank" ? "rank" : "sticky",
     answerPing: isOn("answer-ping"),
     settings: {
       loadBalancerClass: lbClass === "" ? undefined : lbClass,

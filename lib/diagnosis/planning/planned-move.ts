@@ -2,13 +2,20 @@
  * Whether an address can move to a node that you choose, and what moves with it. The speakers
  * decide with the same table.
  */
-import { advertisementsFor, type NodeInfo } from "../../placement/eligibility.ts";
+import {
+  advertisementsFor,
+  type Candidate,
+  type NodeInfo,
+  prefer,
+  withoutPin,
+} from "../../placement/eligibility.ts";
 import type { ClusterView, ServiceEntry } from "../cluster/cluster-view.ts";
 import { describeObstacles } from "../reachability/node-obstacles.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import { explainUnmanagedService } from "../reachability/unmanaged-service.ts";
 import { listOf } from "../wording.ts";
+import { lastingLeader } from "./succession.ts";
 
 /**
  * `done`: the node has the address. `refused`: the node can't get it, and the message says why.
@@ -23,8 +30,11 @@ export type MovePlan =
       readonly addresses: readonly string[];
     };
 
-/** @param key "namespace/name" of a Service that Herald handles */
-export function planMove(view: ClusterView, key: string, to: string): MovePlan {
+/**
+ * @param key "namespace/name" of a Service that Herald handles
+ * @param pins the node stays the Service's preferred one
+ */
+export function planMove(view: ClusterView, key: string, to: string, pins = false): MovePlan {
   const { services, table, cluster } = view;
   const node = cluster.parts.nodes.find(({ name }) => name === to);
   const entry = services.get(key);
@@ -37,7 +47,7 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
     return refused(whyNothingMoves(entry, view));
   }
   const from = entry.leader.node;
-  if (from === to) {
+  if (from === to && !pins) {
     return {
       kind: "done",
       message: `${to} already announces ${listOf(table.addressesOf(key))}.`,
@@ -61,7 +71,26 @@ export function planMove(view: ClusterView, key: string, to: string): MovePlan {
   if (!cluster.parts.speakers.ready.has(to)) {
     return refused(`${to} can't announce ${listOf(addresses)}: no speaker is ready there.`);
   }
+  const candidates = pins ? prefer(withoutPin(row.candidates), to) : row.candidates;
+  const lasting = lastingLeader({ ...row, candidates }, cluster, to) ?? to;
+  if (lasting !== to) {
+    const why = whyNotFirst(to, lasting, candidates);
+    return refused(`${lasting} would take ${listOf(addresses)} from ${to} at once, because ${why}`);
+  }
   return { kind: "possible", from, services: together, addresses };
+}
+
+/** Why `first` comes before `node`, and what to do about it. */
+function whyNotFirst(node: string, first: string, candidates: readonly Candidate[]): string {
+  const [own, other] = [node, first].map((name) => candidates.find((each) => each.node === name));
+  if (own?.isCordoned === true && other?.isCordoned !== true) {
+    return `${node} is cordoned. Uncordon it first, or choose another node.`;
+  }
+  const cause =
+    own?.score === other?.score
+      ? "the speakers fail back to the highest-ranked node"
+      : "the Service's annotation or an L2Advertisement prefers it";
+  return `${cause}. To make ${node} the Service's preferred node, add --pin.`;
 }
 
 /** Why there is nothing to move. */

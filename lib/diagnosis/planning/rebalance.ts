@@ -25,9 +25,10 @@ interface Movable extends Pick<BalancingMove, "services" | "addresses"> {
  * @param drained a node that should give all its addresses away. Then nothing else moves
  */
 export function planRebalance(view: ClusterView, drained?: string): BalancingMove[] {
-  const others = view.cluster.parts.speakers.movesToFirst
-    ? []
-    : view.table.rows().filter(({ order }) => order === undefined);
+  const others =
+    view.cluster.parts.speakers.failback === "rank"
+      ? []
+      : view.table.rows().filter(({ order }) => order === undefined);
   // Balance next hops separately. Otherwise, a node that returns could get all of them, and with
   // them all traffic of a router.
   return [...planNextHops(view, drained), ...planMoves(others, view, drained)];

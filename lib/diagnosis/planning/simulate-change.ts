@@ -11,7 +11,7 @@ import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { Move, Simulation } from "./move.ts";
 import { subjectOf } from "./simulate-drain.ts";
-import { electedNode } from "./succession.ts";
+import { electedNode, lastingLeader } from "./succession.ts";
 
 type ConfigList =
   | "pools"
@@ -97,13 +97,6 @@ interface Change {
   readonly after: ClusterView;
 }
 
-interface RowChange {
-  /** The row before the change. */
-  readonly old: AddressRow | undefined;
-  readonly row: AddressRow;
-  readonly change: Change;
-}
-
 /** Undefined if nothing changes for the Service. */
 function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
   const { before, after } = change;
@@ -123,7 +116,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
   }
   const row = rowOf(after, key);
   if (from !== undefined && row !== undefined) {
-    const to = nextLeader(from, { old: rowOf(before, key), row, change });
+    const to = lastingLeader(row, after.cluster, from);
     if (to === from) return undefined;
     if (to === undefined) {
       return {
@@ -159,10 +152,7 @@ function moveOf(entry: ServiceEntry, change: Change): Move | undefined {
 function moveOfNextHop({ address, node: from }: NextHop, change: Change): Move | undefined {
   if (from === undefined) return undefined;
   const row = change.after.table.row(address);
-  const to =
-    row === undefined
-      ? undefined
-      : nextLeader(from, { old: change.before.table.row(address), row, change });
+  const to = row === undefined ? undefined : lastingLeader(row, change.after.cluster, from);
   if (to === from) return undefined;
   const move = { service: nextHopKey(address), addresses: [address], from };
   if (to === undefined) {
@@ -177,28 +167,6 @@ function moveOfNextHop({ address, node: from }: NextHop, change: Change): Move |
 
 function rowOf({ table }: ClusterView, key: string): AddressRow | undefined {
   return table.row(table.addressesOf(key)[0] ?? "");
-}
-
-/**
- * The node that leads the address afterwards. An address moves only if it must, or if you changed a
- * preference.
- */
-function nextLeader(from: string, { old, row, change }: RowChange): string | undefined {
-  const { cluster } = change.after;
-  const elected = electedNode(row, cluster);
-  const scoreOf = (name: string | undefined): number | undefined =>
-    row.candidates.find(({ node }) => node === name)?.score;
-  const own = scoreOf(from);
-  const failsBack = cluster.parts.speakers.movesToFirst && row.order === undefined;
-  if (own === undefined || failsBack) return elected;
-  const isPreferred = (scoreOf(elected) ?? own) > own;
-  return isPreferred && old !== undefined && hasNewScores(old, row) ? elected : from;
-}
-
-/** New and removed candidates don't count, so that a node that joins attracts nothing. */
-function hasNewScores(old: AddressRow, row: AddressRow): boolean {
-  const before = new Map(old.candidates.map(({ node, score }) => [node, score]));
-  return row.candidates.some(({ node, score }) => (before.get(node) ?? score) !== score);
 }
 
 /** Whether a node may announce the Service over BGP. */

@@ -1,10 +1,10 @@
 /**
- * Predicts which node leads an address next. As in `speaker/election/vip/vip-view.ts`, it's the
- * fittest candidate that is first in rank. Only speakers know their interfaces, so the prediction
- * assumes that all candidates have one in the VIP's subnet.
+ * Predicts which node leads an address, with the speakers' order. Only speakers know their
+ * interfaces, so the prediction assumes that they suit the VIP equally well on all candidates.
  */
 import type { AddressRow } from "../../placement/address-table.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
+import { compareStandings, isSticky } from "../../placement/order.ts";
 import { rank } from "../../placement/rank.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 
@@ -25,7 +25,34 @@ export function ableCandidates(
  */
 export function electedNode(row: Group, cluster: ClusterInfo, except?: string): string | undefined {
   const able = ableCandidates(row, cluster).filter(({ node }) => node !== except);
-  const names = new Set(able.map(({ node }) => node));
-  const order = row.order?.filter((node) => names.has(node)) ?? rank(row.group, able);
-  return order.find((node) => !cluster.parts.notReady.has(node)) ?? order[0];
+  return firstOf({ ...row, candidates: able }, cluster, undefined);
+}
+
+/** The node that has the group in the end, if `leader` has it now. */
+export function lastingLeader(
+  row: Group,
+  cluster: ClusterInfo,
+  leader: string,
+): string | undefined {
+  const { ready } = cluster.parts.speakers;
+  // A leader keeps its VIPs while its speaker restarts.
+  const candidates = row.candidates.filter(({ node }) => node === leader || ready.has(node));
+  return firstOf({ ...row, candidates }, cluster, leader);
+}
+
+function firstOf(
+  { group, candidates, order }: Group,
+  { parts: { notReady, speakers } }: ClusterInfo,
+  leader: string | undefined,
+): string | undefined {
+  const ranked = order ?? rank(group, candidates);
+  const ranking = {
+    isSticky: isSticky(speakers.failback, order !== undefined),
+    placeOf: (node: string) => ranked.indexOf(node),
+  };
+  const standings = candidates.map((candidate) => {
+    const { node } = candidate;
+    return { ...candidate, fit: 1, isReady: !notReady.has(node), isLeader: node === leader };
+  });
+  return standings.sort((a, b) => compareStandings(a, b, ranking))[0]?.node;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimOf, SECOND_VIP, VIP } from "../surroundings-fake.ts";
+import { claimOf, SECOND_VIP, VIP } from "../context-fake.ts";
 import { OwnClaims } from "./own-claims.ts";
 
 const first = claimOf("leader");

@@ -1,12 +1,12 @@
 /** This node's claims. It collects changes, and publishes them as one new version. */
 
-import { type Claim, type ListUpdate, MAX_CLAIMS, type NodeInfo } from "../messages/message.ts";
+import { type Claim, type ListUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
 export class OwnClaims {
   readonly #node: string;
   readonly #claims = new Map<string, Claim>();
   readonly #changed = new Set<string>();
-  #info: NodeInfo = {
+  #info: MemberInfo = {
     isSynced: false,
     hasQuorum: false,
     isStopping: false,
@@ -21,7 +21,7 @@ export class OwnClaims {
     this.#node = node;
   }
 
-  get info(): NodeInfo {
+  get info(): MemberInfo {
     return this.#info;
   }
 
@@ -53,7 +53,7 @@ export class OwnClaims {
   }
 
   /** Returns true if something changed. */
-  setInfo(change: Partial<NodeInfo>): boolean {
+  setInfo(change: Partial<MemberInfo>): boolean {
     const info = { ...this.#info, ...change };
     if (isSame(this.#info, info)) return false;
     this.#info = info;

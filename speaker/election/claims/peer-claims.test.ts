@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { claimOf, infoOf, SECOND_VIP, VIP } from "../context-fake.ts";
 import type { ListUpdate } from "../messages/message.ts";
-import { claimOf, infoOf, SECOND_VIP, VIP } from "../surroundings-fake.ts";
 import { PeerClaims } from "./peer-claims.ts";
 
 const first = claimOf("leader");

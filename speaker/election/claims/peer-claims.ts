@@ -3,7 +3,7 @@
  * its node has no speaker, and is emptied when the member is dead.
  */
 
-import { type Claim, type ListUpdate, MAX_CLAIMS, type NodeInfo } from "../messages/message.ts";
+import { type Claim, type ListUpdate, MAX_CLAIMS, type MemberInfo } from "../messages/message.ts";
 
 /** Most MAC addresses that are remembered. The oldest is forgotten first. */
 const MAX_KNOWN_MACS = 50_000;
@@ -11,14 +11,14 @@ const MAX_KNOWN_MACS = 50_000;
 export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
-  infoChanged(node: string, info: NodeInfo): void;
+  infoChanged(node: string, info: MemberInfo): void;
   /** Of the node's info, at most `hasQuorum` has changed. */
   quorumChanged(node: string): void;
 }
 
 interface Copy {
   readonly version: number;
-  readonly info: NodeInfo;
+  readonly info: MemberInfo;
   readonly claims: Map<string, Claim>;
   /** The claims were dropped when the member died, so only a whole list can update the copy. */
   isVoid: boolean;
@@ -37,7 +37,7 @@ export class PeerClaims {
   }
 
   /** Undefined if the node has never published anything. */
-  infoOf(node: string): NodeInfo | undefined {
+  infoOf(node: string): MemberInfo | undefined {
     return this.#copies.get(node)?.info;
   }
 

@@ -1,6 +1,6 @@
 /** Times are literal, to guard timing.ts too. The first probe is sent at 0. */
 import { describe, expect, test } from "vitest";
-import { type Condition, membershipOf } from "../surroundings-fake.ts";
+import { type Condition, membershipOf } from "../context-fake.ts";
 import { detectionTimeMs, type Profile, PROFILES } from "../timing.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Member, Membership } from "./membership.ts";
@@ -268,34 +268,29 @@ describe("a node that is cut off", () => {
     expect([detector.isReceiving(1_450), detector.isReceiving(1_451)]).toEqual([true, false]);
   });
 
-  test("declares nobody dead, and keeps the pace of its retries", () => {
-    const network = cutOff().runUntil(5_000);
-    expect(network.verdicts).toEqual([]);
-    expect(network.timesOf("kernel", "a").slice(-2)).toEqual([4_820, 4_920]);
+  test("waits 4 s with its verdict", () => {
+    expect(cutOff().runUntil(9_000).verdicts).toEqual([{ at: 4_020, node: "a", isDown: true }]);
+  });
+
+  test("counts that time only while it has a link", () => {
+    const network = cutOff();
+    network.detector.setLink(false, 0);
+    network.runUntil(20_000).detector.setLink(true, 20_000);
+    expect(network.runUntil(30_000).verdicts).toMatchObject([{ at: 24_020 }]);
   });
 
   test("gives the others their full time when it receives again", () => {
-    const network = cutOff().runUntil(5_000);
+    const network = cutOff().runUntil(3_000);
     network.isBusy = true;
-    network.detector.received(5_000);
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 5_920, isDown: true }]);
-  });
-
-  test("gives a silent speaker its full hold, and one more round the second time", () => {
-    const network = cutOff().runUntil(5_000);
-    network.silentKernels.clear();
-    network.detector.received(5_000);
-    expect(network.runUntil(10_000).verdicts).toEqual([]);
-    network.detector.received(10_000);
-    expect(network.runUntil(11_000).verdicts).toMatchObject([{ at: 10_020, isDown: false }]);
+    network.detector.received(3_000);
+    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 3_920, isDown: true }]);
   });
 
   test("gives them one more round the second time, so that rare frames suffice", () => {
-    const network = cutOff().runUntil(5_000);
-    network.detector.received(5_000);
-    network.runUntil(10_000).detector.received(10_000);
-    expect(network.runUntil(11_000).verdicts).toMatchObject([{ at: 10_020, isDown: true }]);
-    expect(network.timesOf("kernel", "a")).toContain(10_000);
+    const network = cutOff().runUntil(1_000);
+    network.detector.received(1_000);
+    network.runUntil(3_000).detector.received(3_000);
+    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 3_020, isDown: true }]);
   });
 });
 
@@ -314,13 +309,6 @@ describe("after a delay of this process", () => {
     network.detector.stalled(2_000);
     network.now = 2_120;
     expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 2_940, isDown: true }]);
-  });
-
-  test("a speaker must still miss three rounds, although its hold is over", () => {
-    const network = new Network({ a: "alive" }).crash("a").runUntil(20);
-    network.detector.stalled(5_000);
-    network.now = 5_120;
-    expect(network.runUntil(9_000).verdicts).toMatchObject([{ at: 5_240 }]);
   });
 });
 
@@ -373,18 +361,18 @@ describe("a rumor of a death in a large cluster", () => {
     expect(network.verdicts).toEqual([{ at: 30, node, isDown: true }]);
   });
 
-  test("takes three rounds for a silent speaker, also if the rumor is repeated", () => {
+  test("takes one round for a silent speaker, also if the rumor is repeated", () => {
     const { network, node } = verifying(false);
     const member = network.crash(node).runUntil(100).member(node);
     network.detector.verify(member, { ...member, state: "dead" }, 100);
-    expect(network.runUntil(1_000).verdicts).toMatchObject([{ at: 230, isDown: false }]);
+    expect(network.runUntil(1_000).verdicts).toMatchObject([{ at: 30, isDown: false }]);
   });
 
   test("that others contradict gets the dead member one probe", () => {
     const { network, node } = verifying(true);
     const member = network.powerOff(node).runUntil(100).member(node);
     network.detector.verify(member, { ...member, state: "alive" }, 100);
-    expect(network.runUntil(1_000).timesOf("ping", node)).toEqual([10, 300]);
+    expect(network.runUntil(1_000).timesOf("ping", node)).toEqual([10, 100]);
   });
 
   test("does nothing to a member that answers", () => {

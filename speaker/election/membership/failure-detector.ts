@@ -13,7 +13,8 @@
  *
  * For the kernel, the detector counts rounds and not time. That is Lifeguard's local health
  * (Dadgar, Phillips, and Currey, 2018): a stall of this process counts as one round, so it delays a
- * verdict by its own length at most. A node that receives nothing declares nobody dead.
+ * verdict by its own length at most. A node that receives nothing may be the one that has failed,
+ * so it waits for `holdMs` with its verdicts.
  */
 
 import type { Instant, Random } from "../../machine.ts";
@@ -25,8 +26,6 @@ import { isRunning, type Member, type Membership } from "./membership.ts";
 const MAX_DEAD_PROBES = 32;
 /** With this number of open probes, rumors and dead members wait. Both come up again. */
 const MAX_PROBES = 64;
-/** A speaker whose kernel answers must miss this number of rounds, however much time has passed. */
-const MIN_SPEAKER_ROUNDS = 3;
 /** A node that has received nothing for this number of probe intervals is cut off. */
 const CUT_OFF_INTERVALS = 1.5;
 
@@ -43,12 +42,15 @@ export interface FailureDetectorOptions {
 
 /** A probe without an acknowledgement. */
 interface Probe {
+  readonly beganAt: Instant;
+  /** When the silence began to count. */
   sentAt: Instant;
   /** The time of the last round, and of the next one. */
   roundAt: Instant;
   nextAt: Instant;
-  /** Number of rounds without an answer of the speaker, and of the kernel. */
-  speakerRounds: number;
+  /** At least one round was sent. */
+  isRetried: boolean;
+  /** Number of rounds without an answer of the kernel. */
   kernelRounds: number;
   /** The rounds began again once, because this node was cut off. */
   hasRestarted: boolean;
@@ -59,8 +61,6 @@ export class FailureDetector {
   readonly #probes = new Map<string, Probe>();
   /** The highest acknowledged sequence number of each member. */
   readonly #acknowledged = new Map<string, number>();
-  /** Dead members that another member takes for alive. */
-  readonly #rumoredAlive = new Set<string>();
   #observed: ReadonlySet<string> = new Set();
   /** Random, so that an acknowledgement for another speaker or process can't be replayed here. */
   readonly #firstSequence: number;
@@ -68,6 +68,8 @@ export class FailureDetector {
   #deadTurn = 0;
   #nextInterval: Instant = -Infinity;
   #receivedAt: Instant = -Infinity;
+  /** Since when this node has a usable interface. Infinity without one. */
+  #linkSince: Instant = -Infinity;
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
@@ -85,6 +87,21 @@ export class FailureDetector {
     const { membership, profile } = this.#options;
     const cutOffAt = this.#receivedAt + CUT_OFF_INTERVALS * profile.probeIntervalMs;
     return membership.size === 0 || now <= cutOffAt;
+  }
+
+  /**
+   * Whether a silence that began at this time proves a failure. If this node receives nothing at
+   * all, it may also be the last one, so it waits only for a limited time. Without a link, it
+   * isn't.
+   */
+  mayJudge(since: Instant, now: Instant): boolean {
+    const deadline = Math.max(since, this.#linkSince) + this.#options.profile.holdMs;
+    return this.isReceiving(now) || now >= deadline;
+  }
+
+  /** Whether this node has any usable interface. */
+  setLink(hasLink: boolean, now: Instant): void {
+    this.#linkSince = hasLink ? Math.min(this.#linkSince, now) : Infinity;
   }
 
   /** Something arrived from another host. Returns true if this node was cut off until now. */
@@ -144,7 +161,8 @@ export class FailureDetector {
   /** Another member disagrees on whether this one is dead. This node's own probes decide. */
   verify(member: Member, { isDown }: Rumor, now: Instant): void {
     if (member.state === "dead") {
-      this.#rumoredAlive.add(member.node);
+      // The probe carries the accusation, which a live member refutes.
+      if (!this.#observed.has(member.node)) this.#options.ping(member, this.#sequence);
       return;
     }
     const isKnownBetter = this.#observed.has(member.node) || this.#probes.has(member.node);
@@ -185,16 +203,12 @@ export class FailureDetector {
     this.#observed = new Set(nodes);
     this.#sequence += 1;
     const members = nodes.flatMap((node) => membership.get(node) ?? []);
-    const rumoredAlive = [...this.#rumoredAlive.difference(this.#observed)].flatMap(
-      (node) => membership.get(node) ?? [],
-    );
-    this.#rumoredAlive.clear();
     for (const member of members) {
       if (member.state === "dead" || this.#probes.has(member.node)) continue;
       this.#begin(member, now, now + profile.ackTimeoutMs);
       ping(member, this.#sequence);
     }
-    const dead = [...members, ...rumoredAlive].filter(({ state }) => state === "dead");
+    const dead = members.filter(({ state }) => state === "dead");
     this.#probeDead(dead, now);
   }
 
@@ -213,10 +227,11 @@ export class FailureDetector {
 
   #begin({ node }: Member, sentAt: Instant, nextAt: Instant): Probe {
     const probe = {
+      beganAt: sentAt,
       sentAt,
       roundAt: sentAt,
       nextAt,
-      speakerRounds: 0,
+      isRetried: false,
       kernelRounds: 0,
       hasRestarted: false,
     };
@@ -226,21 +241,21 @@ export class FailureDetector {
 
   #retry(member: Member, probe: Probe, now: Instant): void {
     const { membership, profile } = this.#options;
-    const isReceiving = this.isReceiving(now);
-    if (isReceiving && this.#isExhausted(member, probe, now)) {
+    const mayJudge = this.mayJudge(probe.beganAt, now);
+    if (mayJudge && this.#isExhausted(member, probe, now)) {
       const isDown = probe.kernelRounds >= this.#kernelLimit;
       this.#probes.delete(member.node);
       if (isDown) this.#options.down(member, now - probe.sentAt);
       membership.declare(member, "dead", isDown);
       return;
     }
-    if (member.state === "alive" && probe.speakerRounds > 0) membership.declare(member, "suspect");
+    if (member.state === "alive" && probe.isRetried) membership.declare(member, "suspect");
     this.#sendRound(member);
     probe.roundAt = now;
-    probe.speakerRounds += 1;
+    probe.isRetried = true;
     probe.kernelRounds += 1;
     probe.nextAt =
-      isReceiving && this.#isExhausted(member, probe, now)
+      mayJudge && this.#isExhausted(member, probe, now)
         ? now + profile.ackTimeoutMs
         : nextBeat(probe.nextAt, profile.retryIntervalMs, now);
   }
@@ -269,7 +284,7 @@ export class FailureDetector {
       probe.sentAt = now;
       probe.kernelRounds = 0;
     }
-    probe.speakerRounds = Math.min(probe.speakerRounds, MIN_SPEAKER_ROUNDS - 1);
+    probe.isRetried = false;
     probe.kernelRounds = Math.min(probe.kernelRounds, this.#kernelLimit - 1);
     probe.hasRestarted = true;
     probe.nextAt = now;
@@ -277,7 +292,7 @@ export class FailureDetector {
 
   #isExhausted(member: Member, probe: Probe, now: Instant): boolean {
     const isHoldOver = now >= probe.sentAt + this.#holdOf(member);
-    const isSpeakerGone = isHoldOver && probe.speakerRounds >= MIN_SPEAKER_ROUNDS;
+    const isSpeakerGone = isHoldOver && probe.isRetried;
     return (isSpeakerGone && member.state !== "dead") || probe.kernelRounds >= this.#kernelLimit;
   }
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import { addressOf, type Condition, membershipOf } from "../context-fake.ts";
 import type { MemberOutput } from "../election-protocol.ts";
 import type { MemberState } from "../messages/message.ts";
-import { addressOf, type Condition, membershipOf } from "../surroundings-fake.ts";
 import { MemberReports } from "./member-reports.ts";
 import { isRunning, type Membership } from "./membership.ts";
 

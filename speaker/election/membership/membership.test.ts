@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { type Condition, membershipOf } from "../context-fake.ts";
 import type { MemberState, Rumor } from "../messages/message.ts";
-import { type Condition, membershipOf } from "../surroundings-fake.ts";
 import type { Membership, MergeResult } from "./membership.ts";
 
 function rumor(node: string, state: MemberState, incarnation: number): Rumor {

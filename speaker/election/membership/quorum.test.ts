@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Condition, membershipOf } from "../surroundings-fake.ts";
+import { type Condition, membershipOf } from "../context-fake.ts";
 import { Membership } from "./membership.ts";
 import { reachesMajority } from "./quorum.ts";
 

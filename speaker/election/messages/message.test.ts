@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimOf, infoOf } from "../surroundings-fake.ts";
+import { claimOf, infoOf } from "../context-fake.ts";
 import { decodeMessage, encodeMessage, type Message } from "./message.ts";
 
 const claims = [claimOf("releasing", { successor: "b" })];

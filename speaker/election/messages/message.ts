@@ -68,7 +68,7 @@ export interface PeerInterface {
 }
 
 /** What only a node itself can know. */
-export interface NodeInfo {
+export interface MemberInfo {
   /** Its table follows the API server. */
   readonly isSynced: boolean;
   readonly hasQuorum: boolean;
@@ -85,7 +85,7 @@ export interface ListUpdate {
   readonly base: number;
   readonly version: number;
   /** Absent if it hasn't changed. */
-  readonly info?: NodeInfo | undefined;
+  readonly info?: MemberInfo | undefined;
   readonly claims: readonly Claim[];
   readonly removed: readonly string[];
 }
@@ -153,7 +153,7 @@ const peerInterface = v.object({
   isSecondary: v.boolean(),
 });
 
-const nodeInfo = v.object({
+const memberInfo = v.object({
   isSynced: v.boolean(),
   hasQuorum: v.boolean(),
   isStopping: v.boolean(),
@@ -165,7 +165,7 @@ const update = v.object({
   publisher: name,
   base: counter,
   version: counter,
-  info: v.optional(nodeInfo),
+  info: v.optional(memberInfo),
   claims: knownClaims,
   removed: list(address, MAX_CLAIMS),
 });

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
+import { linkOf, rowOf, SECOND_VIP, contextOf, VIP } from "../context-fake.ts";
 import type { VipOutput } from "../election-protocol.ts";
-import { linkOf, rowOf, SECOND_VIP, surroundingsOf, VIP } from "../surroundings-fake.ts";
 import { Announcements } from "./announcements.ts";
+import { describeInterfaces } from "./interfaces.ts";
 import { BACKUP, type VipState } from "./vip-machine.ts";
 import { VipTable } from "./vip-table.ts";
 
@@ -20,11 +21,17 @@ const leader = {
 } as const;
 const releasing = { kind: "releasing", term: 7, successor: "b", deadline: 0 } as const;
 const leads = { kind: "leads", address, interfaces: [eth0], waitsForDataPlane: false };
+const announce = { kind: "announce", address };
 
 class Node {
-  readonly own = surroundingsOf().own;
+  isReceiving = true;
+  readonly own = contextOf().own;
   readonly outputs: VipOutput[] = [];
-  readonly announcements = new Announcements(this.own, (output) => this.outputs.push(output));
+  readonly announcements = new Announcements(
+    this.own,
+    (output) => this.outputs.push(output),
+    () => this.isReceiving,
+  );
 
   constructor(first: VipState = BACKUP) {
     this.announcements.interfaces = [eth0, eth1];
@@ -43,9 +50,15 @@ class Node {
 describe("a leader", () => {
   test("is reported once, with the interfaces in the VIP's subnet", () => {
     const node = new Node();
-    expect(node.apply(leader)).toEqual([{ ...leads, reason: "LeaderDead", taken: true }]);
+    expect(node.apply(leader)).toEqual([{ ...leads, reason: "LeaderDead", taken: true }, announce]);
     expect(node.apply(leader)).toEqual([]);
     expect(node.own.get(VIP)).toEqual({ address, state: "leader", term: 7 });
+  });
+
+  test("sends a single gratuitous ARP while it receives nothing", () => {
+    const node = new Node();
+    node.isReceiving = false;
+    expect(node.apply(leader).at(-1)).toEqual({ kind: "refresh", address });
   });
 
   test("has a pending claim until the node forwards the traffic", () => {
@@ -55,7 +68,7 @@ describe("a leader", () => {
     expect(node.apply(waiting)).toMatchObject([{ waitsForDataPlane: true }]);
     expect(node.own.get(VIP)?.state).toBe("pending");
     node.announcements.forwarding(VIP);
-    expect(node.apply(waiting)).toEqual([]);
+    expect(node.apply(waiting)).toEqual([announce]);
     expect(node.own.get(VIP)?.state).toBe("leader");
   });
 
@@ -65,7 +78,24 @@ describe("a leader", () => {
     node.announcements.interfaces = interfaces;
     expect(node.apply(leader)).toEqual([
       { ...leads, interfaces, reason: "InterfacesChanged", taken: false },
+      { ...announce, except: [] },
     ]);
+  });
+
+  test("announces only on an interface that is new", () => {
+    const node = new Node();
+    node.own.setInfo(describeInterfaces([eth0, eth1]));
+    node.apply(leader, [rowOf("c", { interfaces: ["eth0"] })]);
+    const outputs = node.apply(leader, [rowOf("c", { interfaces: ["eth0", "eth1"] })]);
+    expect(outputs.at(-1)).toEqual({ ...announce, except: [eth0.index] });
+  });
+
+  test("sends no gratuitous ARP while it waits for the data plane, or hands over", () => {
+    const waiting = new Node({ ...leader, waitsForDataPlane: true });
+    const leaving = new Node(leader);
+    leaving.apply(releasing);
+    for (const node of [waiting, leaving]) node.announcements.send("refresh", VIP);
+    expect([...waiting.outputs, ...leaving.outputs]).toEqual([]);
   });
 
   test("takes an address that joins its group, without a gap for the first", () => {
@@ -80,7 +110,7 @@ describe("a leader", () => {
     expect(node.apply(releasing)).toEqual([{ kind: "handingOver", address, to: "b" }]);
     expect(node.apply(releasing)).toEqual([]);
     expect(node.own.get(VIP)).toEqual({ address, state: "releasing", term: 7, successor: "b" });
-    expect(node.apply(leader)).toEqual([{ kind: "reannounce", address }]);
+    expect(node.apply(leader)).toEqual([{ kind: "announce", address }]);
   });
 
   const inConflict = { address, state: "conflict", term: 0, mac: "host" };

@@ -5,16 +5,14 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
-import type { LostReason, VipOutput } from "../election-protocol.ts";
+import type { Answer, LostReason, VipOutput } from "../election-protocol.ts";
 import type { Claim } from "../messages/message.ts";
 import { selectInterfaces } from "./interfaces.ts";
 import type { VipState } from "./vip-machine.ts";
 import type { Vip } from "./vip-table.ts";
 
 /** An address that this node answers for. */
-interface Answered {
-  readonly interfaces: readonly NetworkInterface[];
-  /** It waits for the data plane. */
+interface Answered extends Answer {
   isPending: boolean;
   successor: string | undefined;
 }
@@ -24,13 +22,19 @@ export class Announcements {
   interfaces: readonly NetworkInterface[] = [];
   readonly #own: OwnClaims;
   readonly #emit: (output: VipOutput) => void;
+  readonly #isReceiving: () => boolean;
   readonly #answered = new Map<string, Answered>();
   /** The addresses that were reported as blocked, and the interfaces that each wants. */
   readonly #blocked = new Map<string, string>();
 
-  constructor(own: OwnClaims, emit: (output: VipOutput) => void) {
+  constructor(own: OwnClaims, emit: (output: VipOutput) => void, isReceiving: () => boolean) {
+    this.#isReceiving = isReceiving;
     this.#own = own;
     this.#emit = emit;
+  }
+
+  get answers(): ReadonlyMap<string, Answer> {
+    return this.#answered;
   }
 
   /** The interfaces on which this node can announce the row's address. */
@@ -66,7 +70,19 @@ export class Announcements {
   /** The node forwards the traffic to this address now. */
   forwarding(address: string): void {
     const answered = this.#answered.get(address);
-    if (answered !== undefined) answered.isPending = false;
+    if (answered?.isPending !== true) return;
+    answered.isPending = false;
+    this.send("announce", address);
+  }
+
+  /** Sends gratuitous ARP, unless the address waits for the data plane or is being handed over. */
+  send(kind: "announce" | "refresh", address: string, except?: readonly number[]): void {
+    const answered = this.#answered.get(address);
+    if (answered === undefined || answered.isPending || answered.successor !== undefined) return;
+    // A node that receives nothing may be the last one, or deaf. A live leader undoes a single
+    // announcement at once, but it defends its VIP too rarely for a whole schedule.
+    const isSchedule = kind === "announce" && this.#isReceiving();
+    this.#emit(isSchedule ? { kind, address, except } : { kind: "refresh", address });
   }
 
   /** The address has left the table. */
@@ -80,7 +96,7 @@ export class Announcements {
     { reason, waitsForDataPlane }: Pick<Leads, "reason" | "waitsForDataPlane">,
     previous: string | undefined,
   ): void {
-    const { address } = row;
+    const { address, sample } = row;
     const interfaces = this.interfacesFor(row);
     if (interfaces.length === 0) {
       this.#block(row);
@@ -92,12 +108,16 @@ export class Announcements {
     this.#answered.set(address, { interfaces, isPending, successor: undefined });
     const leads = { kind: "leads", address, interfaces, waitsForDataPlane: isPending } as const;
     if (before === undefined) {
-      this.#emit({ ...leads, reason, taken: true, previous });
-    } else if (!areSame(before.interfaces, interfaces)) {
-      this.#emit({ ...leads, reason: "InterfacesChanged", taken: false });
-    } else if (before.successor !== undefined) {
-      this.#emit({ kind: "reannounce", address });
+      this.#emit({ ...leads, reason, taken: true, previous, sample });
+      return this.send("announce", address);
     }
+    const kept = interfaces.filter((each) => before.interfaces.some((old) => isSame(old, each)));
+    const hasChanged = kept.length < Math.max(interfaces.length, before.interfaces.length);
+    if (hasChanged) this.#emit({ ...leads, reason: "InterfacesChanged", taken: false });
+    if (before.successor !== undefined) return this.send("announce", address);
+    // The interfaces of pods can come and go all the time.
+    const except = kept.map(({ index }) => index);
+    if (hasChanged) this.send("announce", address, except);
   }
 
   #handOver(address: string, to: string): void {
@@ -144,7 +164,6 @@ function lostReasonOf(state: VipState): LostReason {
   return (state.kind === "backup" ? state.lost : undefined) ?? "NotFirstInRank";
 }
 
-function areSame(a: readonly NetworkInterface[], b: readonly NetworkInterface[]): boolean {
-  const describe = ({ index, name, mac }: NetworkInterface): string => `${index} ${name} ${mac}`;
-  return a.map(describe).join() === b.map(describe).join();
+function isSame(a: NetworkInterface, b: NetworkInterface): boolean {
+  return a.index === b.index && a.name === b.name && a.mac === b.mac;
 }

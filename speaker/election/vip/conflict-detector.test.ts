@@ -1,27 +1,18 @@
 import { expect, test } from "vitest";
+import { infoOf, linkOf, rowOf, type Situation, contextOf, VIP } from "../context-fake.ts";
 import type { AddressReply } from "../election-protocol.ts";
-import {
-  infoOf,
-  linkOf,
-  rowOf,
-  type Situation,
-  surroundingsOf,
-  VIP,
-} from "../surroundings-fake.ts";
 import { ConflictDetector } from "./conflict-detector.ts";
 import { Vip, VipTable } from "./vip-table.ts";
 
 interface Case extends Situation, Partial<Omit<AddressReply, "kind">> {
   readonly candidates?: string;
-  readonly metalLbNodes?: readonly string[];
 }
 
 /** This node is "c". Unless the case says otherwise, it knows the live members "a" and "b". */
 function identify(situation: Case): string {
-  const { address = VIP, mac = "mac-a", leader, gateway, kernelsAnswer, metalLbNodes } = situation;
+  const { address = VIP, mac = "mac-a", leader, gateway, kernelsAnswer } = situation;
   const peers = { a: {}, b: {}, ...situation.peers };
-  const detector = new ConflictDetector(surroundingsOf({ ...situation, peers }));
-  if (metalLbNodes !== undefined) detector.metalLbNodes = metalLbNodes;
+  const detector = new ConflictDetector(contextOf({ ...situation, peers }));
   const reply = { kind: "reply", address, mac, interfaceIndex: 2, leader, gateway } as const;
   const [vip = new Vip(VIP)] = new VipTable().upsert(rowOf(situation.candidates));
   const responder = detector.identify({ ...reply, kernelsAnswer }, vip);
@@ -53,10 +44,8 @@ test.each<[string, string, Case]>([
   ["from a live speaker", "leader a", byA],
   ["from a speaker, with a rewritten MAC address", "leader a", { ...byA, mac: "other" }],
   ["from an unknown speaker", "leader ?", { mac: "x", leader: { ...leader, mac: "x" } }],
-  ["from a speaker that a quorum has found down", "nothing", { ...byA, ...aIsDown }],
-  ["from it, without a quorum", "leader a", { ...byA, ...aIsDown, info: { hasQuorum: false } }],
-  ["from it, with a quorum", "leader a", { leader: { ...unsynced, hasQuorum: true }, ...aIsDown }],
   ["from a speaker without quorum and API server", "nothing", { leader: unsynced }],
+  ["from it, with a quorum", "leader a", { leader: { ...unsynced, hasQuorum: true } }],
   [
     "from it, if this node has none either",
     "leader a",
@@ -76,9 +65,9 @@ test.each<[string, string, Case]>([
     "cache a",
     { peers: { a: hasVip("a") }, ...hasVip("c") },
   ],
-  ["from a node with MetalLB", "owner a", { metalLbNodes: ["a"] }],
+  ["from a node with MetalLB", "metallb a", { metalLbNodes: ["a"] }],
   ["for a node with MetalLB that is down", "cache a", { metalLbNodes: ["a"], ...aIsDown }],
-  ["that MetalLB on an unknown node may send", "owner e", startingOnE],
+  ["that MetalLB on an unknown node may send", "metallb e", startingOnE],
   ["for a VIP that the unknown node can't have", "host ?", { ...startingOnE, candidates: "abc" }],
   [
     "from a node with MetalLB that is no candidate",
@@ -93,6 +82,6 @@ test.each<[string, string, Case]>([
 test("a report names at most 20 members whose MAC addresses aren't known", () => {
   const names = Array.from({ length: 30 }, (_, index) => `node${index}`);
   const unseen = Object.fromEntries(names.map((name) => [name, { state: "unseen" } as const]));
-  const detector = new ConflictDetector(surroundingsOf({ peers: { a: {}, ...unseen } }));
+  const detector = new ConflictDetector(contextOf({ peers: { a: {}, ...unseen } }));
   expect(detector.unknownPeers()).toEqual(names.slice(0, 20));
 });

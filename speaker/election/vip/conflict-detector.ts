@@ -9,7 +9,7 @@ import type { AddressReply, InUse } from "../election-protocol.ts";
 import { isRunning } from "../membership/membership.ts";
 import { hasAddress } from "./interfaces.ts";
 import type { Vip } from "./vip-table.ts";
-import type { Surroundings } from "./vip-view.ts";
+import type { VipContext } from "./vip-view.ts";
 
 /** Most nodes with unknown MAC addresses that a report names. */
 const MAX_UNKNOWN_PEERS = 20;
@@ -17,44 +17,45 @@ const MAX_UNKNOWN_PEERS = 20;
 export type Responder = Pick<InUse, "by" | "node" | "isUnconfirmed">;
 
 export class ConflictDetector {
-  /** The nodes on which a speaker pod of MetalLB runs. */
-  metalLbNodes: readonly string[] = [];
-  readonly #around: Surroundings;
+  readonly #context: VipContext;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
+  constructor(context: VipContext) {
+    this.#context = context;
   }
 
   /** The node with this MAC address. It can be this one. */
   nodeOf(mac: string): string | undefined {
-    const { membership, own, peers } = this.#around;
+    const { membership, own, peers } = this.#context;
     return own.info.macs.includes(mac) ? membership.node : peers.nodeOfMac(mac);
   }
 
   /** Who has replied. Undefined if the reply means nothing. */
   identify(reply: AddressReply, vip: Vip): Responder | undefined {
     const { address, mac, leader, gateway, kernelsAnswer } = reply;
-    const { membership, peers } = this.#around;
+    const { membership, peers, metalLbNodes } = this.#context;
     const node = this.nodeOf(mac);
     if (node === membership.node) return undefined;
     if (gateway === "owner") return { by: "owner", node: undefined };
     if (leader !== undefined) return this.#identifySpeaker(leader, node);
-    const owner = this.#ownerOf(address, node, vip);
+    const owner = this.#ownerOf(address, node);
     if (owner !== undefined) return { by: "owner", node: owner };
+    const mayBeMetalLb = (each: string): boolean =>
+      metalLbNodes.has(each) && vip.candidateOf(each) !== undefined && !this.#isDown(each);
+    if (node !== undefined && mayBeMetalLb(node)) return { by: "metallb", node };
     if (node !== undefined) return { by: "cache", node };
     // MetalLB may answer on a node whose Herald speaker hasn't published its MAC addresses.
-    const migrating = this.metalLbNodes.find((each) => {
+    const migrating = metalLbNodes.values().find((each) => {
       const isStarting = membership.get(each) !== undefined && peers.infoOf(each) === undefined;
-      return isStarting && vip.hasCandidate(each);
+      return isStarting && mayBeMetalLb(each);
     });
-    if (migrating !== undefined && gateway === undefined) return { by: "owner", node: migrating };
+    if (migrating !== undefined && gateway === undefined) return { by: "metallb", node: migrating };
     if (kernelsAnswer === true) return { by: "cache", node };
     return { by: "host", node, isUnconfirmed: true };
   }
 
   /** Some of the members whose MAC addresses aren't known. */
   unknownPeers(): string[] {
-    const { membership, peers } = this.#around;
+    const { membership, peers } = this.#context;
     const nodes = membership.all().map(({ node }) => node);
     const unknown = nodes.filter((node) => peers.infoOf(node) === undefined);
     return unknown.take(MAX_UNKNOWN_PEERS).toArray();
@@ -65,27 +66,29 @@ export class ConflictDetector {
    * for.
    */
   #identifySpeaker(leader: LeaderIdentity, named: string | undefined): Responder | undefined {
-    const { membership, own } = this.#around;
+    const { membership, own } = this.#context;
     const node = this.nodeOf(leader.mac);
     const member = membership.get(node ?? "");
     // A leader that reaches neither speakers nor the API server probably answers only ARP.
-    const isDown = own.info.hasQuorum && member?.isDown === true;
-    const isUnable = !leader.hasQuorum && (isDown || (own.info.isSynced && !leader.isSynced));
+    const isUnable = !leader.hasQuorum && !leader.isSynced && own.info.isSynced;
     // Ignore a member's proxy responder: this node's own failure detector watches that leader.
     const isProxy = isRunning(member) && named !== undefined && named !== node;
     return isUnable || isProxy ? undefined : { by: "leader", node };
   }
 
-  /** The node that has the address itself, or on which MetalLB has replied. */
-  #ownerOf(address: string, replier: string | undefined, vip: Vip): string | undefined {
-    const { membership, own, peers } = this.#around;
+  /** The node that has the address itself. */
+  #ownerOf(address: string, replier: string | undefined): string | undefined {
+    const { membership, own, peers } = this.#context;
     const listed = membership.all().find((member) => member.address === address);
     if (listed !== undefined || replier === undefined) return listed?.node;
-    if (membership.get(replier)?.isDown === true) return undefined;
+    if (this.#isDown(replier)) return undefined;
     const isItsAddress = hasAddress(peers.infoOf(replier)?.interfaces ?? [], address);
     // A floating address can be configured on all nodes.
     const isOnlyThere = isItsAddress && !hasAddress(own.info.interfaces, address);
-    const mayBeMetalLb = this.metalLbNodes.includes(replier) && vip.hasCandidate(replier);
-    return isOnlyThere || mayBeMetalLb ? replier : undefined;
+    return isOnlyThere ? replier : undefined;
+  }
+
+  #isDown(node: string): boolean {
+    return this.#context.membership.get(node)?.isDown === true;
   }
 }

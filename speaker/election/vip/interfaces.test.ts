@@ -5,7 +5,7 @@ import {
   decodeMessage,
   encodeMessage,
   type Message,
-  type NodeInfo,
+  type MemberInfo,
   type PeerInterface,
 } from "../messages/message.ts";
 import { describeInterfaces, neighborOf, selectInterfaces } from "./interfaces.ts";
@@ -71,7 +71,7 @@ describe("what a node publishes", () => {
   }
 
   /** What another speaker reads. Undefined if it refuses the message. */
-  function received(links: readonly NetworkInterface[]): NodeInfo | undefined {
+  function received(links: readonly NetworkInterface[]): MemberInfo | undefined {
     const own = new OwnClaims("node1");
     own.setInfo(describeInterfaces(links));
     const update = own.whole();

@@ -10,7 +10,7 @@ import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import {
   MAX_INTERFACES,
   MAX_SUBNETS,
-  type NodeInfo,
+  type MemberInfo,
   type PeerInterface,
 } from "../messages/message.ts";
 
@@ -28,7 +28,7 @@ export interface Selection {
  */
 export function describeInterfaces(
   all: readonly NetworkInterface[],
-): Pick<NodeInfo, "interfaces" | "macs"> {
+): Pick<MemberInfo, "interfaces" | "macs"> {
   const interfaces = all
     .filter(({ usable }) => usable)
     .map(describeInterface)

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { routedInfoOf, rowOf, type Situation, surroundingsOf } from "../surroundings-fake.ts";
+import { routedInfoOf, rowOf, type Situation, contextOf } from "../context-fake.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 
 const request = { row: rowOf(), leader: "a", interfaceName: "eth0" };
@@ -16,12 +16,12 @@ test.each<[string | undefined, string, Situation]>([
   ["mac-a", "the first one is in another subnet", { peers: { a, b: { info: routedInfoOf("b") } } }],
   [undefined, "this node is in another subnet", { info: routedInfoOf("c"), peers: { a } }],
 ])("a speaker answers with %s if %s", (mac, _, situation) => {
-  expect(proxyMacFor(request, surroundingsOf(situation))).toBe(mac);
+  expect(proxyMacFor(request, contextOf(situation))).toBe(mac);
 });
 
 test("a speaker answers only where the leader would", () => {
-  const around = surroundingsOf({ peers: { a } });
+  const context = contextOf({ peers: { a } });
   const row = rowOf("a", { interfaces: ["eth1"] });
-  expect(proxyMacFor({ ...request, row }, around)).toBeUndefined();
-  expect(proxyMacFor({ ...request, interfaceName: "eth1" }, around)).toBeUndefined();
+  expect(proxyMacFor({ ...request, row }, context)).toBeUndefined();
+  expect(proxyMacFor({ ...request, interfaceName: "eth1" }, context)).toBeUndefined();
 });

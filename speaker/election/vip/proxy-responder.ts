@@ -8,7 +8,7 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { PeerInterface } from "../messages/message.ts";
 import { neighborOf, selectInterfaces } from "./interfaces.ts";
-import type { Surroundings } from "./vip-view.ts";
+import type { VipContext } from "./vip-view.ts";
 
 export interface Request {
   readonly row: AddressRow;
@@ -21,18 +21,18 @@ export interface Request {
 /** The MAC address to answer with. Undefined if the leader or another speaker answers. */
 export function proxyMacFor(
   { row, leader, interfaceName }: Request,
-  around: Surroundings,
+  context: VipContext,
 ): string | undefined {
-  const { membership, own, peers } = around;
+  const { membership, own, peers } = context;
   if (membership.get(leader)?.state === "alive") return undefined;
   const receiver = own.info.interfaces.find(({ name }) => name === interfaceName);
   const { interfaces } = selectInterfaces(peers.infoOf(leader)?.interfaces ?? [], row);
   const absent = receiver === undefined ? undefined : neighborOf(receiver, interfaces);
-  return absent !== undefined && isFirst(leader, absent, around) ? absent.mac : undefined;
+  return absent !== undefined && isFirst(leader, absent, context) ? absent.mac : undefined;
 }
 
-function isFirst(leader: string, absent: PeerInterface, around: Surroundings): boolean {
-  const { membership, peers } = around;
+function isFirst(leader: string, absent: PeerInterface, context: VipContext): boolean {
+  const { membership, peers } = context;
   for (const node of membership.ring.after(leader)) {
     if (node === membership.node) return true;
     const isAlive = membership.get(node)?.state === "alive";

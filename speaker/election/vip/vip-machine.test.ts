@@ -19,11 +19,9 @@ const HEALTHY: View = {
   isStopping: false,
   hasInterface: true,
   isEligible: true,
-  canTake: true,
+  isReceiving: true,
   inheritedTerm: undefined,
-  isVacant: true,
   isSuccessor: false,
-  canRivalServe: true,
   isRivalPending: false,
   isReportedOwner: false,
   hasConflictAhead: false,
@@ -36,8 +34,7 @@ const HEALTHY: View = {
   newTerm: () => 99,
   termAboveOverruled: (term) => term,
   isCandidate: () => true,
-  takeoverDelayMs: () => 0,
-  awaitedNode: () => undefined,
+  takeoverDelayMs: 0,
   successor: () => undefined,
 };
 const rival = { node: "b", hasQuorum: true, state: "leader", term: 10 } as const;
@@ -91,15 +88,21 @@ describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state)
 
   test("2. takes a VIP that is handed over with a new term, and waits for the data plane", () => {
     expect(evaluate(state, { rival, isSuccessor: true })).toEqual({
-      state: { ...leader, term: 99, reason: "HandedOver", waitsForDataPlane: true },
+      state: {
+        ...leader,
+        term: 99,
+        reason: "HandedOver",
+        waitsForDataPlane: true,
+        staysUntil: 2_500,
+      },
     });
   });
 
   test.each<[string, Partial<View>]>([
     ["another node leads", { rival }],
-    ["it can't take the VIP", { canTake: false }],
-    ["it can't accept a handover", { rival, isSuccessor: true, canTake: false }],
-    ["it owns the address, but can't take it", { isReportedOwner: true, canTake: false }],
+    ["it can't take the VIP", { isEligible: false }],
+    ["it can't accept a handover", { rival, isSuccessor: true, isEligible: false }],
+    ["it owns the address, but can't take it", { isReportedOwner: true, isEligible: false }],
     ["a better candidate is in conflict", { hasConflictAhead: true }],
   ])("3. is a backup without a deadline if %s", (_, view) => {
     expect(evaluate(state, view)).toEqual({ state: { kind: "backup" } });
@@ -122,7 +125,7 @@ describe("a backup", () => {
   });
 
   test("6. counts its delay from the start of the vacancy", () => {
-    const view = { takeoverDelayMs: () => 1_500 };
+    const view = { takeoverDelayMs: 1_500 };
     const { state } = evaluate(BACKUP, view);
     expect(deadlineOf(state)).toBe(2_500);
     expect(evaluate(state, view, 2_499)).toEqual({ state });
@@ -241,14 +244,33 @@ describe("a leader", () => {
     const view: Partial<View> = {
       needsProbe: false,
       vacancyReason: "FirstInRank",
-      awaitedNode: () => "a",
-      successor: (awaited) => awaited,
+      successor: (isNew) => (isNew ? "a" : undefined),
     };
     const initial = evaluate(BACKUP, { ...view, isInitial: true }).state;
     expect(evaluate(initial, view, 60_999).state).toMatchObject({ successor: "a" });
     expect(evaluate(initial, view, 61_000).state.kind).toBe("leader");
     const later = evaluate(BACKUP, view).state;
     expect(evaluate(later, view).state.kind).toBe("leader");
+  });
+
+  test("13. keeps a VIP that was just handed over, unless it isn't eligible", () => {
+    const state = { ...leader, staysUntil: 2_500 };
+    expect(deadlineOf(evaluate(state, { successor }).state)).toBe(2_500);
+    expect(evaluate(state, { successor, isEligible: false }).state.kind).toBe("releasing");
+    expect(evaluate(state, { successor }, 2_500).state.kind).toBe("releasing");
+  });
+
+  test("14. confirms a provisional claim after it has received for a second", () => {
+    const provisional = evaluate(BACKUP, { needsProbe: false, isReceiving: false }).state;
+    expect(provisional).toMatchObject({ kind: "leader", term: 0 });
+    expect(react(provisional, { kind: "rivalSeen" }).action).toBeUndefined();
+    const { state } = evaluate(provisional);
+    expect(deadlineOf(state)).toBe(2_000);
+    expect(evaluate(state, { isReceiving: false }, 2_000)).toEqual({ state: provisional });
+    expect(evaluate(state, {}, 2_000)).toEqual({
+      state: { ...leader, term: 99 },
+      action: "announce",
+    });
   });
 
   test("14. sends its first refresh after 30 to 60 s", () => {
@@ -305,9 +327,9 @@ describe("a leader", () => {
   test("17. defends the VIP at most every 3 s", () => {
     const event = { kind: "rivalSeen" } as const;
     const state = { ...leader, defendedAt: 1_000 };
-    expect(react(leader, event)).toEqual({ state, action: "reannounce" });
+    expect(react(leader, event)).toEqual({ state, action: "announce" });
     expect(react(state, event, {}, 3_999)).toEqual({ state });
-    expect(react(state, event, {}, 4_000).action).toBe("reannounce");
+    expect(react(state, event, {}, 4_000).action).toBe("announce");
   });
 });
 

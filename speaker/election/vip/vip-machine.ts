@@ -7,20 +7,28 @@
  * A transition is a pure function of the state, an event, the node's view, and the time.
  */
 
-import type { Instant } from "../../machine.ts";
+import { type Instant, isDue } from "../../machine.ts";
 import type { LeadReason, LostReason } from "../election-protocol.ts";
 import {
   ARP_PROBE_INTERVAL_MS,
+  CATCH_UP_MS,
   HANDOVER_MS,
-  INSTALLATION_MS,
+  NEW_VIP_MS,
   RECHECK_MS,
   REFRESH_MS,
+  SKEW_MS,
   SLOW_PROBE_INTERVAL_MS,
 } from "../timing.ts";
 import type { VipView } from "./vip-view.ts";
 
 /** More than one, because a probe or its reply can get lost. RFC 5227's PROBE_NUM. */
 export const PROBES = 3;
+
+/**
+ * The term of a claim that a node makes while it receives nothing. It loses to every other term, so
+ * the VIPs are where they were when a switch has rebooted.
+ */
+export const PROVISIONAL_TERM = 0;
 
 /** Most hosts that are checked for one VIP. A proxy and the real owner can both reply. */
 const MAX_HOSTS = 4;
@@ -74,8 +82,12 @@ interface Leader {
   /** The last rival that has announced the VIP. It gets the probes too. */
   readonly suspectMac?: string | undefined;
   readonly defendedAt: Instant;
-  /** A better candidate whose speaker hadn't started at the initial election. */
-  readonly awaits?: { readonly node: string; readonly until: Instant } | undefined;
+  /** For the first leader of a VIP: the end of its first minute. */
+  readonly newUntil?: Instant | undefined;
+  /** After a handover: until then, it yields only if it isn't eligible. */
+  readonly staysUntil?: Instant | undefined;
+  /** With a provisional term: when it gets a real one, because it receives again. */
+  readonly confirmAt?: Instant | undefined;
 }
 
 /** Still answers, until the successor does. */
@@ -104,7 +116,7 @@ export type VipEvent =
 
 export interface Transition {
   readonly state: VipState;
-  readonly action?: "probe" | "reannounce" | "refresh";
+  readonly action?: "probe" | "announce" | "refresh";
 }
 
 export const BACKUP: VipState = { kind: "backup" };
@@ -112,7 +124,8 @@ export const BACKUP: VipState = { kind: "backup" };
 /** When to evaluate the state again if nothing happens before. */
 export function deadlineOf(state: VipState): Instant | undefined {
   if (state.kind !== "leader") return state.deadline;
-  return Math.min(state.refreshAt, state.probeAt ?? Infinity);
+  const { refreshAt, probeAt = Infinity, staysUntil = Infinity, confirmAt = Infinity } = state;
+  return Math.min(refreshAt, probeAt, staysUntil, confirmAt);
 }
 
 /** One step. After a change of `kind`, evaluate the new state too. */
@@ -146,9 +159,9 @@ function follow(view: VipView, now: Instant): VipState | undefined {
   if (inherited !== undefined) return becomeLeader(view, now, "Resumed", inherited);
   if (view.rival !== undefined) {
     // 2. The leader hands over to this node. 3. Another node leads.
-    return view.isSuccessor && view.canTake ? becomeLeader(view, now, "HandedOver") : BACKUP;
+    return view.isSuccessor && view.isEligible ? becomeLeader(view, now, "HandedOver") : BACKUP;
   }
-  if (!view.canTake) return BACKUP;
+  if (!view.isEligible) return BACKUP;
   // 4. Clients already reach this node: MetalLB answers here, or the VIP is the node's address.
   if (view.isReportedOwner) return becomeLeader(view, now, "Resumed");
   // 3. A better candidate has found a conflict, and will take the VIP when that ends.
@@ -171,7 +184,7 @@ function seek(
 
 function awaitTurn({ vacantSince }: Backup, view: VipView, now: Instant): VipState {
   const since = vacantSince ?? now;
-  const deadline = since + view.takeoverDelayMs(since);
+  const deadline = since + view.takeoverDelayMs;
   if (now < deadline) return { kind: "backup", vacantSince: since, deadline };
   // 5. The leader is overruled or down. 6. Otherwise, ARP probes check that nobody has the VIP.
   if (!view.needsProbe) return becomeLeader(view, now, view.vacancyReason);
@@ -205,20 +218,24 @@ function withHost(state: Probing, host: Host, now: Instant): Probing {
 }
 
 function lead(before: Leader, view: VipView, now: Instant): Transition {
-  const state = { ...before, term: view.termAboveOverruled(before.term) };
+  const state = advance(before, view, now);
   // 11. Another member's claim wins.
   if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
   // 12. It can't answer, so there is nothing to hand over.
   if (!view.hasInterface) return stepDown("NoUsableInterface");
-  // 13. Another node is fitter, or preempts this one.
-  const { awaits, term } = state;
-  const successor = view.successor(now < (awaits?.until ?? 0) ? awaits?.node : undefined);
+  // 13. It isn't first in the order.
+  const { newUntil = -Infinity, staysUntil, term } = state;
+  const stays = staysUntil !== undefined && view.isEligible;
+  const successor = stays ? undefined : view.successor(now < newUntil);
   if (successor !== undefined) {
     return { state: { kind: "releasing", term, successor, deadline: now + HANDOVER_MS } };
   }
   // 12. It isn't eligible, and no other node is.
   if (!view.isEligible) return stepDown(view.isStopping ? "Stopping" : "NotEligible");
-  // 14. Stale ARP caches heal, whatever caused them.
+  // 14. Stale ARP caches heal, whatever caused them. A provisional claim may have reached nobody.
+  if (isDue(state.confirmAt, now)) {
+    return { state: { ...state, term: view.newTerm(), confirmAt: undefined }, action: "announce" };
+  }
   if (now >= state.refreshAt) {
     return { state: { ...state, refreshAt: wholeSecond(now + REFRESH_MS) }, action: "refresh" };
   }
@@ -227,6 +244,17 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   const probeAt = state.probeAt ?? now + RECHECK_MS;
   if (now < probeAt) return { state: { ...state, probeAt } };
   return { state: { ...state, probeAt: now + RECHECK_MS, probedAt: now }, action: "probe" };
+}
+
+/** Brings the leader's term and times up to date. */
+function advance(state: Leader, view: VipView, now: Instant): Leader {
+  const isConfirming = state.term === PROVISIONAL_TERM && view.isReceiving;
+  return {
+    ...state,
+    term: view.termAboveOverruled(state.term),
+    staysUntil: isDue(state.staysUntil, now) ? undefined : state.staysUntil,
+    confirmAt: isConfirming ? (state.confirmAt ?? now + CATCH_UP_MS) : undefined,
+  };
 }
 
 function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Transition {
@@ -239,8 +267,9 @@ function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Tr
   const soon = Math.max(now, (state.probedAt ?? -Infinity) + SLOW_PROBE_INTERVAL_MS);
   const suspectMac = event.mac ?? state.suspectMac;
   const alert = { ...state, suspectMac, probeAt: view.hasQuorum ? undefined : soon };
-  if (now < state.defendedAt + RECHECK_MS) return { state: alert };
-  return { state: { ...alert, defendedAt: now }, action: "reannounce" };
+  const mayDefend = state.term !== PROVISIONAL_TERM && now >= state.defendedAt + RECHECK_MS;
+  if (!mayDefend) return { state: alert };
+  return { state: { ...alert, defendedAt: now }, action: "announce" };
 }
 
 function release(state: Releasing, view: VipView, now: Instant): VipState {
@@ -259,17 +288,18 @@ function release(state: Releasing, view: VipView, now: Instant): VipState {
 
 function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: number): Leader {
   const isInitial = reason === "FirstInRank" && view.isInitial;
-  const awaited = isInitial ? view.awaitedNode() : undefined;
   return {
     kind: "leader",
-    term: term ?? view.newTerm(),
+    term: term ?? (view.isReceiving ? view.newTerm() : PROVISIONAL_TERM),
     reason,
-    // Waiting would prolong a failover. In a handover, the old leader usually still serves.
-    waitsForDataPlane: isInitial || (reason === "HandedOver" && view.canRivalServe),
+    // Waiting would prolong a failover. In a handover, the old leader still answers.
+    waitsForDataPlane: isInitial || reason === "HandedOver",
     // The refreshes of many VIPs are spread over the second half of the interval.
     refreshAt: wholeSecond(now + REFRESH_MS * (1 - view.random() / 2)),
     defendedAt: -Infinity,
-    awaits: awaited === undefined ? undefined : { node: awaited, until: now + INSTALLATION_MS },
+    newUntil: isInitial ? now + NEW_VIP_MS : undefined,
+    // Two nodes with different data would pass the VIP back and forth as fast as they can.
+    staysUntil: reason === "HandedOver" ? now + SKEW_MS : undefined,
   };
 }
 

@@ -18,15 +18,15 @@ import {
   type VipState,
 } from "./vip-machine.ts";
 import { type Vip, VipTable } from "./vip-table.ts";
-import { type Surroundings, VipView } from "./vip-view.ts";
+import { type VipContext, VipView } from "./vip-view.ts";
 
-/** Most work in one step, in ranked candidates. Each VIP costs at least WORK_PER_VIP. */
+/** Most work in one step, in compared candidates. Each VIP costs at least WORK_PER_VIP. */
 const WORK_PER_STEP = 1000;
 const WORK_PER_VIP = 20;
 
 export class VipScheduler {
   readonly table = new VipTable();
-  readonly #around: Surroundings;
+  readonly #context: VipContext;
   readonly #announcements: Announcements;
   readonly #emit: (output: VipOutput) => void;
   /** The VIPs that this node leads, or that have no leader. Any member's change can affect them. */
@@ -37,11 +37,11 @@ export class VipScheduler {
   #haveMembersChanged = false;
 
   constructor(
-    around: Surroundings,
+    context: VipContext,
     announcements: Announcements,
     emit: (output: VipOutput) => void,
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#announcements = announcements;
     this.#emit = emit;
   }
@@ -102,7 +102,7 @@ export class VipScheduler {
       this.#queue.delete(vip);
       if (kind === "rivalSeen") this.dispatch(vip, { kind }, now);
       this.dispatch(vip, { kind: "evaluate" }, now);
-      work += WORK_PER_VIP + vip.rankedCount;
+      work += WORK_PER_VIP + (this.#open.has(vip) ? vip.nodes.length : 0);
       if (!this.#needsOrderSoon(vip)) vip.forgetOrder();
     }
   }
@@ -110,15 +110,12 @@ export class VipScheduler {
   /** Passes an event to the VIP's state machine. Returns the action that it took. */
   dispatch(vip: Vip, event: VipEvent, now: Instant): Transition["action"] {
     const before = this.stateOf(vip);
-    const view = new VipView(vip, this.#around, now);
-    const isNewVacancy = !this.#open.has(vip) && view.isVacant;
-    if (isNewVacancy) this.#around.backlog.add(view.isInitial ? "newVip" : "failover", now);
+    const view = new VipView(vip, this.#context, now);
     const { state, action } = transition(before, event, view, now);
     const isLeading = state.kind === "leader" || state.kind === "releasing";
-    const { node } = this.#around.membership;
+    const { node } = this.#context.membership;
     const previous = view.rival?.node ?? vip.lastLeader;
     vip.lastLeader = isLeading ? node : previous;
-    if (event.kind === "evaluate") vip.hasNewScores = false;
     const isBlocked = state.kind === "backup" && view.isBlocked;
     this.#announcements.apply(vip, state, isBlocked, previous === node ? undefined : previous);
     if (action !== undefined) this.#perform(vip, state, action);
@@ -133,7 +130,7 @@ export class VipScheduler {
   #perform(vip: Vip, state: VipState, action: NonNullable<Transition["action"]>): void {
     for (const row of vip.rows.values()) {
       if (action === "probe") this.#probe(row, state);
-      else this.#emit({ kind: action, address: row.address });
+      else this.#announcements.send(action, row.address);
     }
   }
 

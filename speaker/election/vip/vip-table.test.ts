@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { rowOf, SECOND_VIP, VIP } from "../surroundings-fake.ts";
+import { rowOf, SECOND_VIP, VIP } from "../context-fake.ts";
 import { VipTable } from "./vip-table.ts";
 
 test("the order follows the candidates of the latest row", () => {

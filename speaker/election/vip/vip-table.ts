@@ -7,15 +7,14 @@ import { rank } from "../../../lib/placement/rank.ts";
 /** A list of candidates, indexed. Most VIPs share one. */
 interface Candidates {
   readonly list: readonly Candidate[];
-  readonly scores: ReadonlyMap<string, number>;
-  /** Whether other lists give one of these nodes another score. */
-  readonly differs: WeakMap<Candidates, boolean>;
+  readonly nodes: readonly string[];
+  readonly byNode: ReadonlyMap<string, Candidate>;
 }
 
 /** Most lists of candidates that are remembered for sharing. */
 const MAX_LISTS = 64;
 
-const NOBODY: Candidates = { list: [], scores: new Map(), differs: new WeakMap() };
+const NOBODY: Candidates = { list: [], nodes: [], byNode: new Map() };
 
 /** One VIP, or several that must be on the same node, such as those of a dual-stack Service. */
 export class Vip {
@@ -24,11 +23,12 @@ export class Vip {
   readonly rows = new Map<string, AddressRow>();
   /** The node that leads it, or that did so last. */
   lastLeader: string | undefined;
-  /** The user has changed which nodes are preferred, and the VIP wasn't evaluated since. */
-  hasNewScores = false;
+  /** See `AddressRow`. */
+  metalLbNode: string | undefined;
   #candidates = NOBODY;
   #fixedOrder: readonly string[] | undefined;
   #order: readonly string[] | undefined;
+  #places: ReadonlyMap<string, number> | undefined;
 
   constructor(name: string) {
     this.name = name;
@@ -39,37 +39,40 @@ export class Vip {
     return this.#fixedOrder !== undefined;
   }
 
+  /** All candidates, in no particular order. */
+  get nodes(): readonly string[] {
+    return this.#candidates.nodes;
+  }
+
   /** All candidates, in order of rank. */
   get order(): readonly string[] {
     this.#order ??= this.#fixedOrder ?? rank(this.name, this.#candidates.list);
     return this.#order;
   }
 
-  /** Number of candidates in the order that is in memory. */
-  get rankedCount(): number {
-    return this.#order?.length ?? 0;
+  candidateOf(node: string): Candidate | undefined {
+    return this.#candidates.byNode.get(node);
   }
 
-  hasCandidate(node: string): boolean {
-    return this.#candidates.scores.has(node);
-  }
-
-  scoreOf(node: string): number {
-    return this.#candidates.scores.get(node) ?? 0;
+  /** The candidate's index in `order`. */
+  placeOf(node: string): number {
+    this.#places ??= new Map(this.order.map((each, index) => [each, index]));
+    return this.#places.get(node) ?? Infinity;
   }
 
   /** Frees the memory of an order that isn't needed soon. Most VIPs stay on their node. */
   forgetOrder(): void {
     this.#order = undefined;
+    this.#places = undefined;
   }
 
   /** All rows of a group have the same candidates. */
   setRow(row: AddressRow, candidates: Candidates): void {
     this.rows.set(row.address, row);
-    this.hasNewScores ||= haveOtherScores(this.#candidates, candidates);
+    this.metalLbNode = row.metalLbNode;
     this.#candidates = candidates;
     this.#fixedOrder = row.order;
-    this.#order = undefined;
+    this.forgetOrder();
   }
 }
 
@@ -119,20 +122,11 @@ export class VipTable {
     const content = JSON.stringify(list);
     const indexed = this.#candidates.get(content) ?? {
       list,
-      scores: new Map(list.map(({ node, score }) => [node, score])),
-      differs: new WeakMap(),
+      nodes: list.map(({ node }) => node),
+      byNode: new Map(list.map((candidate) => [candidate.node, candidate])),
     };
     if (this.#candidates.size >= MAX_LISTS) this.#candidates.clear();
     this.#candidates.set(content, indexed);
     return indexed;
   }
-}
-
-/** New and removed candidates don't count, so a node that joins or returns attracts nothing. */
-function haveOtherScores(before: Candidates, after: Candidates): boolean {
-  const differs =
-    after.differs.get(before) ??
-    after.list.some(({ node, score }) => (before.scores.get(node) ?? score) !== score);
-  after.differs.set(before, differs);
-  return differs;
 }

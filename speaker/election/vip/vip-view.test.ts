@@ -1,7 +1,6 @@
 /** This node is "c", unless a test names another. The nodes rank in alphabetical order. */
 import { describe, expect, test } from "vitest";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
-import type { PeerInterface } from "../messages/message.ts";
 import {
   claimOf,
   type Peer,
@@ -9,8 +8,9 @@ import {
   rowOf,
   SECOND_VIP,
   type Situation,
-  surroundingsOf,
-} from "../surroundings-fake.ts";
+  contextOf,
+} from "../context-fake.ts";
+import type { PeerInterface } from "../messages/message.ts";
 import { VipTable } from "./vip-table.ts";
 import { VipView } from "./vip-view.ts";
 
@@ -18,23 +18,15 @@ interface Case extends Situation {
   /** Rows of one group, in the order of their arrival. */
   readonly rows?: readonly AddressRow[];
   readonly lastLeader?: string;
-  /** Number of VIPs that have just appeared, or lost their leader. */
-  readonly burst?: readonly [count: number, kind: "newVip" | "failover"];
 }
 
-function viewOf({
-  rows = [rowOf()],
-  lastLeader,
-  burst = [0, "newVip"],
-  ...situation
-}: Case = {}): VipView {
+function viewOf({ rows = [rowOf()], lastLeader, ...situation }: Case = {}): VipView {
   const table = new VipTable();
   const [vip] = rows.flatMap((row) => table.upsert(row));
   if (vip === undefined) throw new Error("The case has no rows.");
   vip.lastLeader = lastLeader;
-  const around = surroundingsOf(situation);
-  for (let count = 0; count < burst[0]; count++) around.backlog.add(burst[1], 0);
-  return new VipView(vip, around, 0.5);
+  const context = contextOf(situation);
+  return new VipView(vip, context, 0.5);
 }
 
 const leads = { claims: [claimOf("leader")] };
@@ -43,10 +35,6 @@ const unsynced = { info: { isSynced: false } };
 const routed = { info: routedInfoOf("x") };
 const noInterface = { info: { interfaces: [] } };
 const starting: Peer = { state: "left", info: "unpublished" };
-const isolated: Case = {
-  info: { hasQuorum: false },
-  peers: { a: { state: "unseen" }, b: { state: "unseen" } },
-};
 const twoRows = [rowOf(), rowOf("abcde", { address: SECOND_VIP })];
 const withoutA = [rowOf("bcde")];
 const nextHop = [rowOf("abcde", { order: ["b", "a", "c"] })];
@@ -96,18 +84,31 @@ describe("the view tells", () => {
   const releasesTo = (successor: string): Peer => ({
     claims: [claimOf("releasing", { successor })],
   });
+  const migrating = { rows: [rowOf("abc", { metalLbNode: "a" })] };
   const pending = { claims: [claimOf("pending")] };
   const foundHere = { claims: [claimOf("conflict", { mac: "mac-c" })] };
   const down = { peers: { a: { state: "down" } }, lastLeader: "a" } as const;
 
   test.each<[keyof VipView, unknown, string, Case]>([
-    ["canTake", true, "for a healthy candidate", {}],
-    ["canTake", true, "outside the subnet", routed],
-    ["canTake", true, "for a Node that isn't ready", { notReady: ["c"] }],
-    ["canTake", false, "while it receives nothing", { isReceiving: () => false }],
-    ["canTake", false, "while it stops", { info: { isStopping: true } }],
-    ["canTake", false, "without an interface", noInterface],
-    ["canTake", false, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
+    ["isEligible", true, "for a healthy candidate", {}],
+    ["isEligible", true, "outside the subnet", routed],
+    ["isEligible", true, "for a Node that isn't ready", { notReady: ["c"] }],
+    ["isEligible", false, "while it stops", { info: { isStopping: true } }],
+    ["isEligible", false, "without an interface", noInterface],
+    ["isEligible", false, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
+    [
+      "isEligible",
+      false,
+      "while MetalLB serves on another node",
+      { ...migrating, metalLbNodes: ["a"] },
+    ],
+    [
+      "isEligible",
+      true,
+      "if that Node isn't ready",
+      { ...migrating, metalLbNodes: ["a"], notReady: ["a"] },
+    ],
+    ["isEligible", true, "if MetalLB's status is left over", { ...migrating, metalLbNodes: ["b"] }],
     ["hasInterface", true, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
     ["hasInterface", false, "without an interface", noInterface],
     ["inheritedTerm", undefined, "without a claim", {}],
@@ -187,8 +188,6 @@ test.each<[number, string, Case]>([
   [1_500, "after a starting speaker, for a new VIP", { peers: { a: starting } }],
   [0, "after a starting speaker, for a failover", { peers: { a: starting }, lastLeader: "b" }],
   [0, "after an unseen speaker", { peers: { a: { state: "unseen" } } }],
-  [1_500, "after the first unseen speaker, without a quorum", isolated],
-  [0, "after unseen speakers, for a failover", { ...isolated, lastLeader: "b" }],
   [3_000, "after two candidates", { peers: { a: {}, b: {} } }],
   [6_000, "after four candidates", { node: "e", peers: { a: {}, b: {}, c: {}, d: {} } }],
   [
@@ -201,33 +200,11 @@ test.each<[number, string, Case]>([
       peers: { a: {}, b: {}, c: {}, d: {}, e: {}, f: {} },
     },
   ],
-  [1_500, "among 5 new VIPs", { peers: { a: {} }, burst: [5, "newVip"] }],
-  [20_000, "among 100 new VIPs", { peers: { a: {} }, burst: [100, "newVip"] }],
-  [21_500, "among them, after two candidates", { peers: { a: {}, b: {} }, burst: [100, "newVip"] }],
-  [
-    20_000,
-    "among them, after a starting speaker",
-    { peers: { a: starting }, burst: [100, "newVip"] },
-  ],
-  [1_500, "among them, after an old table", { peers: { a: unsynced }, burst: [100, "newVip"] }],
-  [1_500, "among them, after an unseen speaker", { ...isolated, burst: [100, "newVip"] }],
-  [0, "among them, as the first candidate", { burst: [100, "newVip"] }],
-  [30_000, "among 1,000 new VIPs", { peers: { a: {} }, burst: [1_000, "newVip"] }],
-  [4_000, "among 200 failovers", { peers: { a: {} }, burst: [200, "failover"] }],
   [5_000, "for a new next hop's first node", { rows: nextHop, peers: { b: { state: "unseen" } } }],
   [0, "if that node is down", { rows: nextHop, peers: { b: { state: "down" } } }],
   [0, "for a next hop's failover", { rows: nextHop, peers: { b: starting }, lastLeader: "a" }],
 ])("a backup waits %i ms %s", (delayMs, _, situation) => {
-  expect(viewOf(situation).takeoverDelayMs(0)).toBe(delayMs);
-});
-
-test.each<[string | undefined, string, Case["peers"]]>([
-  ["a", "that was never seen", { a: { state: "unseen" }, b: {} }],
-  ["b", "that starts, after one that has died", { a: { state: "dead" }, b: starting }],
-  [undefined, "that ranks after a running one", { a: {}, b: starting }],
-  [undefined, "that ranks after this node", { d: starting }],
-])("the initial leader awaits %s: a speaker %s", (node, _, peers = {}) => {
-  expect(viewOf({ peers }).awaitedNode()).toBe(node);
+  expect(viewOf(situation).takeoverDelayMs).toBe(delayMs);
 });
 
 describe("the successor of a leader", () => {
@@ -268,36 +245,16 @@ describe("the successor of a leader", () => {
         },
       },
     ],
-    [
-      "d",
-      "that the user has just preferred",
-      { peers: { d: {} }, rows: [rowOf("cd"), scored({ c: 0, d: 1 })] },
-    ],
-    [
-      undefined,
-      "if a preferred node joins",
-      { ...routed, peers: { d: routed }, rows: [rowOf("c"), scored({ c: 0, d: 1 })] },
-    ],
-    [
-      undefined,
-      "if the new scores are equal",
-      { peers: { a: {} }, rows: [rowOf("ac"), scored({ a: 1, c: 1 })] },
-    ],
+    ["d", "that the user prefers", { peers: { d: {} }, rows: [scored({ c: 0, d: 1 })] }],
+    [undefined, "if the scores are equal", { peers: { a: {} }, rows: [scored({ a: 1, c: 1 })] }],
   ])("is %s %s", (node, _, situation) => {
-    expect(viewOf(situation).successor(undefined)).toBe(node);
+    expect(viewOf(situation).successor(false)).toBe(node);
   });
 
-  test("doesn't preempt a leader outside the subnet that has an old table, or old scores", () => {
-    const peers = { a: routed };
-    const info = { ...routed.info, isSynced: false };
-    expect(viewOf({ failback: "rank", info, peers }).successor(undefined)).toBeUndefined();
-    const rows = [scored({ a: 1, c: 0 })];
-    expect(viewOf({ ...routed, peers, rows }).successor("b")).toBeUndefined();
-  });
-
-  test("is the awaited node, when its speaker serves", () => {
-    expect(viewOf({ peers: { a: {} } }).successor("a")).toBe("a");
-    expect(viewOf({ peers: { a: starting, b: {} } }).successor("a")).toBeUndefined();
+  test("is the first in rank in a VIP's first minute, once its speaker has started", () => {
+    expect(viewOf({ peers: { a: {} } }).successor(true)).toBe("a");
+    expect(viewOf({ peers: { a: starting, b: {} } }).successor(true)).toBeUndefined();
+    expect(viewOf({ peers: { a: { state: "dead" }, b: {} } }).successor(true)).toBe("b");
   });
 });
 

@@ -1,39 +1,45 @@
 /**
- * What this node knows about one VIP now: who claims it, and which candidates come first. The state
- * machine asks only for what it needs, because ranking a thousand nodes takes time.
+ * What this node knows about one VIP now: who claims it, and which candidates come first by
+ * `lib/placement/order.ts`. The state machine asks only for what it needs, because ranking a
+ * thousand nodes takes time.
  */
 
+import {
+  compareFitness,
+  compareStandings,
+  isSticky,
+  type Standing,
+} from "../../../lib/placement/order.ts";
 import type { Instant, Random } from "../../machine.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
 import type { PeerClaims } from "../claims/peer-claims.ts";
 import { beats, type NodeClaim } from "../claims/tie-break.ts";
 import type { LeadReason } from "../election-protocol.ts";
 import { isRunning, type Membership } from "../membership/membership.ts";
-import type { Claim, NodeInfo } from "../messages/message.ts";
+import type { Claim, MemberInfo } from "../messages/message.ts";
 import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
-import type { Backlog } from "./backlog.ts";
 import type { FitCache } from "./fit-cache.ts";
+import type { Readiness } from "./readiness.ts";
 import type { Vip } from "./vip-table.ts";
 
 /** A backup waits a whole skew time for this number of better candidates, and less for others. */
 const WHOLE_SKEWS = 3;
-/**
- * The weights of a node's fitness, summed over the addresses of a group. An address in one of its
- * subnets outweighs all routed ones, and a routed one outweighs that the Node is Ready.
- */
-const FITNESS = { inSubnet: 1e6, routed: 2, none: 0, ready: 1 } as const;
+/** Summed over the addresses of a group. One in a subnet of the node outweighs all routed ones. */
+const FIT = { inSubnet: 1e6, routed: 1, none: 0 } as const;
 
 /** What the views of all VIPs share. */
-export interface Surroundings {
+export interface VipContext {
   readonly membership: Membership;
   readonly own: OwnClaims;
   readonly peers: PeerClaims;
-  readonly backlog: Backlog;
   readonly fits: FitCache;
+  readonly readiness: Readiness;
+  /** The nodes on which a speaker pod of MetalLB runs. */
+  readonly metalLbNodes: ReadonlySet<string>;
   readonly random: Random;
   readonly failback: "sticky" | "rank";
-  readonly notReady: ReadonlySet<string>;
-  isReceiving(now: Instant): boolean;
+  /** False if this node may be cut off. */
+  isReceiving(): boolean;
   /** Converts an instant to Unix ms. */
   wallMs(now: Instant): number;
 }
@@ -42,23 +48,23 @@ export class VipView {
   /** The best claim of another node that holds. */
   readonly rival: NodeClaim | undefined;
   readonly #vip: Vip;
-  readonly #around: Surroundings;
+  readonly #context: VipContext;
   readonly #now: Instant;
   readonly #node: string;
   /** All claims of other nodes on the VIP's addresses. */
   readonly #claims: readonly (Claim & NodeClaim)[];
-  #ownFitness: number | undefined;
-  /** The candidates that rank before this node. */
-  #ranksBefore: ReadonlySet<string> | undefined;
+  /** During a migration: the only eligible node. */
+  readonly #metalLbNode: string | undefined;
 
-  constructor(vip: Vip, around: Surroundings, now: Instant) {
+  constructor(vip: Vip, context: VipContext, now: Instant) {
     this.#vip = vip;
-    this.#around = around;
+    this.#context = context;
     this.#now = now;
-    this.#node = around.membership.node;
+    this.#node = context.membership.node;
+    this.#metalLbNode = servingMetalLbNode(vip, context);
     this.#claims = [...vip.rows.keys()].flatMap((address) =>
-      [...(around.peers.on(address) ?? [])].map(([node, claim]) => {
-        return { ...claim, node, hasQuorum: around.peers.infoOf(node)?.hasQuorum === true };
+      [...(context.peers.on(address) ?? [])].map(([node, claim]) => {
+        return { ...claim, node, hasQuorum: context.peers.infoOf(node)?.hasQuorum === true };
       }),
     );
     for (const claim of this.#claims) {
@@ -68,46 +74,34 @@ export class VipView {
   }
 
   get hasQuorum(): boolean {
-    return this.#around.own.info.hasQuorum;
+    return this.#context.own.info.hasQuorum;
   }
 
   get isStopping(): boolean {
-    return this.#around.own.info.isStopping;
+    return this.#context.own.info.isStopping;
+  }
+
+  get isReceiving(): boolean {
+    return this.#context.isReceiving();
   }
 
   get hasInterface(): boolean {
-    return this.#fitOf(this.#around.own.info) > 0;
+    return this.#fitOf(this.#context.own.info) > 0;
   }
 
   get isEligible(): boolean {
-    return this.#fitness > 0;
-  }
-
-  /** A node that receives nothing takes nothing, because it can't know who answers. */
-  get canTake(): boolean {
-    return this.isEligible && this.#around.isReceiving(this.#now);
+    return this.#standingOf(this.#node) !== undefined;
   }
 
   /** The term of a claim that this node already has on one of the VIP's addresses. */
   get inheritedTerm(): number | undefined {
-    const claims = [...this.#vip.rows.keys()].flatMap((each) => this.#around.own.get(each) ?? []);
+    const claims = [...this.#vip.rows.keys()].flatMap((each) => this.#context.own.get(each) ?? []);
     const terms = claims.filter(({ state }) => state !== "conflict").map(({ term }) => term);
     return terms.length === 0 ? undefined : Math.max(...terms);
   }
 
-  /** No node has a claim that holds, not even this one. */
-  get isVacant(): boolean {
-    return this.rival === undefined && this.inheritedTerm === undefined;
-  }
-
   get isSuccessor(): boolean {
     return this.rival?.successor === this.#node;
-  }
-
-  /** False if the Service has the policy Local, and the rival's node has no pod any more. */
-  get canRivalServe(): boolean {
-    const node = this.rival?.node ?? "";
-    return this.#vip.rows.values().some(({ localNodes }) => localNodes?.includes(node) ?? true);
   }
 
   get isRivalPending(): boolean {
@@ -116,12 +110,12 @@ export class VipView {
 
   /** Another candidate has found the VIP at one of this node's MAC addresses. */
   get isReportedOwner(): boolean {
-    const { macs } = this.#around.own.info;
+    const { macs } = this.#context.own.info;
     return this.#conflicts().some(({ mac }) => mac !== undefined && macs.includes(mac));
   }
 
   get hasConflictAhead(): boolean {
-    return this.#conflicts().some(({ node }) => this.#isAhead(node));
+    return this.#conflicts().some(({ node }) => this.#hasEarlierTurn(node));
   }
 
   /** The VIP has had no leader since this speaker knows it. */
@@ -137,13 +131,13 @@ export class VipView {
 
   /** False if the leader is overruled, or if it's down and this node has a quorum. */
   get needsProbe(): boolean {
-    const last = this.#around.membership.get(this.#vip.lastLeader ?? "");
+    const last = this.#context.membership.get(this.#vip.lastLeader ?? "");
     return !this.#hasOverruledClaim && !(this.hasQuorum && last?.isDown === true);
   }
 
   /** No node has an interface for the VIP, and this one reports that. */
   get isBlocked(): boolean {
-    const { membership } = this.#around;
+    const { membership } = this.#context;
     if (this.rival !== undefined || this.hasInterface || this.isStopping) return false;
     const running = this.#vip.order.filter((node) => {
       return node === this.#node || isRunning(membership.get(node));
@@ -152,7 +146,7 @@ export class VipView {
   }
 
   random(): number {
-    return this.#around.random.next();
+    return this.#context.random.next();
   }
 
   /** Whether the rival wins against a claim of this node. */
@@ -163,7 +157,7 @@ export class VipView {
 
   /** Higher than all known terms. The clock keeps terms growing when all speakers restart. */
   newTerm(): number {
-    const wallMs = Math.floor(this.#around.wallMs(this.#now));
+    const wallMs = Math.floor(this.#context.wallMs(this.#now));
     return Math.max(wallMs, ...this.#claims.map(({ term }) => term + 1));
   }
 
@@ -175,93 +169,68 @@ export class VipView {
 
   /** Another node whose speaker runs, and that may lead the VIP. */
   isCandidate(node: string): boolean {
-    return isRunning(this.#around.membership.get(node)) && this.#fitnessOf(node) > 0;
+    return isRunning(this.#context.membership.get(node)) && this.#standingOf(node) !== undefined;
   }
 
   /**
    * How long this node leaves a vacancy to better candidates. Nodes with the same data compute the
    * same order, so the first one takes the VIP at once, and the others don't race for it.
    */
-  takeoverDelayMs(vacantSince: Instant): number {
+  get takeoverDelayMs(): number {
     const { order, isNextHop } = this.#vip;
     const first =
-      isNextHop && this.isInitial ? this.#around.membership.get(order[0] ?? "") : undefined;
+      isNextHop && this.isInitial ? this.#context.membership.get(order[0] ?? "") : undefined;
     const waitMs = first?.isDown === false ? NEXT_HOP_WAIT_MS : 0;
-    const ahead = order.filter((node) => this.#isAhead(node));
-    const backlogMs = ahead.some((node) => this.#mayBeBusy(node))
-      ? this.#around.backlog.durationFrom(vacantSince)
-      : 0;
-    return waitMs + Math.max(0, backlogMs - SKEW_MS) + skewsAfter(ahead.length) * SKEW_MS;
-  }
-
-  /** A speaker that has the table, or is loading it. */
-  #mayBeBusy(node: string): boolean {
-    const { membership, peers } = this.#around;
-    return membership.get(node)?.state !== "dead" && peers.infoOf(node)?.isSynced !== false;
-  }
-
-  /** The first in rank among the speakers that run or will start, if it hasn't started yet. */
-  awaitedNode(): string | undefined {
-    const first = this.#vip.order.find((node) => {
-      return node === this.#node || this.isCandidate(node) || this.#isExpected(node);
-    });
-    return first !== undefined && this.#isExpected(first) ? first : undefined;
-  }
-
-  /** The node that should lead instead of this one. `awaited` is from `awaitedNode`. */
-  successor(awaited: string | undefined): string | undefined {
-    const vip = this.#vip;
-    // A new node changes the order of all next hops, and following it would break connections.
-    const failsBack = this.#around.failback === "rank" && !vip.isNextHop;
-    const mayBePreempted =
-      this.#around.own.info.isSynced && (failsBack || vip.hasNewScores || awaited !== undefined);
-    const isFittest = this.#fitness === vip.rows.size * FITNESS.inSubnet + FITNESS.ready;
-    if (isFittest && !mayBePreempted) return undefined;
-    const best = this.#bestOther();
-    if (best === undefined || !this.#isAhead(best)) return undefined;
-    if (this.#fitnessOf(best) > this.#fitness) return best;
-    const isPreferred = vip.hasNewScores && vip.scoreOf(best) > vip.scoreOf(this.#node);
-    const isBestSynced = this.#around.peers.infoOf(best)?.isSynced === true;
-    const preempts = isPreferred || failsBack || best === awaited;
-    return mayBePreempted && isBestSynced && preempts ? best : undefined;
-  }
-
-  /** The best other candidate. Those without the API server come last: they may refuse the VIP. */
-  #bestOther(): string | undefined {
-    const all = this.#vip.order.filter((node) => this.isCandidate(node));
-    const synced = all.filter((node) => this.#around.peers.infoOf(node)?.isSynced === true);
-    let best: string | undefined;
-    for (const node of synced.length > 0 ? synced : all) {
-      if (best === undefined || this.#fitnessOf(node) > this.#fitnessOf(best)) best = node;
-    }
-    return best;
-  }
-
-  /** Fitter nodes come first, and equally fit ones in order of rank. */
-  #isAhead(node: string): boolean {
-    if (node === this.#node) return false;
-    const mayTake = this.isInitial && this.#mayTakeUnseen(node);
-    if (!this.isCandidate(node) && !mayTake) return false;
-    const fitness = mayTake ? this.#fitness : this.#fitnessOf(node);
-    if (fitness !== this.#fitness) return fitness > this.#fitness;
-    const { order } = this.#vip;
-    this.#ranksBefore ??= new Set(order.slice(0, Math.max(0, order.indexOf(this.#node))));
-    return this.#ranksBefore.has(node);
+    const ahead = order.filter((node) => this.#hasEarlierTurn(node));
+    return waitMs + skewsAfter(ahead.length) * SKEW_MS;
   }
 
   /**
-   * A speaker that is still starting. Without a quorum, also the first in rank: it may run behind a
-   * closed port, and all nodes would announce the VIP at once.
+   * For the leader: the first node in the order, if that's another one. A preference is worth a
+   * move only if both nodes know the present one, and a successor with old data may refuse the VIP.
+   *
+   * @param isNew the VIP is in its first minute
    */
-  #mayTakeUnseen(node: string): boolean {
-    const isStarting = this.#around.membership.get(node)?.state === "left";
-    const mayBeHidden = !this.hasQuorum && node === this.#vip.order[0];
-    return this.#isExpected(node) && (isStarting || mayBeHidden);
+  successor(isNew: boolean): string | undefined {
+    const { own, peers } = this.#context;
+    const byRank = isNew && this.#hasFirstStarted;
+    const leader = this.#standingOf(this.#node, true);
+    const isSynced = ({ node }: Standing): boolean => peers.infoOf(node)?.isSynced === true;
+    const preempts = (other: Standing): boolean => {
+      if (leader === undefined || compareFitness(other, leader) < 0) return true;
+      return own.info.isSynced && isSynced(other) && this.#compare(other, leader, byRank) < 0;
+    };
+    const ahead = this.#vip.nodes
+      .filter((node) => isRunning(this.#context.membership.get(node)))
+      .flatMap((node) => this.#standingOf(node) ?? [])
+      .filter(preempts)
+      .sort((a, b) => this.#compare(a, b, byRank));
+    return (ahead.find(isSynced) ?? ahead[0])?.node;
+  }
+
+  /** Until the speaker of the first node in rank has started, a new VIP would move twice. */
+  get #hasFirstStarted(): boolean {
+    const first = this.#vip.order.find((node) => {
+      return node === this.#node || this.isCandidate(node) || this.#isExpected(node);
+    });
+    return !this.#isExpected(first ?? "");
+  }
+
+  /** Whether the node comes before this one when the VIP has no leader. */
+  #hasEarlierTurn(node: string): boolean {
+    const { own, membership } = this.#context;
+    const self = this.#standingOf(this.#node);
+    const member = membership.get(node);
+    // A speaker that is still starting counts as being in the same networks.
+    const isStarting = this.isInitial && member?.state === "left" && this.#isExpected(node);
+    if (self === undefined || !(isStarting || isRunning(member))) return false;
+    const other = isStarting ? this.#standingWith(node, own.info, false) : this.#standingOf(node);
+    return other !== undefined && this.#compare(other, self) < 0;
   }
 
   /** A member that has a pod, but has never published its claims. */
   #isExpected(node: string): boolean {
-    const { membership, peers } = this.#around;
+    const { membership, peers } = this.#context;
     return membership.get(node) !== undefined && peers.infoOf(node) === undefined;
   }
 
@@ -270,9 +239,12 @@ export class VipView {
    * server, the fitter node ignores its claim.
    */
   #isOverruled(node: string): boolean {
-    const { membership, own, peers } = this.#around;
+    const { membership, own, peers } = this.#context;
     const canReact = membership.get(node)?.state === "alive" && peers.infoOf(node)?.isSynced;
-    return canReact !== true && own.info.isSynced && this.#fitness > this.#fitnessOf(node);
+    if (canReact === true || !own.info.isSynced) return false;
+    const self = this.#standingOf(this.#node);
+    const leader = this.#standingOf(node, true);
+    return self !== undefined && (leader === undefined || compareFitness(self, leader) < 0);
   }
 
   get #hasOverruledClaim(): boolean {
@@ -283,27 +255,45 @@ export class VipView {
     return this.#claims.filter(({ state, node }) => state === "conflict" && this.isCandidate(node));
   }
 
-  get #fitness(): number {
-    this.#ownFitness ??= this.#fitnessOf(this.#node);
-    return this.#ownFitness;
+  #compare(a: Standing, b: Standing, byRank = false): number {
+    return compareStandings(a, b, {
+      isSticky: !byRank && isSticky(this.#context.failback, this.#vip.isNextHop),
+      placeOf: (node) => this.#vip.placeOf(node),
+    });
   }
 
-  /** How well the node could serve the VIP. 0 if it isn't eligible. */
-  #fitnessOf(node: string): number {
-    const { own, peers, notReady } = this.#around;
+  /** Undefined if the node isn't eligible. */
+  #standingOf(node: string, isLeader = false): Standing | undefined {
+    const { own, peers } = this.#context;
     const info = node === this.#node ? own.info : peers.infoOf(node);
-    if (info === undefined || info.isStopping || !this.#vip.hasCandidate(node)) return 0;
-    const fit = this.#fitOf(info);
-    return fit === 0 || notReady.has(node) ? fit : fit + FITNESS.ready;
+    return info && this.#standingWith(node, info, isLeader);
   }
 
-  #fitOf({ interfaces }: NodeInfo): number {
+  #standingWith(node: string, info: MemberInfo, isLeader: boolean): Standing | undefined {
+    const candidate = this.#vip.candidateOf(node);
+    const isAllowed = (this.#metalLbNode ?? node) === node;
+    if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
+    const fit = this.#fitOf(info);
+    const isReady = this.#context.readiness.counts(node, isLeader);
+    return fit === 0 ? undefined : { fit, isReady, isLeader, ...candidate };
+  }
+
+  #fitOf({ interfaces }: MemberInfo): number {
     let sum = 0;
-    for (const row of this.#vip.rows.values()) {
-      sum += FITNESS[this.#around.fits.of(interfaces, row)];
-    }
+    for (const row of this.#vip.rows.values()) sum += FIT[this.#context.fits.of(interfaces, row)];
     return sum;
   }
+}
+
+/**
+ * During a migration, a VIP stays on MetalLB's node, even if MetalLB is too slow to answer a probe.
+ * A status that names a node without a working MetalLB is left over or forged.
+ */
+function servingMetalLbNode(vip: Vip, context: VipContext): string | undefined {
+  const node = vip.metalLbNode;
+  if (node === undefined || !context.metalLbNodes.has(node)) return undefined;
+  const hasFailed = context.readiness.isNotReady(node) || context.membership.get(node)?.isDown;
+  return vip.candidateOf(node) === undefined || hasFailed === true ? undefined : node;
 }
 
 /**

@@ -1,8 +1,8 @@
 /** How the inputs of a speaker reach the state machines, and their actions come out. */
 import { describe, expect, test } from "vitest";
 import { FakeCluster } from "../cluster-fake.ts";
+import { linkOf, rowOf, SECOND_VIP, VIP } from "../context-fake.ts";
 import type { AddressReply, ElectionInput } from "../election-protocol.ts";
-import { linkOf, rowOf, SECOND_VIP, VIP } from "../surroundings-fake.ts";
 
 function reply(mac: string, change: Partial<AddressReply> = {}): AddressReply {
   return { kind: "reply", address: VIP, mac, interfaceIndex: 2, ...change };
@@ -100,35 +100,35 @@ describe("a leader", () => {
   ])("without a quorum %s", (_, input, moves) => {
     const cluster = withoutQuorum().tell("a", input).runUntil(3_100);
     expect(cluster.moves()).toEqual(moves);
-    expect(cluster.outputs("inUse", "reannounce")).toEqual([]);
+    expect(cluster.outputs("inUse", "announce")).toEqual([]);
   });
 
   test("without a quorum reports no conflict for an announcement, which may be a speaker's", () => {
     const cluster = withoutQuorum().tell("a", { kind: "announcement", address: VIP, mac: "x" });
-    expect(cluster.outputs("reannounce", "inUse")).toMatchObject([{ kind: "reannounce" }]);
+    expect(cluster.outputs("announce", "inUse")).toMatchObject([{ kind: "announce" }]);
   });
 
   test.each([
-    [{ kind: "announcement", address: VIP, mac: "x" }, ["reannounce", "inUse"]],
-    [{ kind: "announcement", address: VIP, mac: "mac-b" }, ["reannounce"]],
+    [{ kind: "announcement", address: VIP, mac: "x" }, ["announce", "inUse"]],
+    [{ kind: "announcement", address: VIP, mac: "mac-b" }, ["announce"]],
     [{ kind: "announcement", address: VIP, mac: "mac-a" }, []],
     [{ kind: "announcement", address: SECOND_VIP, mac: "x" }, []],
-    [reply("x"), ["reannounce", "inUse"]],
+    [reply("x"), ["announce", "inUse"]],
     [reply("mac-b"), []],
   ] as const)("that gets %o twice reacts with %j", (input, kinds) => {
     const cluster = FakeCluster.settled("ab").tell("abab", input).runUntil(3_100);
-    expect(cluster.outputs("reannounce", "inUse").map(({ kind }) => kind)).toEqual(kinds);
+    expect(cluster.outputs("announce", "inUse").map(({ kind }) => kind)).toEqual(kinds);
   });
 
   test("announces again when a dead member returns, but not when a new one starts", () => {
     const cluster = withoutQuorum().start("c").runUntil(4_500).powerOff("b").runUntil(6_000);
-    expect(cluster.outputs("reannounce")).toEqual([]);
-    expect(cluster.start("b").runUntil(7_500).outputs("reannounce")).toMatchObject([{ on: "a" }]);
+    expect(cluster.outputs("announce")).toEqual([]);
+    expect(cluster.start("b").runUntil(7_500).outputs("announce")).toMatchObject([{ on: "a" }]);
   });
 
   test("doesn't announce again when only its row is repeated", () => {
     const cluster = FakeCluster.settled("a").tell("a", { kind: "row", row: rowOf("a") });
-    expect(cluster.runUntil(3_000).outputs("reannounce", "leads")).toEqual([]);
+    expect(cluster.runUntil(3_000).outputs("announce", "leads")).toEqual([]);
   });
 
   test("that is down has no proxy responder, and neither has an unknown address", () => {
@@ -155,11 +155,11 @@ describe("a leader", () => {
 });
 
 describe("a change in the cluster", () => {
-  test("hands the VIP over if the leader's Node isn't ready", () => {
+  test("hands the VIP over 15 s after the leader's Node became NotReady", () => {
     const cluster = FakeCluster.settled("ab").tell("ab", { kind: "notReady", nodes: ["a"] });
-    expect(cluster.runUntil(4_000).moves()).toEqual([
-      "3000 b leads HandedOver",
-      "3000 a lost HandedOver",
+    expect(cluster.runUntil(19_000).moves()).toEqual([
+      "18000 b leads HandedOver",
+      "18000 a lost HandedOver",
     ]);
   });
 
@@ -178,7 +178,7 @@ describe("a change in the cluster", () => {
     expect(cluster.runUntil(4_000).moves()).toEqual(["3500 b leads LeaderNotFresh"]);
   });
 
-  test("of the scores moves the VIP once, and not when a preferred node returns later", () => {
+  test("of the scores moves the VIP, also to a preferred node that returns later", () => {
     const preferring = (best: string): ElectionInput => {
       const candidates = ["a", "b", "c"].map((node) => ({ node, score: node === best ? 1 : 0 }));
       return { kind: "row", row: rowOf("", { candidates }) };
@@ -190,6 +190,8 @@ describe("a change in the cluster", () => {
     expect(cluster.runUntil(9_000).moves()).toEqual([
       "3000 b leads HandedOver",
       "3000 a lost HandedOver",
+      "7600 c leads HandedOver",
+      "7600 b lost HandedOver",
     ]);
   });
 
@@ -219,7 +221,7 @@ describe("a change in the cluster", () => {
     cluster.tell("b", { kind: "interfaces", interfaces }).tell("ab", { kind: "row", row });
     expect(cluster.runUntil(4_000).election("a").leaderOf(VIP)).toBe("b");
     cluster.tell("ab", { kind: "removeRow", address: SECOND_VIP });
-    expect(cluster.runUntil(4_000).election("a").leaderOf(VIP)).toBe("a");
+    expect(cluster.runUntil(5_000).election("a").leaderOf(VIP)).toBe("a");
   });
 
   test("is reported by one node if no node has the interface", () => {

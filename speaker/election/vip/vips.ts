@@ -4,17 +4,17 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { LeaderIdentity } from "../../layer2/probe-token.ts";
 import type { Instant } from "../../machine.ts";
 import { yieldsTo } from "../claims/tie-break.ts";
-import type { AddressReply, ElectionInput, VipOutput } from "../election-protocol.ts";
-import type { Claim, NodeInfo } from "../messages/message.ts";
+import type { AddressReply, Answer, ElectionInput, VipOutput } from "../election-protocol.ts";
+import type { Claim, MemberInfo } from "../messages/message.ts";
 import { Announcements } from "./announcements.ts";
-import { Backlog } from "./backlog.ts";
 import { ConflictDetector, type Responder } from "./conflict-detector.ts";
 import { FitCache } from "./fit-cache.ts";
 import { describeInterfaces } from "./interfaces.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
+import { Readiness } from "./readiness.ts";
 import { PROBES, type VipEvent } from "./vip-machine.ts";
 import { VipScheduler } from "./vip-scheduler.ts";
-import type { Surroundings } from "./vip-view.ts";
+import type { VipContext } from "./vip-view.ts";
 
 type VipInput = Extract<
   ElectionInput,
@@ -33,26 +33,35 @@ type VipInput = Extract<
 >;
 
 export class Vips {
-  readonly #around: Surroundings & { notReady: ReadonlySet<string> };
+  readonly #context: VipContext & { metalLbNodes: ReadonlySet<string> };
   readonly #emit: (output: VipOutput) => void;
   readonly #announcements: Announcements;
   readonly #scheduler: VipScheduler;
   readonly #conflicts: ConflictDetector;
 
   constructor(
-    around: Omit<Surroundings, "backlog" | "fits" | "notReady">,
+    context: Omit<VipContext, "fits" | "readiness" | "metalLbNodes">,
     emit: (output: VipOutput) => void,
   ) {
-    this.#around = { ...around, backlog: new Backlog(), fits: new FitCache(), notReady: new Set() };
+    this.#context = {
+      ...context,
+      fits: new FitCache(),
+      readiness: new Readiness(),
+      metalLbNodes: new Set(),
+    };
     this.#emit = emit;
-    this.#announcements = new Announcements(around.own, emit);
-    this.#scheduler = new VipScheduler(this.#around, this.#announcements, emit);
-    this.#conflicts = new ConflictDetector(this.#around);
+    this.#announcements = new Announcements(context.own, emit, () => context.isReceiving());
+    this.#scheduler = new VipScheduler(this.#context, this.#announcements, emit);
+    this.#conflicts = new ConflictDetector(this.#context);
   }
 
   get identity(): LeaderIdentity {
-    const { hasQuorum, isSynced, macs } = this.#around.own.info;
+    const { hasQuorum, isSynced, macs } = this.#context.own.info;
     return { hasQuorum, isSynced, mac: macs.toSorted()[0] ?? "00:00:00:00:00:00" };
+  }
+
+  get answers(): ReadonlyMap<string, Answer> {
+    return this.#announcements.answers;
   }
 
   leaderOf(address: string): string | undefined {
@@ -64,10 +73,10 @@ export class Vips {
     const vip = this.#scheduler.table.of(address);
     const row = vip?.rows.get(address);
     const leader = vip?.lastLeader ?? "";
-    const claim = this.#around.peers.on(address)?.get(leader);
+    const claim = this.#context.peers.on(address)?.get(leader);
     if (row === undefined || claim === undefined || claim.state === "conflict") return undefined;
     const receiver = this.#announcements.interfaces.find(({ index }) => index === interfaceIndex);
-    return proxyMacFor({ row, leader, interfaceName: receiver?.name }, this.#around);
+    return proxyMacFor({ row, leader, interfaceName: receiver?.name }, this.#context);
   }
 
   take(input: VipInput, now: Instant): void {
@@ -80,11 +89,11 @@ export class Vips {
       case "synced":
         return this.setInfo({ isSynced: input.isSynced });
       case "notReady":
-        this.#around.notReady = new Set(input.nodes);
+        this.#context.readiness.set(input.nodes, now);
         return scheduler.touchAll();
       case "metalLbNodes":
-        this.#conflicts.metalLbNodes = input.nodes;
-        return;
+        this.#context.metalLbNodes = new Set(input.nodes);
+        return scheduler.touchAll();
       case "reply":
         return this.#reply(input, now);
       case "announcement":
@@ -99,12 +108,14 @@ export class Vips {
 
   /** Begins to serve, with the claims of the previous speaker on this node. */
   start(former: readonly Claim[]): void {
+    this.#context.readiness.settle(Infinity);
     for (const claim of former) {
-      if (this.#scheduler.table.of(claim.address) !== undefined) this.#around.own.set(claim);
+      if (this.#scheduler.table.of(claim.address) !== undefined) this.#context.own.set(claim);
     }
   }
 
   step(now: Instant): void {
+    if (this.#context.readiness.settle(now)) this.#scheduler.touchAll();
     this.#scheduler.step(now);
   }
 
@@ -112,8 +123,8 @@ export class Vips {
     return this.#scheduler.isIdle ? (this.#scheduler.nextDeadline() ?? Infinity) : -Infinity;
   }
 
-  setInfo(change: Partial<NodeInfo>): void {
-    if (!this.#around.own.setInfo(change)) return;
+  setInfo(change: Partial<MemberInfo>): void {
+    if (!this.#context.own.setInfo(change)) return;
     // The quorum doesn't change which claims of others hold.
     if ("hasQuorum" in change) this.#scheduler.touchOpen();
     else this.#scheduler.touchAll();
@@ -138,7 +149,7 @@ export class Vips {
 
   /** The state or the info of a member has changed. */
   memberChanged(node: string): void {
-    const { peers, fits } = this.#around;
+    const { peers, fits } = this.#context;
     fits.prepare(peers.infoOf(node)?.interfaces ?? []);
     this.#touchClaimsOf(node);
     this.#scheduler.touchOpen();
@@ -151,25 +162,25 @@ export class Vips {
 
   /** A member has gained or lost the quorum, which only decides between two claims. */
   quorumChanged(node: string): void {
-    const { peers, own } = this.#around;
+    const { peers, own } = this.#context;
     for (const address of peers.addressesOf(node)) {
       const isContested = own.get(address) !== undefined || peers.on(address)?.size !== 1;
       if (isContested) this.#scheduler.touch(address);
     }
   }
 
-  /** A member that was dead is back. */
-  memberReturned(): void {
+  /** Clients may have missed announcements, or have seen those of another node. */
+  announceAgain(): void {
     this.#scheduler.contestAll();
   }
 
   /** This node receives again, after it was cut off. */
   reconnected(): void {
-    this.#scheduler.touchAll();
+    this.#scheduler.touchOpen();
   }
 
   #touchClaimsOf(node: string): void {
-    for (const address of this.#around.peers.addressesOf(node)) this.#scheduler.touch(address);
+    for (const address of this.#context.peers.addressesOf(node)) this.#scheduler.touch(address);
   }
 
   #reply(reply: AddressReply, now: Instant): void {
@@ -181,7 +192,7 @@ export class Vips {
     const { kind } = state;
     if (kind === "leader" && leader !== undefined) {
       // Between members, the claims decide.
-      const isMember = this.#around.membership.get(responder.node ?? "")?.state === "alive";
+      const isMember = this.#context.membership.get(responder.node ?? "")?.state === "alive";
       const yields = !isMember && yieldsTo(this.identity, leader);
       this.#scheduler.dispatch(vip, { kind: "liveLeader", mac, yields }, now);
     }
@@ -200,11 +211,13 @@ export class Vips {
       if (state.sent === PROBES) this.#report(address, mac, { by: "cache", node: undefined });
     } else if (responder.by !== "cache" || responder.node !== (vip.lastLeader ?? "")) {
       // A switch that still remembers the previous leader is normal.
-      this.#report(address, mac, responder);
+      const blocks = responder.by === "owner" && state.mac !== undefined;
+      this.#report(address, mac, responder, blocks);
     }
     const events: Record<Responder["by"], VipEvent> = {
       leader: { kind: "liveLeader", mac, yields: true },
       owner: { kind: "owner", mac },
+      metallb: { kind: "owner", mac },
       host: { kind: "unknownHost", host: { address, mac, interfaceIndex } },
       cache: { kind: "cached", mac },
     };
@@ -214,7 +227,7 @@ export class Vips {
   #announcement(address: string, mac: string, now: Instant): void {
     const vip = this.#scheduler.table.of(address);
     const node = this.#conflicts.nodeOf(mac);
-    if (vip === undefined || node === this.#around.membership.node) return;
+    if (vip === undefined || node === this.#context.membership.node) return;
     if (this.#scheduler.stateOf(vip).kind !== "leader") return;
     const action = this.#scheduler.dispatch(vip, { kind: "rivalSeen", mac }, now);
     // Without a quorum, the rival may be a speaker that this one doesn't know. Probes find out.
@@ -226,15 +239,15 @@ export class Vips {
   #hostAlive(address: string, now: Instant): void {
     const vip = this.#scheduler.table.of(address);
     const state = vip === undefined ? undefined : this.#scheduler.stateOf(vip);
-    const hosts = state?.kind === "probing" ? state.hosts : undefined;
-    const mac = hosts?.findLast((host) => host.address === address)?.mac;
-    if (vip === undefined || mac === undefined) return;
-    this.#report(address, mac, { by: "host", node: undefined });
+    if (vip === undefined || state?.kind !== "probing") return;
+    const mac = state.hosts?.findLast((host) => host.address === address)?.mac;
+    if (mac === undefined) return;
+    this.#report(address, mac, { by: "host", node: undefined }, state.mac !== undefined);
     this.#scheduler.dispatch(vip, { kind: "hostAlive", mac }, now);
   }
 
-  #report(address: string, mac: string, responder: Responder): void {
+  #report(address: string, mac: string, responder: Responder, blocks = false): void {
     const unknownPeers = responder.node === undefined ? this.#conflicts.unknownPeers() : [];
-    this.#emit({ kind: "inUse", address, mac, ...responder, unknownPeers });
+    this.#emit({ kind: "inUse", address, mac, ...responder, blocks, unknownPeers });
   }
 }

@@ -2,6 +2,7 @@
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type {
+  Answer,
   ElectionInput,
   ElectionOutput,
   Elector,
@@ -10,25 +11,54 @@ import type {
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { ElectionIo } from "./packet-loop-system.ts";
 
+/** An elector that only decides who leads. Its answers and announcements follow from that. */
+export abstract class FakeElector implements Elector {
+  readonly answers = new Map<string, Answer>();
+  identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
+
+  abstract decide(input: ElectionInput, now: number): readonly ElectionOutput[];
+  abstract nextTimeout(): number | undefined;
+
+  handle(input: ElectionInput, now: number): ElectionOutput[] {
+    const outputs = this.decide(input, now).flatMap((output): ElectionOutput[] => {
+      if (output.kind === "lost") this.answers.delete(output.address);
+      if (output.kind !== "leads") return [output];
+      return [output, ...this.#answer(output.address, output.interfaces, output.waitsForDataPlane)];
+    });
+    if (input.kind !== "forwarding") return outputs;
+    const interfaces = this.answers.get(input.address)?.interfaces;
+    if (interfaces !== undefined) outputs.push(...this.#answer(input.address, interfaces, false));
+    return outputs;
+  }
+
+  proxyMac(_address: string): string | undefined {
+    return undefined;
+  }
+
+  #answer(address: string, interfaces: Answer["interfaces"], isPending: boolean): ElectionOutput[] {
+    this.answers.set(address, { interfaces, isPending });
+    return isPending ? [] : [{ kind: "announce", address }];
+  }
+}
+
 /** An elector that answers what the test sets. */
-export class ScriptedElector implements Elector {
+export class ScriptedElector extends FakeElector {
   /** The outputs for the next input of a kind. Used once. */
   readonly script = new Map<ElectionInput["kind"], readonly ElectionOutput[]>();
   readonly inputs: ElectionInput[] = [];
   /** The leaders' MAC addresses, by the address for which this node is the proxy responder. */
   readonly proxied = new Map<string, string>();
-  isCutOff = false;
-  identity = { isSynced: true, hasQuorum: true, mac: "02:00:00:00:00:01" };
   deadline: number | undefined;
   lastInputAt = 0;
   readonly #onInput: (kind: ElectionInput["kind"]) => void;
 
   /** @param onInput receives each input, in order */
   constructor(onInput: (kind: ElectionInput["kind"]) => void) {
+    super();
     this.#onInput = onInput;
   }
 
-  handle(input: ElectionInput, now: number): ElectionOutput[] {
+  decide(input: ElectionInput, now: number): ElectionOutput[] {
     this.inputs.push(input);
     this.lastInputAt = now;
     this.#onInput(input.kind);
@@ -42,25 +72,24 @@ export class ScriptedElector implements Elector {
     return this.deadline;
   }
 
-  proxyMac(address: string): string | undefined {
+  override proxyMac(address: string): string | undefined {
     return this.proxied.get(address);
   }
 }
 
 /** An elector that leads each VIP at once if its node is the first candidate. */
-export class EagerElector implements Elector {
-  readonly isCutOff = false;
-  readonly identity = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:01" };
+export class EagerElector extends FakeElector {
+  override identity = { isSynced: true, hasQuorum: false, mac: "02:00:00:00:00:01" };
   readonly #node: string;
   readonly #rows = new Map<string, AddressRow>();
-  readonly #led = new Set<string>();
   #usable: readonly NetworkInterface[] = [];
 
   constructor(node: string) {
+    super();
     this.#node = node;
   }
 
-  handle(input: ElectionInput): ElectionOutput[] {
+  decide(input: ElectionInput): ElectionOutput[] {
     switch (input.kind) {
       case "row":
         if (input.row.candidates[0]?.node !== this.#node) return [];
@@ -73,7 +102,7 @@ export class EagerElector implements Elector {
         this.#usable = input.interfaces.filter(({ usable }) => usable);
         return [...this.#rows.values()].flatMap((row) => this.#lead(row));
       case "stop": {
-        const lost = [...this.#led].flatMap((address) => this.#lose(address, "Stopping"));
+        const lost = [...this.answers.keys()].flatMap((address) => this.#lose(address, "Stopping"));
         return [...lost, { kind: "stopped" }];
       }
       default:
@@ -85,23 +114,20 @@ export class EagerElector implements Elector {
     return undefined;
   }
 
-  proxyMac(): undefined {
-    return undefined;
-  }
-
   #lead({ address, interfaces: wanted }: AddressRow): ElectionOutput[] {
     const interfaces = this.#usable.filter(({ name }) => wanted === "all" || wanted.includes(name));
     if (interfaces.length === 0) {
       return [...this.#lose(address, "NoUsableInterface"), { kind: "blocked", address, wanted }];
     }
-    const taken = !this.#led.has(address);
-    this.#led.add(address);
+    const before = this.answers.get(address)?.interfaces;
+    if (JSON.stringify(before) === JSON.stringify(interfaces)) return [];
+    const taken = before === undefined;
     const reason = taken ? "FirstInRank" : "InterfacesChanged";
     return [{ kind: "leads", address, reason, interfaces, taken, waitsForDataPlane: false }];
   }
 
   #lose(address: string, reason: LostReason): ElectionOutput[] {
-    return this.#led.delete(address) ? [{ kind: "lost", address, reason }] : [];
+    return this.answers.has(address) ? [{ kind: "lost", address, reason }] : [];
   }
 }
 
@@ -111,17 +137,13 @@ export class FakeElectionIo implements ElectionIo {
   readonly performed: string[] = [];
   /** What an output returns at once. */
   readonly replies = new Map<string, readonly ElectionInput[]>();
-  /** How long reading each part of the datagrams takes. */
-  costMs = 0;
   /** A datagram that arrives again and again. */
   flood: ElectionInput | undefined;
   isOpen = true;
   readonly #fd: number;
-  readonly #spend: (ms: number) => void;
 
-  constructor(options: { readonly fd: number; readonly spend: (ms: number) => void }) {
+  constructor(options: { readonly fd: number }) {
     this.#fd = options.fd;
-    this.#spend = options.spend;
   }
 
   uses(fd: number): boolean {
@@ -134,7 +156,6 @@ export class FakeElectionIo implements ElectionIo {
   }
 
   drain(): ElectionInput[] {
-    this.#spend(this.costMs);
     return this.flood === undefined ? this.ready() : [this.flood];
   }
 

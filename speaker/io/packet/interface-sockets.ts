@@ -60,6 +60,8 @@ export interface InterfaceSocketsOptions {
 export const MAX_FRAMES_PER_SOCKET = 64;
 /** Bytes kept of a frame. An ARP packet has 42, a neighbor solicitation 86. */
 const FRAME_BYTES = 2048;
+/** In IPVS mode, kube-proxy adds all VIPs to this interface. The monitor doesn't list them. */
+const IPVS_INTERFACE = "kube-ipvs0";
 
 export class InterfaceSockets implements LoopPart {
   readonly layer2: Layer2Driver;
@@ -89,8 +91,7 @@ export class InterfaceSockets implements LoopPart {
       send: (interfaceIndex, bytes) => this.#send({ interfaceIndex, bytes }),
       isOwnMac: (mac) => this.#interfaces.some((each) => each.mac === mac),
       gatewayRole: (address, mac) => this.#gatewayRole(address, mac),
-      kernelAnswers: (address) =>
-        this.#hasAddress(address) && system.kernelAnswersForAllInterfaces(),
+      kernelAnswers: (address) => this.#mayHave(address) && system.kernelAnswersForAllInterfaces(),
     });
     system.poller.add(system.interfaces.fd);
   }
@@ -192,10 +193,10 @@ export class InterfaceSockets implements LoopPart {
     return [{ kind: "interfaces", interfaces: current }];
   }
 
-  #hasAddress(address: string): boolean {
-    return this.#interfaces.some(({ addresses = [] }) =>
-      addresses.some((own) => own.address === address),
-    );
+  #mayHave(address: string): boolean {
+    return this.#interfaces.some(({ name, addresses = [] }) => {
+      return name === IPVS_INTERFACE || addresses.some((own) => own.address === address);
+    });
   }
 
   #gatewayRole(address: string, mac: string): AddressReply["gateway"] {

@@ -2,11 +2,17 @@
  * Runs ARP and NDP for the VIPs that this node leads: the responders, gratuitous ARP, unsolicited
  * neighbor advertisements, and their counters. For conflict detection, it also reports what other
  * hosts send about these VIPs, and about addresses that this node has probed.
+ *
+ * It asks the election for each request whether this node answers, and keeps no copy of that.
  */
 
 import type { IpFamily } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../../lib/placement/address-table.ts";
-import type { AddressReply, ElectionInput } from "../../election/election-protocol.ts";
+import type {
+  AddressReply,
+  ElectionInput,
+  Elector,
+  VipOutput,
+} from "../../election/election-protocol.ts";
 import { decodeAddressClaim } from "../../layer2/address-claim.ts";
 import {
   Announcer,
@@ -16,12 +22,7 @@ import {
 } from "../../layer2/announcer.ts";
 import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
-import {
-  decodeLeaderToken,
-  encodeLeaderToken,
-  haveSameNonce,
-  type LeaderIdentity,
-} from "../../layer2/probe-token.ts";
+import { decodeLeaderToken, encodeLeaderToken, haveSameNonce } from "../../layer2/probe-token.ts";
 import { answerArp, type Receiver } from "../../layer2/responder.ts";
 import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
@@ -37,15 +38,12 @@ type ForwardingInput = Extract<ElectionInput, { kind: "forwarding" }>;
 
 export interface Layer2DriverSystem {
   readonly counters: PacketCounters;
+  readonly elector: Pick<Elector, "answers" | "identity" | "proxyMac">;
   /** If undefined, new addresses are announced at once. */
   readonly forwarding?: ForwardingWait | undefined;
   /** The token in this speaker's probes. */
   readonly probeToken: Uint8Array;
   now(): Instant;
-  /** What this node's replies to probes say about it. */
-  identity(): LeaderIdentity;
-  /** See `Elector`. */
-  isCutOff(): boolean;
   /** Whether any interface of this node has the MAC address. */
   isOwnMac(mac: string): boolean;
   /** What a default gateway has to do with a reply. */
@@ -54,11 +52,6 @@ export interface Layer2DriverSystem {
   kernelAnswers(address: string): boolean;
   /** Sends a frame. False if it wasn't sent. */
   send(interfaceIndex: number, bytes: Uint8Array): boolean;
-  /**
-   * As a proxy responder: the MAC address of the leader, whose speaker is down. Undefined if this
-   * node doesn't answer for the address.
-   */
-  proxyMac(address: string, interfaceIndex: number): string | undefined;
   warn(event: string, fields: Readonly<Record<string, string | number>>): void;
 }
 
@@ -68,12 +61,6 @@ export class Layer2Driver {
     IPv4: new Announcer(gratuitousArp),
     IPv6: new Announcer(unsolicitedAdvertisement),
   };
-  /** Interfaces of the announced addresses, by address. */
-  readonly #announcedOn = new Map<string, readonly number[]>();
-  /** Led addresses that are being handed over: answered, but no longer announced. */
-  readonly #leaving = new Set<string>();
-  /** How to find out whether this node forwards the traffic to an address. */
-  readonly #samples = new Map<string, AddressRow["sample"]>();
   /** When this node last probed each address, oldest first. */
   readonly #probedAt = new Map<string, Instant>();
   /** The MAC address of each interface that carries the family. */
@@ -87,18 +74,10 @@ export class Layer2Driver {
     this.#system = system;
   }
 
-  /**
-   * An interface now carries the family's frames, or has another MAC address. Announces its
-   * addresses again.
-   */
+  /** An interface now carries the family's frames, or has another MAC address. */
   up({ family, interfaceIndex }: FamilyInterface, mac: MacAddress): void {
     this.#carrying[family].set(interfaceIndex, mac);
     this.#announce(family, { kind: "interfaceUp", interfaceIndex, mac });
-    for (const [address, interfaceIndexes] of this.#announcedOn) {
-      if (familyOf(address) === family && interfaceIndexes.includes(interfaceIndex)) {
-        this.#gain(address);
-      }
-    }
   }
 
   down({ family, interfaceIndex }: FamilyInterface): void {
@@ -106,71 +85,38 @@ export class Layer2Driver {
     this.#announce(family, { kind: "interfaceDown", interfaceIndex });
   }
 
-  /** The table has this row now. */
-  setRow({ address, sample }: AddressRow): void {
-    this.#samples.set(address, sample);
-  }
-
-  /** The address has left the table. */
-  forget(address: string): void {
-    this.#samples.delete(address);
-    this.#system.counters.forget(address);
-  }
-
   /**
-   * This node leads the address on exactly these interfaces. Warns once about an address that none
-   * of them can carry.
+   * This node leads the address. Warns once about an address that none of its interfaces can carry.
    *
-   * With `waitsForDataPlane`, either this call or a later one returns `forwarding`, unless the
-   * address is lost first. Without it, a wait that is under way ends.
+   * With `waitsForDataPlane`, either this call or a later `timeout` returns `forwarding`, unless
+   * the address is lost first.
    */
-  own(
-    address: string,
-    interfaceIndexes: readonly number[],
-    waitsForDataPlane: boolean,
-  ): ForwardingInput[] {
-    const family = familyOf(address);
-    if (family === "IPv6" && !interfaceIndexes.some((index) => this.#carrying.IPv6.has(index))) {
-      this.#warnNoIpv6(address);
-    }
-    this.#system.counters.watch(address);
-    const sample = this.#samples.get(address);
-    const owesForwarding = waitsForDataPlane || this.#isWaiting(address);
-    if (!waitsForDataPlane) {
-      this.#system.forwarding?.end(address);
-    } else if (!this.#announcedOn.has(address) && sample !== undefined) {
-      this.#system.forwarding?.begin(address, sample, this.#system.now());
-    }
-    this.#announcedOn.set(address, interfaceIndexes);
-    this.#leaving.delete(address);
-    this.#gain(address);
-    return owesForwarding && !this.#isWaiting(address) ? [{ kind: "forwarding", address }] : [];
+  lead(leads: Extract<VipOutput, { kind: "leads" }>): ForwardingInput[] {
+    const { address, interfaces, waitsForDataPlane, sample } = leads;
+    const { counters, forwarding } = this.#system;
+    const hasIpv6 = interfaces.some(({ index }) => this.#carrying.IPv6.has(index));
+    if (familyOf(address) === "IPv6" && !hasIpv6) this.#warnNoIpv6(address);
+    counters.watch(address);
+    if (!waitsForDataPlane) return [];
+    if (sample !== undefined) forwarding?.begin(address, sample, this.#system.now());
+    return forwarding?.isWaiting(address) === true ? [] : [{ kind: "forwarding", address }];
   }
 
-  disown(address: string): void {
-    this.#announcedOn.delete(address);
-    this.#leaving.delete(address);
+  /** This node no longer leads the address. */
+  lose(address: string): void {
     this.#system.forwarding?.end(address);
-    this.#announce(familyOf(address), { kind: "lost", address });
+    this.endSchedule(address);
   }
 
-  /** The address is being handed over: still answered, but no longer announced. */
-  handOver(address: string): void {
-    this.#leaving.add(address);
-    this.#announce(familyOf(address), { kind: "lost", address });
+  /** Sends no more gratuitous ARP for the address. */
+  endSchedule(address: string): void {
+    this.#announce(familyOf(address), { kind: "cancel", address });
   }
 
-  /** Announces an address again, from the start of its schedule. */
-  reannounce(address: string): void {
-    if (!this.#announcedOn.has(address)) return;
-    this.#leaving.delete(address);
-    this.#announce(familyOf(address), { kind: "lost", address });
-    this.#gain(address);
-  }
-
-  /** Announces an address once, unless it must wait or is being handed over. */
-  refresh(address: string): void {
-    this.#announce(familyOf(address), { kind: "refresh", address });
+  /** Sends gratuitous ARP: the whole schedule from its start, or once. */
+  send(output: Extract<VipOutput, { kind: "announce" | "refresh" }>): void {
+    const interfaceIndexes = this.#indexesOf(output.address);
+    this.#announce(familyOf(output.address), { ...output, interfaceIndexes });
   }
 
   /**
@@ -218,7 +164,7 @@ export class Layer2Driver {
       const kernelsAnswer = family === "IPv4" && this.#system.kernelAnswers(address);
       return [{ kind: "reply", address, mac, interfaceIndex, leader, gateway, kernelsAnswer }];
     }
-    if (!claim.isAnnouncement || !this.#announcedOn.has(address)) return [];
+    if (!claim.isAnnouncement || !this.#system.elector.answers.has(address)) return [];
     // A second interface in the same network receives this node's own announcements.
     return this.#system.isOwnMac(mac) ? [] : [{ kind: "announcement", address, mac }];
   }
@@ -229,11 +175,13 @@ export class Layer2Driver {
   }
 
   #tokenFor(address: string, interfaceIndex: number, probe: Uint8Array): Uint8Array | undefined {
-    const isLeader = this.#announcedOn.get(address)?.includes(interfaceIndex) === true;
-    if (!isLeader && this.#system.proxyMac(address, interfaceIndex) === undefined) return undefined;
+    const isLeader = this.#indexesOf(address).includes(interfaceIndex);
+    if (!isLeader && this.#system.elector.proxyMac(address, interfaceIndex) === undefined) {
+      return undefined;
+    }
     // This node's own probe can arrive on another interface. It must not find a rival there.
     if (haveSameNonce(probe, this.#system.probeToken)) return undefined;
-    return encodeLeaderToken(probe, this.#system.identity());
+    return encodeLeaderToken(probe, this.#system.elector.identity);
   }
 
   #macFor(
@@ -241,11 +189,12 @@ export class Layer2Driver {
     interfaceIndex: number,
     mac: MacAddress,
   ): MacAddress | "elsewhere" | undefined {
-    const announcedOn = this.#announcedOn.get(address);
-    if (announcedOn !== undefined) {
-      return announcedOn.includes(interfaceIndex) && !this.#isWaiting(address) ? mac : "elsewhere";
+    const answer = this.#system.elector.answers.get(address);
+    if (answer !== undefined) {
+      const isHere = answer.interfaces.some(({ index }) => index === interfaceIndex);
+      return isHere && !answer.isPending ? mac : "elsewhere";
     }
-    const leader = this.#system.proxyMac(address, interfaceIndex);
+    const leader = this.#system.elector.proxyMac(address, interfaceIndex);
     return leader === undefined ? undefined : parseMacAddress(leader);
   }
 
@@ -253,11 +202,9 @@ export class Layer2Driver {
   timeout(): ForwardingInput[] {
     const released = this.#system.forwarding?.timeout(this.#system.now()) ?? [];
     for (const { address, warning } of released) {
-      if (warning !== undefined) {
-        this.#system.counters.dropped("notForwarded");
-        this.#system.warn("notForwarded", { msg: warning, address });
-      }
-      this.#gain(address);
+      if (warning === undefined) continue;
+      this.#system.counters.dropped("notForwarded");
+      this.#system.warn("notForwarded", { msg: warning, address });
     }
     this.#announce("IPv4", { kind: "timeout" });
     this.#announce("IPv6", { kind: "timeout" });
@@ -282,27 +229,14 @@ export class Layer2Driver {
     });
   }
 
-  /** The address must not be used yet, because this node doesn't forward its traffic. */
-  #isWaiting(address: string): boolean {
-    return this.#system.forwarding?.isWaiting(address) === true;
-  }
-
-  /**
-   * Starts to announce an address that this node leads, unless it must wait or is being handed
-   * over.
-   */
-  #gain(address: string): void {
-    const interfaceIndexes = this.#announcedOn.get(address);
-    if (interfaceIndexes === undefined || this.#leaving.has(address) || this.#isWaiting(address)) {
-      return;
-    }
-    this.#announce(familyOf(address), { kind: "gained", address, interfaceIndexes });
+  #indexesOf(address: string): number[] {
+    return this.#system.elector.answers.get(address)?.interfaces.map(({ index }) => index) ?? [];
   }
 
   #announce(family: IpFamily, input: AnnouncerInput): void {
     const { counters } = this.#system;
     for (const output of this.#announcers[family].handle(input, this.#system.now())) {
-      if (!this.#system.isCutOff() && this.#system.send(output.interfaceIndex, output.bytes)) {
+      if (this.#system.send(output.interfaceIndex, output.bytes)) {
         counters.count(output.address, "gratuitousSent");
       }
     }

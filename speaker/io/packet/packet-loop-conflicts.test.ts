@@ -62,6 +62,7 @@ function leads(address: string, waitsForDataPlane = false): ElectionOutput {
     reason: "FirstInRank",
     interfaces,
     taken: true,
+    sample: { protocol: "TCP", port: 80, clients: [] },
     waitsForDataPlane,
   };
 }
@@ -139,12 +140,9 @@ class Scene {
   }
 
   /** Puts the VIP into the table, on a node that doesn't forward its traffic yet. */
-  addUnforwarded(address: string): void {
-    const sample = { protocol: "TCP", port: 80, clients: [] } as const;
-    const row = { address, group: address, interfaces: "all", candidates: [], sample } as const;
+  delayForwarding(): void {
     this.isForwarded = false;
     this.tell({ kind: "apiService", service: API_SERVER });
-    this.tell({ kind: "slice", upsert: [row], remove: [], isLast: true });
   }
 
   receive(frame: Uint8Array): void {
@@ -267,7 +265,7 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     expect(scene.inputs("announcement")).toEqual([announcement, announcement]);
   });
 
-  test("sends one announcement per refresh, but none while it hands over", () => {
+  test("sends one announcement per refresh", () => {
     const scene = new Scene(family);
     const refresh: ElectionOutput = { kind: "refresh", address: vip };
     scene.decide([leads(vip)]);
@@ -278,14 +276,12 @@ describe.each(FAMILIES)("the leader of an $family VIP", ({ family, vip, other, a
     scene.decide([refresh]);
     scene.run(1_000);
     expect(scene.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
-    scene.decide([{ kind: "handingOver", address: vip, to: "node2" }, refresh]);
-    expect(scene.sent()).toEqual([]);
   });
 
   test("answers only probes while it waits for the data plane", () => {
     const scene = new Scene(family);
-    scene.addUnforwarded(vip);
-    scene.decide([leads(vip, true), { kind: "refresh", address: vip }]);
+    scene.delayForwarding();
+    scene.decide([leads(vip, true)]);
     scene.receive(request(vip, other));
     expect(scene.sent()).toEqual([]);
     scene.receive(request(vip, other, OTHER_TOKEN));
@@ -306,10 +302,9 @@ describe("the wait for the data plane", () => {
       },
     ],
     ["its time is over", (scene) => scene.run(WAIT_AT_MOST_MS)],
-    ["the election no longer wants it", (scene) => scene.decide([leads(vip)])],
   ])("ends with `forwarding` and an announcement when %s", (_name, end) => {
     const scene = new Scene("IPv4");
-    scene.addUnforwarded(vip);
+    scene.delayForwarding();
     scene.decide([leads(vip, true)]);
     scene.run(100);
     expect(scene.inputs("forwarding")).toEqual([]);
@@ -326,7 +321,7 @@ describe("the wait for the data plane", () => {
 
   test("doesn't begin unless the election asks for it", () => {
     const scene = new Scene("IPv4");
-    scene.addUnforwarded(vip);
+    scene.delayForwarding();
     scene.decide([leads(vip)]);
     expect(scene.claims()).toMatchObject([{ address: vip, isAnnouncement: true }]);
     expect(scene.inputs("forwarding")).toEqual([]);

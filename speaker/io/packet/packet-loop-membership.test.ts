@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { formatIpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { seededRandom } from "../../../lib/runtime/random.ts";
+import { MAX_DEFERRED_TURNS } from "../../election/catch-up.ts";
 import type { ElectionInput, ElectionOutput } from "../../election/election-protocol.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../../layer2/announcer.ts";
 import {
@@ -19,16 +20,9 @@ import {
   FakePacketNetwork,
 } from "../../linux/sockets/packet-socket-fake.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../wire/mac-address.ts";
-import { LONG_PAUSE_MS } from "./election-clock.ts";
 import { FakeElectionIo, ScriptedElector } from "./election-fake.ts";
 import { PacketCounters } from "./packet-counters.ts";
-import {
-  CATCH_UP_BUDGET_MS,
-  MAX_DEFERRED_TURNS,
-  PacketLoop,
-  PAUSE_MS,
-  STOP_WITHIN_MS,
-} from "./packet-loop.ts";
+import { PacketLoop, STOP_WITHIN_MS } from "./packet-loop.ts";
 import type { PacketThreadMessage } from "./table-queue.ts";
 import type { FromPacketThread } from "./thread-protocol.ts";
 
@@ -93,9 +87,6 @@ beforeEach(() => {
   elector = new ScriptedElector((kind) => story.push(kind));
   electionIo = new FakeElectionIo({
     fd: PEERS_FD,
-    spend: (ms) => {
-      now += ms;
-    },
   });
   counters = new PacketCounters();
   interfaces = new FakeInterfaceMonitor([{ ...link, addresses: [NODE_ADDRESS] }]);
@@ -312,7 +303,7 @@ describe("loop with membership", () => {
     conclude(led);
     for (let turn = 0; turn < 100; turn++) loop.turn();
     expect(sentFrames()).toHaveLength(ANNOUNCE_SCHEDULE_MS.length);
-    conclude({ kind: "reannounce", address: VIP }, { kind: "reannounce", address: "192.0.2.81" });
+    conclude({ kind: "announce", address: VIP }, { kind: "announce", address: "192.0.2.81" });
     for (let turn = 0; turn < 100; turn++) loop.turn();
     expect(sentFrames()).toEqual(Array.from(ANNOUNCE_SCHEDULE_MS, () => "announce 192.0.2.80"));
   });
@@ -364,8 +355,7 @@ describe("while datagrams wait", () => {
     elector.deadline = now;
   });
 
-  test("the election's time stands still, and ARP requests get answers", () => {
-    const dueAt = now;
+  test("the election's timeout waits, and ARP requests get answers", () => {
     conclude(led);
     sentFrames();
     sendRequest();
@@ -379,28 +369,6 @@ describe("while datagrams wait", () => {
     electionIo.flood = undefined;
     loop.turn();
     expect(story.at(-1)).toBe("timeout");
-    expect(elector.lastInputAt).toBe(dueAt);
-  });
-
-  test("the time continues when a datagram has canceled the deadline", () => {
-    const dueAt = now;
-    loop.turn();
-    now += 50;
-    elector.deadline = dueAt + 300;
-    electionIo.flood = undefined;
-    loop.turn();
-    elector.deadline = dueAt + 300;
-    loop.turn();
-    expect([story.at(-1), elector.lastInputAt, now]).toEqual(["timeout", dueAt + 300, dueAt + 350]);
-  });
-
-  test("a long pause of the process still counts", () => {
-    const dueAt = now;
-    loop.turn();
-    sleepMs = LONG_PAUSE_MS + 1;
-    electionIo.flood = undefined;
-    loop.turn();
-    expect(elector.lastInputAt).toBe(dueAt + LONG_PAUSE_MS + 1);
   });
 
   test("after a pause, a leader doesn't answer before the timeout that deposes it", () => {
@@ -408,7 +376,6 @@ describe("while datagrams wait", () => {
     sentFrames();
     sendRequest();
     elector.script.set("timeout", [lost]);
-    electionIo.costMs = 5;
     sleepMs = 5_000;
     for (let turn = 0; turn < 3; turn++) loop.turn();
     electionIo.flood = undefined;
@@ -446,23 +413,6 @@ describe("after the process was paused", () => {
     loop.turn();
     expect(story).toEqual(["datagram", "datagram", "timeout"]);
     expect(elector.lastInputAt, "the elector sees the pause").toBe(now);
-  });
-
-  test("a small delay doesn't count as a pause", () => {
-    electionIo.flood = datagram();
-    electionIo.costMs = 5;
-    sleepMs = PAUSE_MS - 1;
-    loop.turn();
-    expect(story).toEqual([]);
-  });
-
-  test("a flood while it catches up does not look like another pause", () => {
-    electionIo.flood = datagram();
-    electionIo.costMs = 5;
-    sleepMs = 2_000;
-    loop.turn();
-    loop.turn();
-    expect(story).toHaveLength(CATCH_UP_BUDGET_MS / electionIo.costMs);
   });
 
   test("after a pause within a turn, it reads what it missed before it answers", () => {

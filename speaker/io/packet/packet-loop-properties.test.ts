@@ -57,7 +57,7 @@ class Scene {
   readonly #ipv6Client = this.#network.open("IPv6");
   readonly #sockets: FakePacketSocket[] = [];
   readonly #elector = new ScriptedElector(() => {});
-  readonly #electionIo = new FakeElectionIo({ fd: PEERS_FD, spend: () => {} });
+  readonly #electionIo = new FakeElectionIo({ fd: PEERS_FD });
   readonly #poller = new FakePoller({
     isReadable: (fd) =>
       fd === PEERS_FD
@@ -149,7 +149,7 @@ class Scene {
         waitsForDataPlane: false,
       };
     }
-    if (taken.kind === "refresh") return { kind: "refresh", address };
+    if (taken.kind === "refresh" && !this.leaving.has(address)) return { kind: "refresh", address };
     if (!this.led.has(address)) return undefined;
     if (taken.kind === "lose") {
       this.led.delete(address);
@@ -160,7 +160,7 @@ class Scene {
       this.leaving.add(address);
       return { kind: "handingOver", address, to: "node2" };
     }
-    return this.leaving.has(address) ? undefined : { kind: "reannounce", address };
+    return this.leaving.has(address) ? undefined : { kind: "announce", address };
   }
 
   /** The addresses that were answered for. */

@@ -291,7 +291,7 @@ describe("loop", () => {
     expect(posted).toContainEqual({ kind: "tableApplied" });
   });
 
-  test("reopens a socket and announces if its device is gone without a netlink event", () => {
+  test("reopens a socket if its device is gone without a netlink event", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 10);
@@ -305,7 +305,6 @@ describe("loop", () => {
     turns(loop, 4);
     expect(opened.get(2)).not.toBe(dead);
     expect(poller.descriptors.has(dead.fd)).toBe(false);
-    expect(received().length).toBeGreaterThan(0);
     sendRequest("192.0.2.80");
     loop.turn();
     expect(replies()).toEqual(["192.0.2.80"]);
@@ -340,7 +339,7 @@ describe("loop", () => {
     expect(received()).toHaveLength(1);
   });
 
-  test("a new MAC is announced, and the address keeps its age", () => {
+  test("a new MAC is announced", () => {
     slice([row("192.0.2.80")]);
     const loop = start();
     turns(loop, 3);
@@ -349,27 +348,13 @@ describe("loop", () => {
     interfaces.set([{ ...eth0, mac: other }]);
     loop.turn();
     expect(received().map(({ senderHardwareAddress }) => senderHardwareAddress)).toEqual([other]);
-    expect(posted.at(-1)).toMatchObject({ kind: "leads", sinceUnixMs: 1_700_000_000_000 });
+    expect(posted.at(-1)).toMatchObject({ kind: "leads", reason: "InterfacesChanged" });
     sendRequest("192.0.2.80");
     loop.turn();
     expect(received().at(-1)).toMatchObject({
       operation: ArpOperation.reply,
       senderHardwareAddress: other,
     });
-  });
-
-  test("only a new interface gets new announcements", () => {
-    slice([row("192.0.2.80")]);
-    const loop = start();
-    turns(loop, 100);
-    const before = counters(loop).addresses[0]?.gratuitousSent;
-    expect(before).toBe(ANNOUNCE_SCHEDULE_MS.length);
-    interfaces.set([
-      eth0,
-      { ...eth0, index: 9, name: "pod9", mac: parseMacAddress("02:00:00:00:00:99") },
-    ]);
-    turns(loop, 100);
-    expect(counters(loop).addresses[0]?.gratuitousSent).toBe(2 * ANNOUNCE_SCHEDULE_MS.length);
   });
 
   test("an interface that goes while its socket is being opened counts as down", () => {

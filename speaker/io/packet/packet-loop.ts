@@ -8,11 +8,12 @@
  * it answers for them.
  */
 
+import { CatchUp } from "../../election/catch-up.ts";
 import type { ElectionInput, ElectionOutput, Elector } from "../../election/election-protocol.ts";
+import { PAUSE_MS } from "../../election/timing.ts";
 import { createProbeToken } from "../../layer2/probe-token.ts";
 import { type Instant, isDue } from "../../machine.ts";
 import { STOP_STEPS_MS } from "../../stop-times.ts";
-import { ElectionClock } from "./election-clock.ts";
 import { HostChecker } from "./host-checker.ts";
 import { InterfaceSockets, type InterfaceSocketsOptions } from "./interface-sockets.ts";
 import type { Layer2Driver, Layer2DriverSystem } from "./layer2-driver.ts";
@@ -27,15 +28,6 @@ export const MAX_WAIT_MS = 500;
 const TABLE_BUDGET_MS = 1;
 /** How long after the last change of the table a burst counts as over. Then its memory is freed. */
 export const TRIM_AFTER_MS = 10_000;
-/** If a turn starts this much too late, the process was paused. */
-export const PAUSE_MS = 100;
-/**
- * Time for reading what peers sent during a pause. Less than PAUSE_MS, so that reading a flood
- * doesn't count as another pause.
- */
-export const CATCH_UP_BUDGET_MS = 50;
-/** Most turns for which messages of peers defer one timeout of the election. */
-export const MAX_DEFERRED_TURNS = 64;
 /** Longest time for handing over addresses and leaving. Then the thread ends anyway. */
 export const STOP_WITHIN_MS = STOP_STEPS_MS.leave;
 /**
@@ -53,13 +45,12 @@ interface SliceCursor {
 export class PacketLoop {
   readonly #system: PacketLoopSystem;
   readonly #elector: Elector;
-  readonly #electionClock: ElectionClock;
+  readonly #catchUp = new CatchUp();
   readonly #interfaces: InterfaceSockets;
   readonly #layer2: Layer2Driver;
   readonly #hostChecker: HostChecker;
   readonly #counters: PacketCounters;
   readonly #parts: readonly LoopPart[];
-  readonly #sinceUnixMs = new Map<string, number>();
   /** The slice that is being read. */
   #slice: SliceCursor | undefined;
   #isReady = false;
@@ -70,20 +61,17 @@ export class PacketLoop {
   #mayHaveMessages = true;
   /** When to free memory. Undefined if nothing came since the last time. */
   #trimAt: Instant | undefined;
+  /** When the wait of this turn ends at the latest. */
+  #wakeAt: Instant = 0;
   /** How long the last turn worked. */
   #lastTurnMs = 0;
-  /** For how many turns the election's timeout has been deferred. */
-  #deferredTurns = 0;
   #droppedDatagrams = 0;
-  /** This process was paused, and the timeout that can take its VIPs away is deferred. */
-  #mayBeDeposed = false;
   #stopBy: Instant | undefined;
   #stopped = false;
 
   constructor(options: InterfaceSocketsOptions, system: PacketLoopSystem) {
     this.#system = system;
     this.#elector = system.elector;
-    this.#electionClock = new ElectionClock(system.clock);
     this.#counters = system.counters;
     const warn: Layer2DriverSystem["warn"] = (event, fields) =>
       system.post({ kind: "warning", event, fields });
@@ -95,11 +83,9 @@ export class PacketLoop {
         forwarding: system.forwarding,
         probeToken: createProbeToken(system.random),
         now: () => system.clock.now(),
-        identity: () => this.#elector.identity,
+        elector: system.elector,
         kernelAnswersForAllInterfaces: () => system.kernelAnswersForAllInterfaces?.() === true,
-        isCutOff: () => this.#elector.isCutOff,
         openSocket: (interfaceIndex, family) => system.openSocket(interfaceIndex, family),
-        proxyMac: (address, interfaceIndex) => this.#elector.proxyMac(address, interfaceIndex),
         post: (message) => system.post(message),
         warn,
       },
@@ -132,22 +118,35 @@ export class PacketLoop {
 
   /** One turn: waits, works, and returns whether there is another turn. */
   turn(): boolean {
-    const { clock, poller, bfd, electionIo } = this.#system;
-    const before = clock.now();
-    const waitMs = this.#waitMs(before);
-    const ready = poller.wait(waitMs);
+    return this.work(this.#system.poller.wait(this.beginWait()));
+  }
+
+  /** False after a pause, until the election has learned who leads now. */
+  get mayAnswer(): boolean {
+    return this.#catchUp.mayAnswer;
+  }
+
+  /** The first half of a turn. Returns the longest wait, in whole milliseconds. */
+  beginWait(): number {
+    const now = this.#system.clock.now();
+    const waitMs = this.#waitMs(now);
+    this.#wakeAt = now + waitMs;
+    return waitMs;
+  }
+
+  /** The second half of a turn, with the descriptors that are ready after the wait. */
+  work(ready: readonly number[]): boolean {
+    const { clock, bfd, electionIo } = this.#system;
     this.#system.beat();
     // BFD comes first, because its deadlines are the shortest.
     this.#serve(bfd, ready);
     const begin = clock.now();
-    const wasPaused = Math.max(begin - before - waitMs, this.#lastTurnMs) >= PAUSE_MS;
-    if (wasPaused) this.#catchUp(begin);
+    this.#catchUp.beginTurn(Math.max(begin - this.#wakeAt, this.#lastTurnMs));
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
     if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
-    this.#mayBeDeposed = this.#deferredTurns > 0 && (wasPaused || this.#mayBeDeposed);
     // If this process was paused during this turn, frames wait for the next one.
-    if (!this.#mayBeDeposed && clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
+    if (this.mayAnswer && clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
     this.#takeMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -185,39 +184,18 @@ export class PacketLoop {
     if (isDue(part.nextTimeout(), clock.now())) this.#elect(part.timeout(clock.now()));
   }
 
-  /**
-   * After a pause of this process, reads everything that peers sent meanwhile before it draws
-   * conclusions from silence.
-   */
-  #catchUp(now: Instant): void {
-    const { electionIo, clock } = this.#system;
-    do {
-      const inputs = electionIo?.drain() ?? [];
-      if (inputs.length === 0) return;
-      this.#elect(inputs);
-    } while (clock.now() - now < CATCH_UP_BUDGET_MS);
-  }
-
-  /** 0 while a timeout is deferred, even if a message has canceled it. That restarts the clock. */
   #msUntilElectionTimeout(): number {
-    if (this.#deferredTurns > 0) return 0;
-    return (this.#elector.nextTimeout() ?? Infinity) - this.#electionClock.now();
+    if (this.#catchUp.isBehind) return 0;
+    return (this.#elector.nextTimeout() ?? Infinity) - this.#system.clock.now();
   }
 
-  /** The election's timeout waits until all messages of its peers are read: see `ElectionClock`. */
   #readOrTimeOut(): void {
-    this.#electionClock.setStopped(true);
     const datagrams = this.#system.electionIo?.drain() ?? [];
     const droppedBefore = this.#droppedDatagrams;
     this.#elect(datagrams);
-    // Datagrams without the key must not delay a failover.
+    // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
-    if (hasMessages && this.#deferredTurns < MAX_DEFERRED_TURNS && this.#stopBy === undefined) {
-      this.#deferredTurns += 1;
-      return;
-    }
-    this.#deferredTurns = 0;
-    this.#electionClock.setStopped(false);
+    if (this.#catchUp.defers(hasMessages && this.#stopBy === undefined)) return;
     this.#elect([{ kind: "timeout" }]);
   }
 
@@ -282,9 +260,8 @@ export class PacketLoop {
     const row = upsert[at - remove.length];
     if (removed !== undefined) {
       this.#elect([{ kind: "removeRow", address: removed }]);
-      this.#layer2.forget(removed);
+      this.#counters.forget(removed);
     } else if (row !== undefined) {
-      this.#layer2.setRow(row);
       this.#elect([{ kind: "row", row }]);
     }
     if (current.position < remove.length + upsert.length) return;
@@ -308,7 +285,7 @@ export class PacketLoop {
         throw new Error("endless loop between the election and its sockets");
       }
       inputs = inputs.flatMap((input) => {
-        const outputs = this.#elector.handle(input, this.#electionClock.now());
+        const outputs = this.#elector.handle(input, this.#system.clock.now());
         return outputs.flatMap((output) => this.#perform(output));
       });
     }
@@ -317,22 +294,22 @@ export class PacketLoop {
   #perform(output: ElectionOutput): ElectionInput[] {
     const { clock, electionIo, post } = this.#system;
     switch (output.kind) {
-      case "leads":
-        return this.#own(output);
+      case "leads": {
+        const { address, reason, previous, interfaces } = output;
+        post({ kind: "leads", address, sinceUnixMs: clock.wallMs(), reason, previous, interfaces });
+        return this.#layer2.lead(output);
+      }
       case "lost":
-        this.#sinceUnixMs.delete(output.address);
-        this.#layer2.disown(output.address);
+        this.#layer2.lose(output.address);
         post(output);
         return [];
-      case "reannounce":
-        this.#layer2.reannounce(output.address);
+      case "announce":
+      case "refresh":
+        this.#layer2.send(output);
         return [];
       case "handingOver":
-        this.#layer2.handOver(output.address);
+        this.#layer2.endSchedule(output.address);
         post(output);
-        return [];
-      case "refresh":
-        this.#layer2.refresh(output.address);
         return [];
       case "probe":
         this.#interfaces.probe(output.address, output.interfaces, output.to);
@@ -363,17 +340,5 @@ export class PacketLoop {
       case "datagram":
         return electionIo?.perform(output, clock.now()) ?? [];
     }
-  }
-
-  #own(output: Extract<ElectionOutput, { kind: "leads" }>): ElectionInput[] {
-    const { address, reason, interfaces, taken, previous, waitsForDataPlane } = output;
-    const { clock, post } = this.#system;
-    const earlier = taken ? undefined : this.#sinceUnixMs.get(address);
-    const sinceUnixMs = earlier ?? clock.wallMs();
-    this.#sinceUnixMs.set(address, sinceUnixMs);
-    const indexes = interfaces.map(({ index }) => index);
-    const inputs = this.#layer2.own(address, indexes, waitsForDataPlane);
-    post({ kind: "leads", address, sinceUnixMs, reason, previous, interfaces });
-    return inputs;
   }
 }

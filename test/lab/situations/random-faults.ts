@@ -52,6 +52,23 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   "node selector": (scene, nodes) => scene.advertise({ nodeSelectors: nodes.map(nodeNamed) }),
 };
 
+/** With these, no load balancer can serve the client steadily. */
+const FATAL = ["partition with the client", "partition with the API server", "packet loss"];
+/** Time to recover, during the faults and after them. The longest hold of a crash is 4 s. */
+export const RECOVERY_MS = 20_000;
+
+interface Step {
+  readonly name: string;
+  readonly nodes: readonly string[];
+}
+
+/** Whether some node is eligible and has no fault, so that the client must be served. */
+function leavesOneNode(steps: readonly Step[]): boolean {
+  const isIntact = (node: string): boolean =>
+    steps.every(({ name, nodes }) => nodes.includes(node) === (name === "node selector"));
+  return steps.every(({ name }) => !FATAL.includes(name)) && nodeNames(NODES).some(isIntact);
+}
+
 /** The faults of this seed. After they end, exactly one node must serve each VIP. */
 export function randomSituation(seed: number): Situation {
   const random = seededRandom(seed);
@@ -65,13 +82,14 @@ export function randomSituation(seed: number): Situation {
     name: `seed ${seed}`,
     title: steps.map(({ name, nodes }) => `${name} (${nodes.join(", ")})`).join(", "),
     services: { count: 12 },
-    async fault(scene) {
+    async fault(scene, client) {
       const endFaults = scene.checkpoint();
       for (const { start, nodes, delayMs } of steps) {
         await start(scene, nodes);
         await pause(delayMs);
       }
       await pause(durationMs);
+      if (leavesOneNode(steps)) await client.untilServed(RECOVERY_MS);
       await endFaults();
       await scene.testbed.untilSpeakersReady();
       scene.startClock();

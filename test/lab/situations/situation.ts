@@ -27,7 +27,7 @@ export interface Situation {
    * Starts when the client is served, and lasts until the end. Without a fault, the outage counts
    * from the creation of the Services.
    */
-  readonly fault?: (scene: Scene) => Promise<Expectation | void>;
+  readonly fault?: (scene: Scene, client: Client) => Promise<Expectation | void>;
   /** For how long the client continues after the fault, because an outage could start late. */
   readonly watchSeconds?: number;
 }
@@ -97,7 +97,7 @@ async function play(scene: Scene, situation: Situation, options: RunOptions): Pr
     await eventually(async () => options.inspect?.(scene), { timeoutMs: SETUP_MS, what: "set-up" });
     scene.startClock();
   }
-  const expectation = await situation.fault?.(scene);
+  const expectation = await situation.fault?.(scene, client);
   await pause((situation.watchSeconds ?? 0) * 1000);
 
   const deadline = performance.now() + options.budgetMs;

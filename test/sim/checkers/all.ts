@@ -1,6 +1,7 @@
 /** Every rule, new for each run. */
 
 import { CutOff } from "./cut-off.ts";
+import { Explained } from "./explained.ts";
 import { Flap } from "./flap.ts";
 import { Growth } from "./growth.ts";
 import { OneLeader } from "./one-leader.ts";
@@ -10,6 +11,7 @@ import { Sticky } from "./sticky.ts";
 
 export interface AllCheckers {
   readonly served: Served;
+  readonly explained: Explained;
   readonly oneLeader: OneLeader;
   readonly overlap: Overlap;
   readonly growth: Growth;
@@ -21,6 +23,7 @@ export interface AllCheckers {
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
   return {
     served: new Served(),
+    explained: new Explained(),
     oneLeader: new OneLeader(),
     overlap: new Overlap(),
     growth: new Growth(keys),

@@ -1,44 +1,26 @@
-/** A node that receives nothing doesn't take any address. */
+/** A node that receives nothing waits for the hold time before it takes a live node's address. */
 
+import { PROFILES } from "../../../speaker/election/timing.ts";
+import type { Instant } from "../../../speaker/machine.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
-/**
- * Takeovers that began before can still finish. With the default profile, a node without power is
- * noticed after 1.24 s, and then the candidates wait for their turn.
- */
-export const GRACE_MS = 1300;
-/** The same if all other nodes worked when it lost its connection. */
-export const QUIET_GRACE_MS = 150;
-
-/** A time in which a node receives nothing. */
-interface Silence {
-  readonly at: number;
-  readonly graceMs: number;
-  isCounted: boolean;
-}
+/** After other failures, takeovers can still be under way for this time. */
+const REST_MS = 5000;
 
 export class CutOff implements Checker {
-  readonly rule = "a node that receives nothing takes no address";
-  /** Nodes that received nothing for longer than this time. */
+  readonly rule = "a node that receives nothing takes no address at first";
+  /** Number of times that a node of a working cluster began to receive nothing. */
   applied = 0;
-  readonly #since = new Map<NodeId, Silence>();
+  readonly #since = new Map<NodeId, Instant>();
 
   tick(world: World): void {
-    for (const node of world.nodes) {
-      if (node.state !== "running" || !world.receivesNothing(node.id)) {
-        this.#since.delete(node.id);
-        continue;
-      }
-      const known = this.#since.get(node.id);
-      if (known === undefined) {
-        this.#since.set(node.id, {
-          at: world.now,
-          graceMs: this.#isElsewhereQuiet(world) ? QUIET_GRACE_MS : GRACE_MS,
-          isCounted: false,
-        });
-      } else if (!known.isCounted && world.now - known.at > known.graceMs) {
-        known.isCounted = true;
+    const quietSince = world.quietSince(["inbound", "flap", "blackout"]) ?? Infinity;
+    for (const { id, state } of world.nodes) {
+      if (state !== "running" || !world.receivesNothing(id) || world.now < quietSince + REST_MS) {
+        this.#since.delete(id);
+      } else if (!this.#since.has(id) && world.now === world.changedAt) {
+        this.#since.set(id, world.now);
         this.applied += 1;
       }
     }
@@ -46,18 +28,13 @@ export class CutOff implements Checker {
 
   event(event: SimEvent, world: World): void {
     if (event.kind !== "leads" || !event.taken) return;
-    const since = this.#since.get(event.node);
-    if (since === undefined || world.now - since.at <= since.graceMs) return;
-    const silentMs = (world.now - since.at).toFixed(0);
+    const silentMs = world.now - (this.#since.get(event.node) ?? -Infinity);
+    const isLed = [...world.leaders(event.address)].some((node) => node !== event.node);
+    if (silentMs >= PROFILES.default.holdMs || !isLed) return;
     world.fail(
       this.rule,
-      `${nodeName(event.node)} has received nothing for ${silentMs} ms ` +
+      `${nodeName(event.node)} has received nothing for ${silentMs.toFixed(0)} ms ` +
         `and takes ${event.address} (${event.reason})`,
     );
-  }
-
-  #isElsewhereQuiet(world: World): boolean {
-    const since = world.quietSince(["inbound", "flap"]);
-    return since !== undefined && world.now - since > GRACE_MS;
   }
 }

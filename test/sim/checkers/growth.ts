@@ -1,8 +1,10 @@
 /**
  * Terms only grow. The terms that one process gives an address grow unless its clock was set back.
  * The term of a new claim is higher than all known ones, unless a network failure hid them.
+ * A provisional claim has no term yet.
  */
 
+import { PROVISIONAL_TERM } from "../../../speaker/election/vip/vip-machine.ts";
 import type { SimNode } from "../node.ts";
 import { Wiretap } from "../wiretap.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
@@ -58,7 +60,8 @@ export class Growth implements Checker {
       const list = `${node.name} ${node.bootUnixMs}`;
       if (version < (this.#version.get(list) ?? 0)) continue;
       this.#version.set(list, version);
-      if (entry.state === "leader") this.#claimed(node, entry.address, entry.term, world);
+      if (entry.state !== "leader" || entry.term === PROVISIONAL_TERM) continue;
+      this.#claimed(node, entry.address, entry.term, world);
     }
   }
 

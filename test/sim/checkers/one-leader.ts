@@ -7,6 +7,7 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { type NodeId, nodeIdOf, nodeName } from "../events.ts";
 import type { Checker, World } from "../world.ts";
+import { SERVED_WITHIN_MS } from "./served.ts";
 
 /** Time after the last failure, the last start of a process, and the last change of a row. */
 export const SETTLE_MS = 3000;
@@ -26,7 +27,10 @@ export class OneLeader implements Checker {
       this.#unsettledAt = world.now;
       return;
     }
-    if (world.now - Math.max(quietSince, this.#unsettledAt) < SETTLE_MS) return;
+    // The last node may receive nothing, and then waits for the hold time.
+    const isLastNode = world.nodes.filter(({ state }) => state !== "off").length === 1;
+    const settleMs = isLastNode ? SERVED_WITHIN_MS : SETTLE_MS;
+    if (world.now - Math.max(quietSince, this.#unsettledAt) < settleMs) return;
     const groups = new Map<string, AddressRow[]>();
     for (const row of world.rows()) groups.set(row.group, [...(groups.get(row.group) ?? []), row]);
     for (const [group, rows] of groups) this.#checkGroup(world, group, rows);

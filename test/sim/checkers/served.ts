@@ -12,6 +12,8 @@ import type { HostId } from "../links.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
 
 export const SERVED_WITHIN_MS = 6000;
+/** A node that receives nothing sends a gratuitous ARP each minute. The leader may be stalling. */
+const DEFENSE_MS = 500;
 /** The failures during which the promise holds. With the others, MetalLB may fail too. */
 const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap"];
 
@@ -19,15 +21,24 @@ export class Served implements Checker {
   readonly rule = "clients reach every VIP that has a live speaker";
   /** Number of checked VIPs. */
   applied = 0;
+  readonly #since = new Map<string, number>();
 
   tick(world: World): void {
     const changedAt = Math.max(world.changedAt, world.api.changedAt);
-    if (world.isBare || world.now - changedAt < SERVED_WITHIN_MS) return;
+    if (world.now - changedAt < SERVED_WITHIN_MS) return;
     if (world.quietSince(LASTING) === undefined) return;
     for (const row of world.rows()) {
       const problem = hasLiveSpeaker(world, row) ? whyUnreachable(world, row) : undefined;
-      if (problem !== undefined) world.fail(this.rule, `${row.address}: ${problem}`);
       this.applied += 1;
+      if (problem === undefined) {
+        this.#since.delete(row.address);
+        continue;
+      }
+      const since = this.#since.get(row.address) ?? world.now;
+      this.#since.set(row.address, since);
+      const hasDeafNode = world.nodes.some(({ id }) => world.receivesNothing(id));
+      if (hasDeafNode && world.now - since < DEFENSE_MS) continue;
+      world.fail(this.rule, `${row.address}: ${problem}`);
     }
   }
 }
@@ -37,9 +48,7 @@ export function whyUnreachable(world: World, row: AddressRow): string | undefine
   const { network } = world;
   const answers = answersFor(world, row.address);
   // A speaker that stalls answers when it continues.
-  const isStalled = [...world.leaders(row.address)].some((id) => {
-    return world.nodes[id]?.state === "paused";
-  });
+  const isStalled = [...world.leaders(row.address)].some((id) => world.nodes[id]?.isStalled);
   if (answers.length === 0 && !isStalled) return "nobody answers ARP";
   const cached = network.cachedMac(world.gateway, row.address);
   for (const mac of cached === undefined ? answers : [cached, ...answers]) {

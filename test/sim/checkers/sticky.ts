@@ -38,7 +38,8 @@ export class Sticky implements Checker {
       this.applied += 1;
     }
     if (event.kind === "lost") this.#lost(event, world);
-    if (event.kind !== "leads" || !event.taken) return;
+    // No client sees what a node takes during a blackout. It counts if the leader yields to it.
+    if (event.kind !== "leads" || !event.taken || world.receivesNothing(event.node)) return;
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
     if (before === undefined || before === event.node || !this.#holds(world)) return;
@@ -54,10 +55,13 @@ export class Sticky implements Checker {
    */
   #lost({ address, node, reason }: Extract<SimEvent, { kind: "lost" }>, world: World): void {
     const [other] = world.leaders(address);
-    if (world.row(address) === undefined) this.#leader.delete(address);
-    else if (this.#leader.get(address) !== node) return;
-    else if (other !== undefined) this.#leader.set(address, other);
-    else if (reason === "BetterClaim") this.#leader.delete(address);
+    const isRemoved = world.row(address) === undefined;
+    if (!isRemoved && this.#leader.get(address) !== node) return;
+    if (!isRemoved && reason !== "HandedOver" && this.#holds(world)) {
+      world.fail(this.rule, `${nodeName(node)} loses ${address} (${reason})`);
+    }
+    if (!isRemoved && other !== undefined) this.#leader.set(address, other);
+    else if (isRemoved || reason === "BetterClaim") this.#leader.delete(address);
   }
 
   #holds(world: World): boolean {

@@ -4,7 +4,11 @@ import { absenceScenarios } from "./absences.ts";
 import { conflictScenarios } from "./conflicts.ts";
 import { deathScenarios } from "./deaths.ts";
 import { edgeScenarios } from "./edges.ts";
+import { orderScenarios } from "./order.ts";
+import { ownerScenarios } from "./owners.ts";
 import { realNetworkScenarios } from "./real-networks.ts";
+import { silenceScenarios } from "./silence.ts";
+import { slowScenarios } from "./slow.ts";
 import { spreadScenarios } from "./spread.ts";
 import type { Scenario } from "./stage.ts";
 import { termScenarios } from "./terms.ts";
@@ -22,4 +26,8 @@ export const scenarios: readonly Scenario[] = [
   ...conflictScenarios,
   ...realNetworkScenarios,
   ...edgeScenarios,
+  ...orderScenarios,
+  ...silenceScenarios,
+  ...slowScenarios,
+  ...ownerScenarios,
 ];

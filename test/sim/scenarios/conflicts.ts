@@ -3,14 +3,13 @@
  * although clients reach all of their nodes, or another machine has an address of the pool.
  */
 import { strict as assert } from "node:assert";
-import type { ElectionOutput } from "../../../speaker/election/election-protocol.ts";
+import type { ElectionOutput, Elector } from "../../../speaker/election/election-protocol.ts";
 import { Election } from "../../../speaker/election/election.ts";
 import type { MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { SECOND } from "../interfaces.ts";
-import type { ElectionMachine } from "../node.ts";
 import { wrapped } from "../wrapped.ts";
 import { type Scenario, Stage } from "./stage.ts";
 
@@ -127,7 +126,7 @@ const otherKey: Scenario = {
 };
 
 /** A later version: its messages have more fields, and there is a new kind of message. */
-function nextVersion(machine: ElectionMachine): ElectionMachine {
+function nextVersion(machine: Elector): Elector {
   const change = (bytes: Uint8Array): Uint8Array[] => {
     const text = Buffer.from(bytes).toString("latin1");
     if (!text.includes('{"reads":2,')) return [bytes];
@@ -294,7 +293,9 @@ const coldAndClosed: Scenario = {
     });
     for (const { id } of stage.cluster.nodes) stage.cluster.network.firewalled.add(id);
     stage.cluster.fault("partition", "all ports are closed");
-    withOneAnswer(stage, 20_000);
+    // Speakers that probe at the same moment both announce, and then find each other.
+    stage.run(2_000);
+    withOneAnswer(stage, 18_000);
     stage.untilLed(1);
   },
 };

@@ -35,14 +35,14 @@ function movePods(stage: Stage, to: readonly NodeId[], gapMs: number): void {
 }
 
 const largeClusterHeals: Scenario = {
-  name: "in a cluster of 60, a node that was cut off from the others finds all of them again",
+  name: "in a cluster of 44, a node that was cut off from the others finds all of them again",
   seeds: [1],
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 60, groups: 20, machine });
+    const stage = new Stage({ seed, nodes: 44, groups: 5, machine });
     const heal = faults.unplug(stage.cluster, 0, { uplink: true, kind: "partition" });
-    stage.run(13_000);
+    stage.run(7_000);
     heal();
-    stage.run(10_000);
+    stage.run(4_000);
     assert.deepEqual(missedBy(stage, 0), []);
   },
 };

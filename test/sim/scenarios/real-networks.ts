@@ -149,33 +149,6 @@ const staleCache: Scenario = {
   },
 };
 
-const notReady: Scenario = {
-  name: "a leader whose Node is NotReady hands over, with or without the API server",
-  run(seed, machine) {
-    for (const hasApi of [true, false]) {
-      const stage = new Stage({ seed, nodes: 3, machine });
-      const { cluster } = stage;
-      const node = cluster.node(stage.aLeader());
-      cluster.fault("rows", "kubelet and kube-proxy have stopped");
-      if (!hasApi) cluster.api.goAway(node.id, cluster.now);
-      node.hasDataPlane = false;
-      cluster.api.broadcast({ kind: "notReady", nodes: [node.name] }, cluster.now);
-      stage.expectServed(100);
-    }
-  },
-};
-
-const allNotReady: Scenario = {
-  name: "nothing moves when all Nodes are NotReady",
-  run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 3, machine });
-    const { api, nodes, now } = stage.cluster;
-    api.broadcast({ kind: "notReady", nodes: nodes.map(({ name }) => name) }, now);
-    stage.expectServed(0);
-    stage.expectNoMoves(now);
-  },
-};
-
 const slowDataPlane: Scenario = {
   name: "a handover waits for the successor's data plane without a gap; a failover doesn't wait",
   run(seed, machine) {
@@ -263,8 +236,6 @@ export const realNetworkScenarios: readonly Scenario[] = [
   takenOnce,
   slowColdStart,
   staleCache,
-  notReady,
-  allNotReady,
   slowDataPlane,
   balanceAlb,
   lateAnnouncement,

@@ -166,6 +166,29 @@ export class Stage {
     }
   }
 
+  /** Lets time pass, and returns for how long some VIP wasn't served, to the millisecond. */
+  outageMs(withinMs: number): number {
+    const { cluster } = this;
+    let outageMs = 0;
+    for (let passed = 0; passed < withinMs; passed++) {
+      this.run(1);
+      if (cluster.rows().some((row) => whyUnreachable(cluster, row) !== undefined)) outageMs += 1;
+    }
+    return outageMs;
+  }
+
+  /** Exactly these Nodes are NotReady from now on. */
+  setNotReady(...nodes: NodeId[]): void {
+    this.cluster.api.broadcast({ kind: "notReady", nodes: nodes.map(nodeName) }, this.cluster.now);
+  }
+
+  /** The user prefers this node for all VIPs. */
+  prefer(node: NodeId): void {
+    this.setCandidates(
+      this.everyone().map((each, id) => ({ ...each, score: Number(id === node) })),
+    );
+  }
+
   /** Gives all VIPs these candidates. */
   setCandidates(candidates: AddressRow["candidates"]): void {
     const { api, now } = this.cluster;
@@ -194,6 +217,9 @@ export class Stage {
       if (other !== undefined) this.#lastLeader.set(event.address, other);
     }
     if (event.kind !== "leads" || !event.taken) return;
+    // No client sees what a node takes while it receives nothing.
+    const isLed = this.cluster.leaders(event.address).size > 1;
+    if (isLed && this.cluster.receivesNothing(event.node)) return;
     const from = this.#lastLeader.get(event.address);
     this.#lastLeader.set(event.address, event.node);
     if (from !== event.node) {

@@ -5,11 +5,11 @@ import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
-import type { Claim, MemberState, NodeInfo } from "./messages/message.ts";
-import { Backlog } from "./vip/backlog.ts";
+import type { Claim, MemberState, MemberInfo } from "./messages/message.ts";
 import { FitCache } from "./vip/fit-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
-import type { Surroundings } from "./vip/vip-view.ts";
+import { Readiness } from "./vip/readiness.ts";
+import type { VipContext } from "./vip/vip-view.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
 export const VIP = "10.0.0.81";
@@ -22,17 +22,18 @@ export interface Peer {
   /** The default is `alive`. */
   readonly state?: Condition;
   /** Differences from a healthy node. */
-  readonly info?: Partial<NodeInfo> | "unpublished";
+  readonly info?: Partial<MemberInfo> | "unpublished";
   readonly claims?: readonly Claim[];
 }
 
-export interface Situation extends Partial<Pick<Surroundings, "failback" | "isReceiving">> {
+export interface Situation extends Partial<Pick<VipContext, "failback" | "isReceiving">> {
   /** The default is "c". */
   readonly node?: string;
-  readonly info?: Partial<NodeInfo>;
+  readonly info?: Partial<MemberInfo>;
   readonly claims?: readonly Claim[];
   readonly peers?: Readonly<Record<string, Peer>>;
   readonly notReady?: readonly string[];
+  readonly metalLbNodes?: readonly string[];
 }
 
 /** Node "a" has 10.0.0.1, node "b" has 10.0.0.2, and so on. */
@@ -46,12 +47,12 @@ export function linkOf(node: string, address = addressOf(node)): NetworkInterfac
 }
 
 /** A healthy node. */
-export function infoOf(node: string, links = [linkOf(node)]): NodeInfo {
+export function infoOf(node: string, links = [linkOf(node)]): MemberInfo {
   return { isSynced: true, hasQuorum: true, isStopping: false, ...describeInterfaces(links) };
 }
 
 /** A node outside the subnet of the VIPs. */
-export function routedInfoOf(node: string): NodeInfo {
+export function routedInfoOf(node: string): MemberInfo {
   return infoOf(node, [linkOf(node, "192.0.2.1")]);
 }
 
@@ -84,7 +85,7 @@ export function membershipOf(
 }
 
 /** Each published list has the version 1. The wall clock is 1,000 ms ahead of the instants. */
-export function surroundingsOf(situation: Situation = {}): Surroundings {
+export function contextOf(situation: Situation = {}): VipContext {
   const { node = "c", failback = "sticky", isReceiving = () => true } = situation;
   const members = Object.entries(situation.peers ?? {});
   const states = members.map(([name, { state = "alive" }]) => [name, state] as const);
@@ -101,15 +102,18 @@ export function surroundingsOf(situation: Situation = {}): Surroundings {
     const info = { ...infoOf(publisher), ...change };
     peers.apply({ publisher, base: 0, version: 1, info, claims, removed: [] });
   }
+  const readiness = new Readiness();
+  readiness.set(situation.notReady ?? [], 0);
+  readiness.settle(Infinity);
   return {
     membership: membershipOf(node, Object.fromEntries(states)),
     own,
     peers,
-    backlog: new Backlog(),
     fits: new FitCache(),
     random: { next: () => 0 },
     failback,
-    notReady: new Set(situation.notReady),
+    readiness,
+    metalLbNodes: new Set(situation.metalLbNodes),
     isReceiving,
     wallMs: (now) => now + 1_000,
   };

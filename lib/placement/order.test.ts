@@ -1,0 +1,45 @@
+import { expect, test } from "vitest";
+import { servingOf } from "./eligibility.ts";
+import { endpointInfo } from "./object-info.ts";
+import { compareStandings, type Standing } from "./order.ts";
+
+const PLAIN = { fit: 1, score: 0, isReady: true, isLeader: false };
+
+/** The first of two nodes, of which "a" ranks first. */
+function first(a: Partial<Standing>, b: Partial<Standing>, isSticky = true): string | undefined {
+  const ranking = { isSticky, placeOf: (node: string) => node.charCodeAt(0) };
+  const standings = [
+    { ...PLAIN, ...b, node: "b" },
+    { ...PLAIN, ...a, node: "a" },
+  ];
+  return standings.sort((x, y) => compareStandings(x, y, ranking))[0]?.node;
+}
+
+test.each<[string, Partial<Standing>, Partial<Standing>]>([
+  ["a better interface beats readiness", {}, { fit: 2, isReady: false }],
+  ["readiness beats a cordon", { isReady: false }, { isCordoned: true }],
+  ["a cordon beats a preference", { isCordoned: true, score: 1 }, {}],
+  ["a preference beats the leader", { isLeader: true }, { score: 1 }],
+  ["the leader beats a newer pod", {}, { isLeader: true, isOutdated: true }],
+  ["a newer pod beats the rank", { isOutdated: true }, {}],
+])("%s", (_, a, b) => {
+  expect(first(a, b)).toBe("b");
+});
+
+test("with failback, neither the leader nor a newer pod beats the rank", () => {
+  expect(first({ isOutdated: true }, { isLeader: true }, false)).toBe("a");
+});
+
+test.each([
+  ["a Deployment", ["web-old-a", "web-old-b", "web-new-c"], ["b"]],
+  ["a DaemonSet", ["web-a", "web-b", "web-c"], []],
+])("the outdated nodes while the first pod of %s terminates", (_, pods, outdated) => {
+  const endpoints = pods.map((name, index) => ({
+    addresses: [],
+    nodeName: name.slice(-1),
+    targetRef: { name },
+    conditions: { ready: index > 0, terminating: index === 0 },
+  }));
+  const slice = { metadata: { name: "web" }, addressType: "IPv4", endpoints } as const;
+  expect([...(servingOf(endpointInfo(slice)).outdated ?? [])]).toEqual(outdated);
+});

@@ -1,0 +1,41 @@
+/**
+ * The condition Ready of the Nodes. A recent change counts in favor of the leader, so it moves no
+ * VIP. Otherwise, a Node that flaps would move its VIPs each time, and after an outage of the
+ * control plane, all VIPs would go to the first Node that recovers.
+ */
+
+import type { Instant } from "../../machine.ts";
+import { MAX_READINESS_DELAY_MS, READINESS_DELAY_MS } from "../timing.ts";
+
+export class Readiness {
+  #notReady: ReadonlySet<string> = new Set();
+  /** The Nodes with a recent change: when it counts, and how far more changes can delay that. */
+  readonly #recent = new Map<string, { readonly until: Instant; readonly latest: Instant }>();
+
+  /** What the Node reports now. */
+  isNotReady(node: string): boolean {
+    return this.#notReady.has(node);
+  }
+
+  /** Whether the node counts as Ready in the order. */
+  counts(node: string, isLeader: boolean): boolean {
+    return this.#recent.has(node) ? isLeader : !this.#notReady.has(node);
+  }
+
+  /** Takes the Nodes that are NotReady now. */
+  set(nodes: readonly string[], now: Instant): void {
+    const notReady = new Set(nodes);
+    for (const node of notReady.symmetricDifference(this.#notReady)) {
+      const latest = this.#recent.get(node)?.latest ?? now + MAX_READINESS_DELAY_MS;
+      this.#recent.set(node, { until: Math.min(now + READINESS_DELAY_MS, latest), latest });
+    }
+    this.#notReady = notReady;
+  }
+
+  /** Lets the changes count that are due at this time. Returns true if there were any. */
+  settle(now: Instant): boolean {
+    const before = this.#recent.size;
+    for (const [node, { until }] of this.#recent) if (until <= now) this.#recent.delete(node);
+    return this.#recent.size < before;
+  }
+}

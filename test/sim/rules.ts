@@ -1,0 +1,258 @@
+/**
+ * The rules of the election beside its state table. A rule stays only if a client or a documented
+ * behavior suffers without it. `npm run sim -- --rules` switches each one off, and expects its
+ * scenario to fail.
+ */
+
+export interface Rule {
+  readonly name: string;
+  /** A part of the scenario's name. */
+  readonly scenario: string;
+  /** A file in speaker/election/, the rule's code there, and the code without the rule. */
+  readonly off: readonly [file: string, code: string, without: string];
+}
+
+const VIEW = "vip/vip-view.ts";
+const MACHINE = "vip/vip-machine.ts";
+const CONFLICTS = "vip/conflict-detector.ts";
+const DETECTOR = "membership/failure-detector.ts";
+
+const ORDER: readonly Rule[] = [
+  {
+    name: "Backups take turns",
+    scenario: "each is taken once",
+    off: ["timing.ts", "SKEW_MS = 1_500", "SKEW_MS = 0"],
+  },
+  {
+    name: "Later turns are closer together",
+    scenario: "the first 12 nodes don't know it",
+    off: [VIEW, "WHOLE_SKEWS = 3", "WHOLE_SKEWS = 99"],
+  },
+  {
+    name: "A starting speaker has its turn",
+    scenario: "in a cold start each VIP",
+    off: [VIEW, '?.state === "left"', "&& false"],
+  },
+  {
+    name: "A next hop waits for its first node",
+    scenario: "next hops stay",
+    off: [VIEW, "? NEXT_HOP_WAIT_MS", "? 0"],
+  },
+  {
+    name: "A new VIP goes to its first node",
+    scenario: "start one after another share",
+    off: [MACHINE, "now < newUntil", "false"],
+  },
+  {
+    name: "It waits for that node's start",
+    scenario: "start one after another share",
+    off: [VIEW, "isNew && this.#hasFirstStarted", "isNew"],
+  },
+  {
+    name: "A preference needs the API server",
+    scenario: "the preference that it remembers",
+    off: [VIEW, "own.info.isSynced && isSynced(other) &&", ""],
+  },
+  {
+    name: "A successor with the API server comes first",
+    scenario: "a node that knows of the pod",
+    off: [VIEW, "ahead.find(isSynced) ??", ""],
+  },
+  {
+    name: "A successor stays for a skew time",
+    scenario: "see different preferences",
+    off: [MACHINE, "? now + SKEW_MS", "? undefined"],
+  },
+  {
+    name: "A change of readiness counts later",
+    scenario: "recover one after another",
+    off: ["timing.ts", " READINESS_DELAY_MS = 15_000", " READINESS_DELAY_MS = 0"],
+  },
+  {
+    name: "But after a minute at the latest",
+    scenario: "the only other Node flaps",
+    off: ["timing.ts", "MAX_READINESS_DELAY_MS = 60_000", "MAX_READINESS_DELAY_MS = 1e9"],
+  },
+  {
+    name: "A fitter node overrules a leader that can't yield",
+    scenario: "a leader whose watches hang",
+    off: [VIEW, "canReact === true ||", "true ||"],
+  },
+  {
+    name: "It outbids that leader's term",
+    scenario: "though the other has no API server",
+    off: [MACHINE, "view.termAboveOverruled(state.term)", "state.term"],
+  },
+  {
+    name: "MetalLB's node is the only candidate",
+    scenario: "the node in MetalLB's status",
+    off: [VIEW, "= vip.metalLbNode", "= undefined"],
+  },
+];
+
+const SILENCE: readonly Rule[] = [
+  {
+    name: "A node that receives nothing waits",
+    scenario: "a switch that passes nothing",
+    off: [DETECTOR, "this.isReceiving(now) || now >= deadline", "true"],
+  },
+  {
+    name: "But only for the hold time",
+    scenario: "the last of 2 nodes",
+    off: [DETECTOR, "|| now >= deadline", ""],
+  },
+  {
+    name: "That time needs a link",
+    scenario: "a switch whose links go down",
+    off: [DETECTOR, "Math.max(since, this.#linkSince)", "since"],
+  },
+  {
+    name: "Reception restarts the probes",
+    scenario: "a switch whose links go down",
+    off: [DETECTOR, "this.#restart(probe, now);", ";"],
+  },
+  { name: "Only once", scenario: "rare frames", off: [DETECTOR, "probe.hasRestarted = true", ""] },
+  {
+    name: "A claim without reception is provisional",
+    scenario: "a switch whose links stay up",
+    off: [MACHINE, ": PROVISIONAL_TERM)", ": view.newTerm())"],
+  },
+  {
+    name: "A provisional claim isn't defended",
+    scenario: "a switch whose links stay up",
+    off: [MACHINE, "state.term !== PROVISIONAL_TERM &&", ""],
+  },
+  {
+    name: "Reception confirms it",
+    scenario: "dies while the switch reboots",
+    off: [MACHINE, "isDue(state.confirmAt, now)", "false"],
+  },
+  {
+    name: "Without reception, one gratuitous ARP",
+    scenario: "a deaf node",
+    off: ["vip/announcements.ts", "&& this.#isReceiving()", ""],
+  },
+  {
+    name: "The loss of a link counts later",
+    scenario: "a carrier loss under 0.9 s",
+    off: ["election.ts", "this.#vips.wouldLose(interfaces)", "false"],
+  },
+  {
+    name: "A short flap repeats announcements",
+    scenario: "link flaps as it takes",
+    off: ["election.ts", "now < (this.#degraded?.at ?? -Infinity)", "false"],
+  },
+  {
+    name: "So does a member that returns",
+    scenario: "with a plain switch, clients are served 6 s after a partition",
+    off: ["election.ts", 'before === "dead" && this.#peers', "false && this.#peers"],
+  },
+];
+
+const MEMBERS: readonly Rule[] = [
+  {
+    name: "A new speaker listens first",
+    scenario: "a rolling update of all speakers",
+    off: ["election.ts", "until: now + CATCH_UP_MS", "until: now"],
+  },
+  {
+    name: "A quorum counts after a second",
+    scenario: "a partitioned node that reaches its gateway",
+    off: ["election.ts", "Infinity) + CATCH_UP_MS;", "Infinity);"],
+  },
+  {
+    name: "It needs a majority of the observed",
+    scenario: "in a cluster of 24",
+    off: ["membership/quorum.ts", "&& isMajority(sample)", ""],
+  },
+  {
+    name: "A rumor is verified by a probe",
+    scenario: "nodes that don't observe it",
+    off: ["gossip.ts", 'result === "verify"', "false"],
+  },
+  {
+    name: "A speaker that is behind reads first",
+    scenario: "the requests that have waited",
+    off: ["catch-up.ts", "TURNS = 64", "TURNS = 0"],
+  },
+  {
+    name: "After a pause, it answers only then",
+    scenario: "the requests that have waited",
+    off: ["timing.ts", "PAUSE_MS = 100", "PAUSE_MS = 1e9"],
+  },
+  {
+    name: "A stall isn't silence",
+    scenario: "a stall of the only survivor",
+    off: [DETECTOR, "this.#receivedAt += lagMs", ""],
+  },
+  {
+    name: "A stall ends the quorum",
+    scenario: "one of two nodes doesn't take",
+    off: ["election.ts", "lagMs <= this.#options.profile.outageMs", "true"],
+  },
+];
+
+const REPLIES: readonly Rule[] = [
+  {
+    name: "A leader without quorum and API server doesn't block",
+    scenario: "after the others restarted",
+    off: [CONFLICTS, "&& own.info.isSynced", "&& false"],
+  },
+  {
+    name: "Nor does a member's proxy responder",
+    scenario: "a speaker that is killed and doesn't return",
+    off: [CONFLICTS, "isUnable || isProxy", "isUnable"],
+  },
+  {
+    name: "The gateway keeps its IP",
+    scenario: "takes the IP of the gateway",
+    off: [CONFLICTS, 'gateway === "owner"', "false"],
+  },
+  {
+    name: "A node keeps its IP",
+    scenario: "takes the IP of a node",
+    off: [CONFLICTS, "member.address === address", "false"],
+  },
+  {
+    name: "And a floating IP",
+    scenario: "takes a floating IP",
+    off: [CONFLICTS, "isOnlyThere ? replier", "false ? replier"],
+  },
+  {
+    name: "Unless this node has it too",
+    scenario: "configured on all nodes",
+    off: [CONFLICTS, "&& !hasAddress(own.info.interfaces, address)", ""],
+  },
+  {
+    name: "MetalLB keeps its VIPs",
+    scenario: "VIPs for which MetalLB answers",
+    off: [CONFLICTS, "&& mayBeMetalLb(node)", "&& false"],
+  },
+  {
+    name: "Also before Herald runs there",
+    scenario: "still pulls Herald's image",
+    off: [CONFLICTS, "isStarting && mayBeMetalLb(each)", "false"],
+  },
+  {
+    name: "If kernels answer, a reply proves nothing",
+    scenario: "whose kernel answers for VIPs doesn't block",
+    off: [CONFLICTS, "kernelsAnswer === true", "false"],
+  },
+  {
+    name: "A cached MAC address is probed too",
+    scenario: "a closed port keeps its VIPs behind",
+    off: [MACHINE, "suspectMac: event.mac }", "}"],
+  },
+  {
+    name: "A known host gets more time",
+    scenario: "answers only after 200 ms",
+    off: [MACHINE, "hasReplied ?", "false ?"],
+  },
+  {
+    name: "A late reply is reported",
+    scenario: "misses the probes is reported",
+    off: ["vip/vips.ts", 'responder.by === "host" &&', "false &&"],
+  },
+];
+
+export const rules: readonly Rule[] = [...ORDER, ...SILENCE, ...MEMBERS, ...REPLIES];

@@ -1,0 +1,245 @@
+/** The order of the nodes: preferences, readiness, cordons, and rolling updates. */
+
+import { strict as assert } from "node:assert";
+import { NEW_VIP_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
+import type { NodeId } from "../events.ts";
+import * as faults from "../faults.ts";
+import { type Scenario, Stage } from "./stage.ts";
+
+/** A cluster with one VIP, its leader, and the two other nodes. */
+interface OneVip {
+  readonly stage: Stage;
+  readonly leader: NodeId;
+  readonly second: NodeId;
+  readonly third: NodeId;
+}
+
+function oneVip(...[seed, machine]: Parameters<Scenario["run"]>): OneVip {
+  const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
+  const leader = stage.aLeader();
+  stage.cluster.fault("rows", "the order changes");
+  return { stage, leader, second: (leader + 1) % 3, third: (leader + 2) % 3 };
+}
+
+/** The node's readiness changes every ten seconds. The others in `always` are NotReady. */
+function flapReadiness(stage: Stage, node: NodeId, seconds: number, ...always: NodeId[]): void {
+  for (let second = 0; second < seconds; second += 10) {
+    stage.setNotReady(...always, ...(second % 20 === 0 ? [node] : []));
+    stage.expectServed(0, 9_950);
+  }
+}
+
+const duringRestart = (["the leader", "the preferred node"] as const).map((who): Scenario => ({
+  name: `a new preference counts although the speaker of ${who} restarts meanwhile`,
+  run(seed, machine) {
+    const { stage, leader, second } = oneVip(seed, machine);
+    faults.restart(stage.cluster, who === "the leader" ? leader : second, 3_000, "update");
+    stage.run(1_000);
+    stage.prefer(second);
+    stage.run(4_000);
+    assert.equal(stage.aLeader(), second);
+  },
+}));
+
+const preferredReturns: Scenario = {
+  name: "a preferred node takes its VIP back once it's Ready and forwards it, without a gap",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    stage.prefer(leader);
+    faults.powerOffForGood(stage.cluster, leader);
+    stage.setNotReady(leader);
+    stage.run(20_000);
+    stage.cluster.node(leader).dataPlaneDelayMs = 2_000;
+    faults.comeBack(stage.cluster, leader);
+    stage.expectServed(0, 20_000);
+    stage.setNotReady();
+    stage.expectServed(0, READINESS_DELAY_MS + 1_500);
+    assert.notEqual(stage.aLeader(), leader);
+    assert.equal(stage.outageMs(1_500), 0);
+    assert.equal(stage.aLeader(), leader);
+  },
+};
+
+const preferredFlaps: Scenario = {
+  name: "a preferred node whose readiness flaps moves its VIP at most once a minute",
+  seeds: [1],
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    stage.prefer(leader);
+    const begin = stage.cluster.now;
+    flapReadiness(stage, leader, 180);
+    assert.ok(stage.movesSince(begin).length <= 3);
+  },
+};
+
+const preferredLinkFlaps: Scenario = {
+  name: "each time that the link of a preferred node fails, clients wait only for the failover",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    stage.prefer(leader);
+    for (const downMs of [2_000, 6_000, 3_000]) {
+      const plugIn = faults.unplug(stage.cluster, leader, { carrier: true });
+      assert.ok(stage.outageMs(downMs) <= 1_350);
+      plugIn();
+      assert.ok(stage.outageMs(3_000) <= 350);
+      assert.equal(stage.aLeader(), leader);
+    }
+  },
+};
+
+const differentPreferences: Scenario = {
+  name: "two nodes that see different preferences don't pass a VIP back and forth",
+  run(seed, machine) {
+    const { stage, leader, second } = oneVip(seed, machine);
+    stage.prefer(leader);
+    stage.run(1_000);
+    const begin = stage.cluster.now;
+    faults.delayApi(stage.cluster, second, { lagMs: 1_000, ms: 100 });
+    stage.prefer(second);
+    stage.run(5_000);
+    assert.equal(stage.movesSince(begin).length, 1);
+  },
+};
+
+const stalePreference: Scenario = {
+  name: "a node without the API server doesn't act on the preference that it remembers",
+  run(seed, machine) {
+    const { stage, leader, second } = oneVip(seed, machine);
+    stage.prefer(leader);
+    stage.run(1_000);
+    faults.loseApi(stage.cluster, [second], 60_000, "away");
+    stage.run(1_000);
+    const begin = stage.cluster.now;
+    stage.prefer(second);
+    stage.run(20_000);
+    assert.ok(stage.movesSince(begin).length <= 1);
+  },
+};
+
+const syncedSuccessor: Scenario = {
+  name: "a VIP follows its pod to a node that knows of the pod",
+  run(seed, machine) {
+    const { stage, leader, second, third } = oneVip(seed, machine);
+    stage.setCandidates(stage.everyoneBut(second, third));
+    stage.run(1_000);
+    faults.loseApi(stage.cluster, [second], 60_000, "away");
+    stage.run(1_000);
+    const others = stage.everyone().map((each, id) => ({ ...each, score: Number(id === second) }));
+    stage.setCandidates(others.filter((_, id) => id !== leader));
+    stage.expectServed(100);
+  },
+};
+
+const notReady: Scenario = {
+  name: "a leader hands over 15 s after it's NotReady, with or without the API server",
+  run(seed, machine) {
+    for (const hasApi of [true, false]) {
+      const { stage, leader } = oneVip(seed, machine);
+      if (!hasApi) stage.cluster.api.goAway(leader, stage.cluster.now);
+      stage.cluster.node(leader).hasDataPlane = false;
+      stage.setNotReady(leader);
+      stage.expectServed(READINESS_DELAY_MS + 400);
+    }
+  },
+};
+
+const notReadyWhileOtherFlaps: Scenario = {
+  name: "a NotReady leader hands over in time although the readiness of another Node flaps",
+  run(seed, machine) {
+    const { stage, leader, second, third } = oneVip(seed, machine);
+    flapReadiness(stage, third, 20, leader);
+    assert.equal(stage.aLeader(), second);
+  },
+};
+
+const onlyFlappingSuccessor: Scenario = {
+  name: "a NotReady leader hands over in the end if the only other Node flaps",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
+    const leader = stage.aLeader();
+    stage.cluster.fault("rows", "the order changes");
+    flapReadiness(stage, 1 - leader, 140, leader);
+    assert.notEqual(stage.aLeader(), leader);
+  },
+};
+
+const controlPlaneReturns: Scenario = {
+  name: "nothing moves when all Nodes are NotReady, and recover one after another",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const begin = stage.cluster.now;
+    stage.setNotReady(0, 1, 2);
+    stage.run(20_000);
+    for (const left of [[1, 2], [2], []]) {
+      stage.setNotReady(...left);
+      stage.run(5_000);
+    }
+    stage.run(20_000);
+    stage.expectNoMoves(begin);
+  },
+};
+
+const cordon: Scenario = {
+  name: "VIPs leave a cordoned node without a gap, and stay away when it's uncordoned",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    stage.setCandidates(
+      stage.everyone().map((each, id) => ({ ...each, isCordoned: id === leader })),
+    );
+    assert.equal(stage.outageMs(500), 0);
+    stage.setCandidates(stage.everyone());
+    stage.run(5_000);
+    assert.notEqual(stage.aLeader(), leader);
+  },
+};
+
+const rollingUpdate: Scenario = {
+  name: "in a rolling update, a VIP goes to a new pod, but no new pod displaces its leader",
+  run(seed, machine) {
+    for (const step of [1, 2]) {
+      const { stage, leader } = oneVip(seed, machine);
+      const updated = (leader + step) % 3;
+      const candidates = stage
+        .everyone()
+        .map((each, id) => ({ ...each, isOutdated: id !== updated }));
+      stage.run(NEW_VIP_MS);
+      stage.setCandidates(candidates);
+      stage.run(1_000);
+      assert.equal(stage.aLeader(), leader);
+      stage.setCandidates(candidates.filter((_, id) => id !== leader));
+      stage.run(1_000);
+      assert.equal(stage.aLeader(), updated);
+    }
+  },
+};
+
+const largeStall: Scenario = {
+  name: "in a cluster of 20, a VIP is served within 10 s if the first 12 nodes don't know it",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 20, groups: 0, machine });
+    const blind = stage.cluster.nodes.slice(0, 12).map(({ id }) => id);
+    faults.loseApi(stage.cluster, blind, 60_000, "hung");
+    const candidates = stage.everyone().map((each, id) => ({ ...each, score: Number(id < 12) }));
+    stage.add(0, candidates);
+    stage.untilLed(10_000);
+  },
+};
+
+export const orderScenarios: readonly Scenario[] = [
+  ...duringRestart,
+  preferredReturns,
+  preferredFlaps,
+  preferredLinkFlaps,
+  differentPreferences,
+  stalePreference,
+  syncedSuccessor,
+  notReady,
+  notReadyWhileOtherFlaps,
+  onlyFlappingSuccessor,
+  controlPlaneReturns,
+  cordon,
+  rollingUpdate,
+  largeStall,
+];

@@ -1,0 +1,182 @@
+/** A node that receives nothing can't know whether it's the last one, deaf, or without a switch. */
+
+import { strict as assert } from "node:assert";
+import { type NodeId, nodeName } from "../events.ts";
+import * as faults from "../faults.ts";
+import { type Scenario, Stage } from "./stage.ts";
+
+/** One probe interval, the hold time, and three ARP probes. MetalLB needs about 6 s. */
+const LAST_NODE_MS = 4_600;
+
+function allNodes({ cluster }: Stage): NodeId[] {
+  return cluster.nodes.map(({ id }) => id);
+}
+
+/** A cluster whose VIPs aren't on their first nodes, so that a new election would move them. */
+function afterFailover(...[seed, machine]: Parameters<Scenario["run"]>): Stage {
+  const stage = new Stage({ seed, nodes: 3, machine });
+  faults.restart(stage.cluster, 0, 3_000, "powerOff");
+  stage.run(40_000);
+  return stage;
+}
+
+const lastNode = [2, 3].map((nodes): Scenario => ({
+  name: `the last of ${nodes} nodes takes over in a network without a gateway or other frames`,
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes, isBare: true, machine });
+    for (const id of allNodes(stage).slice(1)) faults.powerOffForGood(stage.cluster, id);
+    stage.expectServed(LAST_NODE_MS);
+  },
+}));
+
+const rareFrames: Scenario = {
+  name: "rare frames don't keep the last node from taking over",
+  run(seed, machine) {
+    for (const gapMs of [600, 900, 2_000, 3_900]) {
+      const stage = new Stage({ seed, nodes: 2, isBare: true, machine });
+      const { cluster } = stage;
+      faults.powerOffForGood(cluster, 1);
+      for (let at = gapMs; at < 10_000; at += gapMs) {
+        cluster.at(cluster.now + at, () => cluster.resolve("203.0.113.1"));
+      }
+      stage.expectServed(LAST_NODE_MS + 1_000);
+    }
+  },
+};
+
+const SWITCHES = [
+  { how: "whose links stay up", carrier: false, blockedMs: 0 },
+  { how: "whose links go down", carrier: true, blockedMs: 0 },
+  { how: "whose ports first block for 10 s", carrier: true, blockedMs: 10_000 },
+];
+
+const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
+  name: `no VIP moves at the reboot of a switch ${how}`,
+  run(seed, machine) {
+    const stage = afterFailover(seed, machine);
+    const { cluster } = stage;
+    const before = stage.map();
+    const cache = (): unknown[] =>
+      stage.addresses().map((address) => cluster.network.cachedMac(cluster.gateway, address));
+    const cached = cache();
+    const plugs = allNodes(stage).map((id) => faults.unplug(cluster, id, { carrier }));
+    stage.run(20_000);
+    for (const node of cluster.nodes) node.setCarrier(true, cluster.now);
+    stage.run(blockedMs);
+    for (const [index, plug] of plugs.entries()) cluster.at(cluster.now + 200 * index, plug);
+    for (let ms = 0; ms < 3_000; ms++) {
+      stage.run(1);
+      assert.deepEqual(cache(), cached, `the router's cache ${ms} ms after the first port is up`);
+    }
+    assert.deepEqual(stage.map(), before);
+  },
+}));
+
+const diesDuringReboot: Scenario = {
+  name: "the VIPs of a node that dies while the switch reboots are announced when it's back",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, machine });
+    faults.blackout(stage.cluster, 40_000);
+    faults.powerOffForGood(stage.cluster, 0);
+    stage.run(40_000);
+    stage.expectServed(1_500);
+  },
+};
+
+const deafNode: Scenario = {
+  name: "a deaf node that takes all VIPs misleads clients only for a moment",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 6, machine });
+    faults.busy(stage.cluster, [0], { stallMs: 300 });
+    faults.dropInbound(stage.cluster, 0);
+    stage.run(1_500);
+    const outageMs = stage.outageMs(15_000);
+    assert.equal(stage.led(0).length, 6);
+    assert.ok(outageMs <= 20, `clients were misled for ${outageMs} ms`);
+  },
+};
+
+const flapDuringTakeover: Scenario = {
+  name: "a node whose link flaps as it takes a VIP announces it afterwards",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
+    const { cluster } = stage;
+    const other = cluster.node(1 - stage.aLeader());
+    cluster.fault("rows", "the VIP moves");
+    other.setCarrier(false, cluster.now);
+    stage.setCandidates(stage.everyoneBut(1 - other.id));
+    stage.run(500);
+    other.setCarrier(true, cluster.now);
+    stage.expectServed(100);
+  },
+};
+
+const downWhateverCameBefore: Scenario = {
+  name: "a node is down when its kernel is silent, also if its speaker was dead long before",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const { cluster } = stage;
+    const stateOf0 = (): string | undefined =>
+      stage.events
+        .flatMap((event) => (event.kind === "member" && event.node === 1 ? event : []))
+        .findLast(({ about }) => about === nodeName(0))?.state;
+    faults.killForGood(cluster, 0);
+    stage.run(6_000);
+    faults.powerOffForGood(cluster, 0);
+    stage.run(1_300);
+    assert.equal(stateOf0(), "down");
+    cluster.perform({ kind: "kernel", host: 0, state: "on" });
+    stage.run(350);
+    assert.equal(stateOf0(), "away");
+  },
+};
+
+const largeMinority: Scenario = {
+  name: "in a cluster of 24, a node that was cut off from the speakers keeps none of their VIPs",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 24, groups: 0, machine });
+    const { cluster } = stage;
+    const everyone = stage.everyone();
+    for (let index = 0; index < 46; index++) {
+      stage.add(
+        index,
+        everyone.filter((_, id) => id === 0 || id === 1 + (index % 23)),
+      );
+    }
+    stage.run(500);
+    const before = stage.map();
+    const heal = faults.cut(cluster, allNodes(stage), [0]);
+    stage.run(1_280);
+    heal();
+    stage.run(3_000);
+    for (const [address, leader] of before) {
+      if (leader !== 0) assert.equal(stage.leader(address), leader, address);
+    }
+  },
+};
+
+const largeFailover: Scenario = {
+  name: "in a cluster of 20, a dead node's VIPs go at once also to nodes that don't observe it",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 20, groups: 0, machine });
+    const everyone = stage.everyone().map((each, id) => ({ ...each, score: Number(id === 0) }));
+    for (let index = 0; index < 10; index++) stage.add(index, everyone);
+    stage.run(500);
+    faults.powerOffForGood(stage.cluster, 0);
+    stage.expectServed(1_350, 0);
+  },
+};
+
+export const silenceScenarios: readonly Scenario[] = [
+  ...lastNode,
+  rareFrames,
+  ...switchReboots,
+  diesDuringReboot,
+  deafNode,
+  flapDuringTakeover,
+  downWhateverCameBefore,
+  largeMinority,
+  largeFailover,
+];

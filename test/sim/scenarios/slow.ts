@@ -1,0 +1,82 @@
+/** Speakers that stall, or have too little CPU time. */
+
+import { strict as assert } from "node:assert";
+import { macOf } from "../events.ts";
+import * as faults from "../faults.ts";
+import { type Scenario, Stage } from "./stage.ts";
+
+const starved: Scenario = {
+  name: "speakers with a fortieth of the CPU time take each VIP of a cold start only once",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({
+      seed,
+      nodes: 8,
+      groups: 100,
+      machine,
+      prepare({ nodes }) {
+        for (const node of nodes) node.slowdown = 40;
+      },
+    });
+    stage.expectServed(0, 0);
+    assert.equal(stage.moves.length, 100);
+  },
+};
+
+const slowFirst: Scenario = {
+  name: "in a burst, no VIP waits for a first candidate that doesn't know it",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
+    faults.delayApi(stage.cluster, 0, { lagMs: 20_000, ms: 1_000 });
+    for (let index = 0; index < 200; index++) stage.add(index);
+    stage.untilLed(2_000);
+  },
+};
+
+const stallingSurvivor: Scenario = {
+  name: "a stall of the only survivor delays a failover by no more than its own length",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, machine });
+    faults.powerOffForGood(stage.cluster, 0);
+    stage.run(900);
+    faults.pauseProcess(stage.cluster, 1, 600);
+    stage.expectServed(1_100);
+  },
+};
+
+const waitingRequests: Scenario = {
+  name: "after a long pause, a former leader doesn't answer the requests that have waited",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 5, groups: 1, machine });
+    const { cluster } = stage;
+    const [address = ""] = stage.addresses();
+    faults.pauseMachine(cluster, stage.aLeader(), 3_000);
+    stage.run(500);
+    cluster.resolve(address);
+    stage.run(2_499);
+    const leader = macOf(stage.leader(address));
+    for (let step = 0; step < 1_000; step++) {
+      stage.run(0.1);
+      assert.equal(cluster.network.cachedMac(cluster.client, address), leader);
+    }
+  },
+};
+
+const pausedOfTwo: Scenario = {
+  name: "after a long pause, one of two nodes doesn't take its VIPs back",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, machine });
+    faults.pauseMachine(stage.cluster, 0, 3_000);
+    stage.run(6_000);
+    assert.deepEqual(stage.led(0), []);
+  },
+};
+
+export const slowScenarios: readonly Scenario[] = [
+  starved,
+  slowFirst,
+  stallingSurvivor,
+  waitingRequests,
+  pausedOfTwo,
+];
