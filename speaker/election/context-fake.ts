@@ -26,7 +26,7 @@ export interface Peer {
   readonly claims?: readonly Claim[];
 }
 
-export interface Situation extends Partial<Pick<VipContext, "failback" | "isReceiving">> {
+export interface Situation extends Partial<Pick<VipContext, "failback" | "isCutOff">> {
   /** The default is "c". */
   readonly node?: string;
   readonly info?: Partial<MemberInfo>;
@@ -86,7 +86,7 @@ export function membershipOf(
 
 /** Each published list has the version 1. The wall clock is 1,000 ms ahead of the instants. */
 export function contextOf(situation: Situation = {}): VipContext {
-  const { node = "c", failback = "sticky", isReceiving = () => true } = situation;
+  const { node = "c", failback = "sticky", isCutOff = () => false } = situation;
   const members = Object.entries(situation.peers ?? {});
   const states = members.map(([name, { state = "alive" }]) => [name, state] as const);
   const own = new OwnClaims(node);
@@ -114,7 +114,7 @@ export function contextOf(situation: Situation = {}): VipContext {
     failback,
     readiness,
     metalLbNodes: new Set(situation.metalLbNodes),
-    isReceiving,
+    isCutOff,
     wallMs: (now) => now + 1_000,
   };
 }

@@ -250,6 +250,11 @@ export interface Answer {
 export interface Elector extends Machine<ElectionInput, ElectionOutput> {
   /** What this node's replies to probes say about it. */
   readonly identity: LeaderIdentity;
+  /**
+   * This node may be the last one, or deaf. So it sends only the first gratuitous ARP of a
+   * schedule: a live leader undoes that at once, but defends its VIP too rarely for the others.
+   */
+  readonly isCutOff: boolean;
   /** The VIPs that this node leads or is handing over, by address. */
   readonly answers: ReadonlyMap<string, Answer>;
   /** The leader's MAC address, if this node is the VIP's proxy responder on that interface. */

@@ -54,6 +54,7 @@ export class Election implements Elector {
   /** Since when this node reaches a majority without a break. */
   #majoritySince: Instant | undefined;
   #haveMembersChanged = false;
+  #wasCutOff = false;
   /** Interfaces that replace the present ones, unless a lost one returns in time. */
   #degraded: { readonly interfaces: readonly NetworkInterface[]; at: Instant } | undefined;
   #now: Instant = -Infinity;
@@ -102,7 +103,7 @@ export class Election implements Elector {
         emit({ kind: "nodeDown", node: name, silentForMs, isObserved });
       },
     });
-    const isReceiving = (): boolean => detector.isReceiving(this.#now);
+    const isCutOff = (): boolean => this.isCutOff;
     this.#options = options;
     this.#envelopes = envelopes;
     this.#membership = membership;
@@ -111,11 +112,15 @@ export class Election implements Elector {
     this.#own = own;
     this.#peers = peers;
     this.#gossip = gossip;
-    this.#vips = new Vips({ membership, own, peers, random, failback, isReceiving, wallMs }, emit);
+    this.#vips = new Vips({ membership, own, peers, random, failback, isCutOff, wallMs }, emit);
   }
 
   get identity(): LeaderIdentity {
     return this.#vips.identity;
+  }
+
+  get isCutOff(): boolean {
+    return this.#detector.isCutOff(this.#now);
   }
 
   get answers(): ReadonlyMap<string, Answer> {
@@ -161,9 +166,9 @@ export class Election implements Elector {
       case "datagram":
         return this.#receive(input.from, input.bytes, now);
       case "frame":
-        return this.#received(now);
+        return this.#detector.received(now);
       case "kernelAlive":
-        this.#received(now);
+        this.#detector.received(now);
         this.#detector.kernelAnswered(input.address);
         return this.#reports.kernelAnswered(input.address, now);
       case "peers":
@@ -188,6 +193,8 @@ export class Election implements Elector {
   #timeout(now: Instant): void {
     const isNewInterval = this.#detector.timeout(now);
     this.#updateQuorum(now, isNewInterval);
+    if (this.#wasCutOff && !this.isCutOff) this.#vips.reconnected();
+    this.#wasCutOff = this.isCutOff;
     const degraded = this.#degraded;
     if (degraded !== undefined && now >= degraded.at && this.#detector.mayJudge(degraded.at, now)) {
       this.#vips.setInterfaces(degraded.interfaces);
@@ -210,7 +217,7 @@ export class Election implements Elector {
       if (reason === "otherKey" || reason === "notEncrypted") this.#reports.otherKey(from);
       return;
     }
-    this.#received(now);
+    this.#detector.received(now);
     this.#gossip.merge(sender, message.records, now);
     this.#read(sender, message, now);
   }
@@ -251,11 +258,6 @@ export class Election implements Elector {
       case "update":
         return gossip.update(sender, body.update, now);
     }
-  }
-
-  #received(now: Instant): void {
-    const wasCutOff = this.#detector.received(now);
-    if (wasCutOff) this.#vips.reconnected();
   }
 
   #memberChanged(member: Member, before: MemberState): void {

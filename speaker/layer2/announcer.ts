@@ -52,6 +52,8 @@ export interface AnnouncerOutput {
   readonly interfaceIndex: number;
   readonly bytes: Uint8Array;
   readonly address: string;
+  /** It isn't the first of its schedule. */
+  readonly isRepeated: boolean;
 }
 
 /** A schedule that hasn't ended. */
@@ -115,6 +117,7 @@ export class Announcer implements Machine<AnnouncerInput, AnnouncerOutput> {
         interfaceIndex,
         bytes: this.#encode(address, sender.mac, step),
         address,
+        isRepeated: step > 0,
       })),
     );
   }

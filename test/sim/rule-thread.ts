@@ -12,7 +12,7 @@ let isOff = false;
 registerHooks({
   load(url, context, next) {
     const loaded = next(url, context);
-    if (!url.endsWith(`/speaker/election/${file}`)) return loaded;
+    if (url !== new URL(`../../speaker/election/${file}`, import.meta.url).href) return loaded;
     const source = Buffer.from(loaded.source as Uint8Array).toString();
     isOff = source.includes(code);
     return { ...loaded, source: source.replace(code, without) };

@@ -81,7 +81,7 @@ const ORDER: readonly Rule[] = [
   {
     name: "It outbids that leader's term",
     scenario: "though the other has no API server",
-    off: [MACHINE, "view.termAboveOverruled(state.term)", "state.term"],
+    off: [MACHINE, "view.termAboveOverruled(before.term)", "before.term"],
   },
   {
     name: "MetalLB's node is the only candidate",
@@ -94,7 +94,7 @@ const SILENCE: readonly Rule[] = [
   {
     name: "A node that receives nothing waits",
     scenario: "a switch that passes nothing",
-    off: [DETECTOR, "this.isReceiving(now) || now >= deadline", "true"],
+    off: [DETECTOR, "this.#isReceiving(now) || now >= deadline", "true"],
   },
   {
     name: "But only for the hold time",
@@ -115,7 +115,17 @@ const SILENCE: readonly Rule[] = [
   {
     name: "A claim without reception is provisional",
     scenario: "a switch whose links stay up",
-    off: [MACHINE, ": PROVISIONAL_TERM)", ": view.newTerm())"],
+    off: [MACHINE, "? PROVISIONAL_TERM", "? view.newTerm()"],
+  },
+  {
+    name: "So is one in the second after that",
+    scenario: "as the nodes take over",
+    off: [DETECTOR, "this.#reconnectedAt = now", "void 0"],
+  },
+  {
+    name: "In that second, only claims decide",
+    scenario: "as the nodes take over",
+    off: ["vip/vips.ts", "&& !this.#context.isCutOff()", ""],
   },
   {
     name: "A provisional claim isn't defended",
@@ -125,12 +135,12 @@ const SILENCE: readonly Rule[] = [
   {
     name: "Reception confirms it",
     scenario: "dies while the switch reboots",
-    off: [MACHINE, "isDue(state.confirmAt, now)", "false"],
+    off: [MACHINE, "&& !view.isCutOff", "&& false"],
   },
   {
     name: "Without reception, one gratuitous ARP",
     scenario: "a deaf node",
-    off: ["vip/announcements.ts", "&& this.#isReceiving()", ""],
+    off: ["../layer2/announcer.ts", "step > 0", "false"],
   },
   {
     name: "The loss of a link counts later",

@@ -7,6 +7,7 @@ import type { ElectionOutput, Elector } from "../../speaker/election/election-pr
 import { Envelopes } from "../../speaker/election/messages/envelope.ts";
 import type { MachineFactory } from "./cluster.ts";
 import { machines } from "./machines.ts";
+import { receivesNothing } from "./scenarios/deaths.ts";
 import { cutOff } from "./scenarios/terms.ts";
 import { wrapped } from "./wrapped.ts";
 
@@ -39,6 +40,7 @@ export const canaries: readonly Canary[] = [
     name: "naive",
     broken: "the first candidate with a recent message leads, without claims or probes",
     rule: "a node that receives nothing takes no address at first",
+    scenario: receivesNothing.name,
     machine: machines["naive"] ?? election,
   },
   {

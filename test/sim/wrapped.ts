@@ -18,6 +18,9 @@ export function wrapped(machine: Elector, wrap: Wrap): Elector {
     nextTimeout: () => machine.nextTimeout(),
     proxyMac: (address, index) => machine.proxyMac(address, index),
     answers: machine.answers,
+    get isCutOff() {
+      return machine.isCutOff;
+    },
     get identity() {
       return machine.identity;
     },

@@ -257,15 +257,23 @@ describe("a node that is cut off", () => {
 
   test("knows that after 450 ms without a frame, unless it's alone", () => {
     const { detector } = cutOff();
-    expect([detector.isReceiving(450), detector.isReceiving(451)]).toEqual([true, false]);
-    expect([detector.received(451), detector.received(452)]).toEqual([true, false]);
-    expect(new Network({}).detector.isReceiving(451)).toBe(true);
+    expect([detector.isCutOff(450), detector.isCutOff(451)]).toEqual([false, true]);
+    expect(new Network({}).detector.isCutOff(451)).toBe(false);
+  });
+
+  test("is so for another second if the silence was long enough for verdicts", () => {
+    const { detector } = cutOff();
+    const isCutOffAt = (now: number): boolean => {
+      detector.received(now);
+      return detector.isCutOff(now);
+    };
+    expect([3_999, 8_000, 8_999, 9_000].map(isCutOffAt)).toEqual([false, true, true, false]);
   });
 
   test("doesn't count its own stall as silence", () => {
     const { detector } = cutOff();
     detector.stalled(1_000);
-    expect([detector.isReceiving(1_450), detector.isReceiving(1_451)]).toEqual([true, false]);
+    expect([detector.isCutOff(1_450), detector.isCutOff(1_451)]).toEqual([false, true]);
   });
 
   test("waits 4 s with its verdict", () => {

@@ -19,7 +19,7 @@
 
 import type { Instant, Random } from "../../machine.ts";
 import type { Rumor } from "../messages/message.ts";
-import { type Profile, RESTART_HOLD_MS } from "../timing.ts";
+import { CATCH_UP_MS, type Profile, RESTART_HOLD_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
 
 /** Most dead members that are probed in one interval. The others follow in turn. */
@@ -68,6 +68,8 @@ export class FailureDetector {
   #deadTurn = 0;
   #nextInterval: Instant = -Infinity;
   #receivedAt: Instant = -Infinity;
+  /** When a silence ended that was long enough for verdicts. */
+  #reconnectedAt: Instant = -Infinity;
   /** Since when this node has a usable interface. Infinity without one. */
   #linkSince: Instant = -Infinity;
 
@@ -82,8 +84,12 @@ export class FailureDetector {
     return this.#observed;
   }
 
-  /** False if this node may be cut off. Then the silence of others proves nothing. */
-  isReceiving(now: Instant): boolean {
+  /** This node receives nothing, or may still take live members for dead because of that. */
+  isCutOff(now: Instant): boolean {
+    return !this.#isReceiving(now) || now < this.#reconnectedAt + CATCH_UP_MS;
+  }
+
+  #isReceiving(now: Instant): boolean {
     const { membership, profile } = this.#options;
     const cutOffAt = this.#receivedAt + CUT_OFF_INTERVALS * profile.probeIntervalMs;
     return membership.size === 0 || now <= cutOffAt;
@@ -96,7 +102,7 @@ export class FailureDetector {
    */
   mayJudge(since: Instant, now: Instant): boolean {
     const deadline = Math.max(since, this.#linkSince) + this.#options.profile.holdMs;
-    return this.isReceiving(now) || now >= deadline;
+    return this.#isReceiving(now) || now >= deadline;
   }
 
   /** Whether this node has any usable interface. */
@@ -104,12 +110,16 @@ export class FailureDetector {
     this.#linkSince = hasLink ? Math.min(this.#linkSince, now) : Infinity;
   }
 
-  /** Something arrived from another host. Returns true if this node was cut off until now. */
-  received(now: Instant): boolean {
-    const wasCutOff = !this.isReceiving(now);
+  /** Something arrived from another host. */
+  received(now: Instant): void {
+    if (!this.#isReceiving(now)) {
+      for (const probe of this.#probes.values()) this.#restart(probe, now);
+      const silentMs = now - this.#receivedAt;
+      if (silentMs >= this.#options.profile.holdMs && silentMs < Infinity) {
+        this.#reconnectedAt = now;
+      }
+    }
     this.#receivedAt = now;
-    if (wasCutOff) for (const probe of this.#probes.values()) this.#restart(probe, now);
-    return wasCutOff;
   }
 
   /** This process didn't run for this time, so it couldn't receive anything. */

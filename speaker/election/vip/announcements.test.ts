@@ -24,14 +24,9 @@ const leads = { kind: "leads", address, interfaces: [eth0], waitsForDataPlane: f
 const announce = { kind: "announce", address };
 
 class Node {
-  isReceiving = true;
   readonly own = contextOf().own;
   readonly outputs: VipOutput[] = [];
-  readonly announcements = new Announcements(
-    this.own,
-    (output) => this.outputs.push(output),
-    () => this.isReceiving,
-  );
+  readonly announcements = new Announcements(this.own, (output) => this.outputs.push(output));
 
   constructor(first: VipState = BACKUP) {
     this.announcements.interfaces = [eth0, eth1];
@@ -53,12 +48,6 @@ describe("a leader", () => {
     expect(node.apply(leader)).toEqual([{ ...leads, reason: "LeaderDead", taken: true }, announce]);
     expect(node.apply(leader)).toEqual([]);
     expect(node.own.get(VIP)).toEqual({ address, state: "leader", term: 7 });
-  });
-
-  test("sends a single gratuitous ARP while it receives nothing", () => {
-    const node = new Node();
-    node.isReceiving = false;
-    expect(node.apply(leader).at(-1)).toEqual({ kind: "refresh", address });
   });
 
   test("has a pending claim until the node forwards the traffic", () => {

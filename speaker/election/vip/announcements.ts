@@ -22,13 +22,11 @@ export class Announcements {
   interfaces: readonly NetworkInterface[] = [];
   readonly #own: OwnClaims;
   readonly #emit: (output: VipOutput) => void;
-  readonly #isReceiving: () => boolean;
   readonly #answered = new Map<string, Answered>();
   /** The addresses that were reported as blocked, and the interfaces that each wants. */
   readonly #blocked = new Map<string, string>();
 
-  constructor(own: OwnClaims, emit: (output: VipOutput) => void, isReceiving: () => boolean) {
-    this.#isReceiving = isReceiving;
+  constructor(own: OwnClaims, emit: (output: VipOutput) => void) {
     this.#own = own;
     this.#emit = emit;
   }
@@ -79,10 +77,7 @@ export class Announcements {
   send(kind: "announce" | "refresh", address: string, except?: readonly number[]): void {
     const answered = this.#answered.get(address);
     if (answered === undefined || answered.isPending || answered.successor !== undefined) return;
-    // A node that receives nothing may be the last one, or deaf. A live leader undoes a single
-    // announcement at once, but it defends its VIP too rarely for a whole schedule.
-    const isSchedule = kind === "announce" && this.#isReceiving();
-    this.#emit(isSchedule ? { kind, address, except } : { kind: "refresh", address });
+    this.#emit(kind === "announce" ? { kind, address, except } : { kind, address });
   }
 
   /** The address has left the table. */

@@ -19,7 +19,7 @@ const HEALTHY: View = {
   isStopping: false,
   hasInterface: true,
   isEligible: true,
-  isReceiving: true,
+  isCutOff: false,
   inheritedTerm: undefined,
   isSuccessor: false,
   isRivalPending: false,
@@ -260,17 +260,12 @@ describe("a leader", () => {
     expect(evaluate(state, { successor }, 2_500).state.kind).toBe("releasing");
   });
 
-  test("14. confirms a provisional claim after it has received for a second", () => {
-    const provisional = evaluate(BACKUP, { needsProbe: false, isReceiving: false }).state;
-    expect(provisional).toMatchObject({ kind: "leader", term: 0 });
-    expect(react(provisional, { kind: "rivalSeen" }).action).toBeUndefined();
-    const { state } = evaluate(provisional);
-    expect(deadlineOf(state)).toBe(2_000);
-    expect(evaluate(state, { isReceiving: false }, 2_000)).toEqual({ state: provisional });
-    expect(evaluate(state, {}, 2_000)).toEqual({
-      state: { ...leader, term: 99 },
-      action: "announce",
-    });
+  test("14. confirms a provisional claim when it's no longer cut off", () => {
+    const { state } = evaluate(BACKUP, { needsProbe: false, isCutOff: true });
+    expect(state).toMatchObject({ kind: "leader", term: 0 });
+    expect(react(state, { kind: "rivalSeen" }).action).toBeUndefined();
+    expect(evaluate(state, { isCutOff: true })).toEqual({ state });
+    expect(evaluate(state)).toEqual({ state: { ...leader, term: 99 }, action: "announce" });
   });
 
   test("14. sends its first refresh after 30 to 60 s", () => {

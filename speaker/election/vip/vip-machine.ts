@@ -11,7 +11,6 @@ import { type Instant, isDue } from "../../machine.ts";
 import type { LeadReason, LostReason } from "../election-protocol.ts";
 import {
   ARP_PROBE_INTERVAL_MS,
-  CATCH_UP_MS,
   HANDOVER_MS,
   NEW_VIP_MS,
   RECHECK_MS,
@@ -25,7 +24,7 @@ import type { VipView } from "./vip-view.ts";
 export const PROBES = 3;
 
 /**
- * The term of a claim that a node makes while it receives nothing. It loses to every other term, so
+ * The term of a claim that a node makes while it's cut off. It loses to every other term, so
  * the VIPs are where they were when a switch has rebooted.
  */
 export const PROVISIONAL_TERM = 0;
@@ -86,8 +85,6 @@ interface Leader {
   readonly newUntil?: Instant | undefined;
   /** After a handover: until then, it yields only if it isn't eligible. */
   readonly staysUntil?: Instant | undefined;
-  /** With a provisional term: when it gets a real one, because it receives again. */
-  readonly confirmAt?: Instant | undefined;
 }
 
 /** Still answers, until the successor does. */
@@ -124,8 +121,8 @@ export const BACKUP: VipState = { kind: "backup" };
 /** When to evaluate the state again if nothing happens before. */
 export function deadlineOf(state: VipState): Instant | undefined {
   if (state.kind !== "leader") return state.deadline;
-  const { refreshAt, probeAt = Infinity, staysUntil = Infinity, confirmAt = Infinity } = state;
-  return Math.min(refreshAt, probeAt, staysUntil, confirmAt);
+  const { refreshAt, probeAt = Infinity, staysUntil = Infinity } = state;
+  return Math.min(refreshAt, probeAt, staysUntil);
 }
 
 /** One step. After a change of `kind`, evaluate the new state too. */
@@ -218,13 +215,14 @@ function withHost(state: Probing, host: Host, now: Instant): Probing {
 }
 
 function lead(before: Leader, view: VipView, now: Instant): Transition {
-  const state = advance(before, view, now);
+  const staysUntil = isDue(before.staysUntil, now) ? undefined : before.staysUntil;
+  const state = { ...before, staysUntil, term: view.termAboveOverruled(before.term) };
   // 11. Another member's claim wins.
   if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
   // 12. It can't answer, so there is nothing to hand over.
   if (!view.hasInterface) return stepDown("NoUsableInterface");
   // 13. It isn't first in the order.
-  const { newUntil = -Infinity, staysUntil, term } = state;
+  const { newUntil = -Infinity, term } = state;
   const stays = staysUntil !== undefined && view.isEligible;
   const successor = stays ? undefined : view.successor(now < newUntil);
   if (successor !== undefined) {
@@ -233,8 +231,8 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   // 12. It isn't eligible, and no other node is.
   if (!view.isEligible) return stepDown(view.isStopping ? "Stopping" : "NotEligible");
   // 14. Stale ARP caches heal, whatever caused them. A provisional claim may have reached nobody.
-  if (isDue(state.confirmAt, now)) {
-    return { state: { ...state, term: view.newTerm(), confirmAt: undefined }, action: "announce" };
+  if (state.term === PROVISIONAL_TERM && !view.isCutOff) {
+    return { state: { ...state, term: view.newTerm() }, action: "announce" };
   }
   if (now >= state.refreshAt) {
     return { state: { ...state, refreshAt: wholeSecond(now + REFRESH_MS) }, action: "refresh" };
@@ -244,17 +242,6 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   const probeAt = state.probeAt ?? now + RECHECK_MS;
   if (now < probeAt) return { state: { ...state, probeAt } };
   return { state: { ...state, probeAt: now + RECHECK_MS, probedAt: now }, action: "probe" };
-}
-
-/** Brings the leader's term and times up to date. */
-function advance(state: Leader, view: VipView, now: Instant): Leader {
-  const isConfirming = state.term === PROVISIONAL_TERM && view.isReceiving;
-  return {
-    ...state,
-    term: view.termAboveOverruled(state.term),
-    staysUntil: isDue(state.staysUntil, now) ? undefined : state.staysUntil,
-    confirmAt: isConfirming ? (state.confirmAt ?? now + CATCH_UP_MS) : undefined,
-  };
 }
 
 function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Transition {
@@ -290,7 +277,7 @@ function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: nu
   const isInitial = reason === "FirstInRank" && view.isInitial;
   return {
     kind: "leader",
-    term: term ?? (view.isReceiving ? view.newTerm() : PROVISIONAL_TERM),
+    term: term ?? (view.isCutOff ? PROVISIONAL_TERM : view.newTerm()),
     reason,
     // Waiting would prolong a failover. In a handover, the old leader still answers.
     waitsForDataPlane: isInitial || reason === "HandedOver",

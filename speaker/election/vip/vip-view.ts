@@ -38,8 +38,8 @@ export interface VipContext {
   readonly metalLbNodes: ReadonlySet<string>;
   readonly random: Random;
   readonly failback: "sticky" | "rank";
-  /** False if this node may be cut off. */
-  isReceiving(): boolean;
+  /** This node receives nothing, or hasn't caught up with its members since. */
+  isCutOff(): boolean;
   /** Converts an instant to Unix ms. */
   wallMs(now: Instant): number;
 }
@@ -81,8 +81,8 @@ export class VipView {
     return this.#context.own.info.isStopping;
   }
 
-  get isReceiving(): boolean {
-    return this.#context.isReceiving();
+  get isCutOff(): boolean {
+    return this.#context.isCutOff();
   }
 
   get hasInterface(): boolean {

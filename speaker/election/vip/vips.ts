@@ -50,7 +50,7 @@ export class Vips {
       metalLbNodes: new Set(),
     };
     this.#emit = emit;
-    this.#announcements = new Announcements(context.own, emit, () => context.isReceiving());
+    this.#announcements = new Announcements(context.own, emit);
     this.#scheduler = new VipScheduler(this.#context, this.#announcements, emit);
     this.#conflicts = new ConflictDetector(this.#context);
   }
@@ -174,7 +174,7 @@ export class Vips {
     this.#scheduler.contestAll();
   }
 
-  /** This node receives again, after it was cut off. */
+  /** This node is no longer cut off. */
   reconnected(): void {
     this.#scheduler.touchOpen();
   }
@@ -191,9 +191,9 @@ export class Vips {
     const state = this.#scheduler.stateOf(vip);
     const { kind } = state;
     if (kind === "leader" && leader !== undefined) {
-      // Between members, the claims decide.
+      // Between members, the claims decide. After a silence, the rival is probably one.
       const isMember = this.#context.membership.get(responder.node ?? "")?.state === "alive";
-      const yields = !isMember && yieldsTo(this.identity, leader);
+      const yields = !isMember && !this.#context.isCutOff() && yieldsTo(this.identity, leader);
       this.#scheduler.dispatch(vip, { kind: "liveLeader", mac, yields }, now);
     }
     // A leader with a quorum doesn't probe, so this is a late reply to its first probes.

@@ -38,7 +38,7 @@ type ForwardingInput = Extract<ElectionInput, { kind: "forwarding" }>;
 
 export interface Layer2DriverSystem {
   readonly counters: PacketCounters;
-  readonly elector: Pick<Elector, "answers" | "identity" | "proxyMac">;
+  readonly elector: Pick<Elector, "answers" | "identity" | "isCutOff" | "proxyMac">;
   /** If undefined, new addresses are announced at once. */
   readonly forwarding?: ForwardingWait | undefined;
   /** The token in this speaker's probes. */
@@ -236,6 +236,7 @@ export class Layer2Driver {
   #announce(family: IpFamily, input: AnnouncerInput): void {
     const { counters } = this.#system;
     for (const output of this.#announcers[family].handle(input, this.#system.now())) {
+      if (output.isRepeated && this.#system.elector.isCutOff) continue;
       if (this.#system.send(output.interfaceIndex, output.bytes)) {
         counters.count(output.address, "gratuitousSent");
       }

@@ -6,7 +6,7 @@ import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 
 /** After other failures, takeovers can still be under way for this time. */
-const REST_MS = 5000;
+const REST_MS = 2400;
 
 export class CutOff implements Checker {
   readonly rule = "a node that receives nothing takes no address at first";

@@ -72,6 +72,20 @@ const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
   },
 }));
 
+const returnsDuringTakeover: Scenario = {
+  name: "no VIP moves if a switch returns just as the nodes take over",
+  seeds: [1],
+  run(seed, machine) {
+    for (let ms = 4_000; ms < 4_450; ms += 30) {
+      const stage = new Stage({ seed, nodes: 2, groups: 4, machine });
+      const before = stage.map();
+      faults.blackout(stage.cluster, ms);
+      stage.run(ms + 2_000);
+      assert.deepEqual(stage.map(), before, `after ${ms} ms`);
+    }
+  },
+};
+
 const diesDuringReboot: Scenario = {
   name: "the VIPs of a node that dies while the switch reboots are announced when it's back",
   run(seed, machine) {
@@ -79,7 +93,7 @@ const diesDuringReboot: Scenario = {
     faults.blackout(stage.cluster, 40_000);
     faults.powerOffForGood(stage.cluster, 0);
     stage.run(40_000);
-    stage.expectServed(1_500);
+    stage.expectServed(1_700);
   },
 };
 
@@ -173,6 +187,7 @@ export const silenceScenarios: readonly Scenario[] = [
   ...lastNode,
   rareFrames,
   ...switchReboots,
+  returnsDuringTakeover,
   diesDuringReboot,
   deafNode,
   flapDuringTakeover,
