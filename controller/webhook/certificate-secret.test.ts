@@ -1,113 +1,48 @@
-import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
-import { beforeEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
-import { type Secret, secrets } from "../../lib/kube/objects.ts";
-import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import { silentLogger } from "../../lib/runtime/log.ts";
+import { secrets } from "../../lib/kube/objects.ts";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
-import type { IssuedCertificate } from "../../lib/server/certificates.ts";
-import { currentCertificate } from "./certificate-secret.ts";
+import { isValidAt, MAX_CERTIFICATES, publishCertificate } from "./certificate-secret.ts";
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const NAME = { namespace: "metallb-system", name: "metallb-webhook-cert" };
-const HOST = "metallb-webhook-service.metallb-system.svc";
 
-let client = new FakeKubeClient();
-let clock = new FakeClock();
-beforeEach(() => {
-  client = new FakeKubeClient();
-  clock = new FakeClock();
-});
-
-/** What a replica finds when it looks now. */
-function reconcile(name = HOST): Promise<IssuedCertificate> {
-  return currentCertificate({
-    client,
-    clock,
-    log: silentLogger,
-    namespace: NAME.namespace,
-    secretName: NAME.name,
-    names: [name],
-    key: "ecdsa",
-    issue: makeCertificate,
-  });
+function pem(content: string | number): string {
+  return `-----BEGIN CERTIFICATE-----\n${content}\n-----END CERTIFICATE-----\n`;
 }
 
-function secret(): Secret {
-  const found = client.peek(secrets, NAME);
-  assert.ok(found !== undefined, "there is no Secret");
-  return found;
+function publish(client: FakeKubeClient, content: string | number): Promise<string> {
+  const options = { client, namespace: NAME.namespace, secretName: NAME.name };
+  return publishCertificate(options, pem(content));
 }
 
-describe("the webhooks' certificate", () => {
+describe("the webhooks' certificates", () => {
   it.each([
     ["missing", undefined],
     ["empty", {}],
-  ])(
-    "is made when the Secret is %s, and is the same for replicas that start at once",
-    async (_what, data) => {
-      if (data !== undefined) {
-        client.put(secrets, {
-          metadata: { ...NAME, labels: { app: "kept" } },
-          type: "Opaque",
-          data,
-        });
-      }
-      const [one, two] = await Promise.all([reconcile(), reconcile()]);
-      expect(one).toEqual(two);
-      expect(secret().data).toEqual({
-        "tls.crt": Buffer.from(one.certificatePem).toString("base64"),
-        "tls.key": Buffer.from(one.privateKeyPem).toString("base64"),
-      });
-      if (data !== undefined) expect(secret().metadata.labels).toEqual({ app: "kept" });
-    },
-  );
-
-  it("stays for ten years", async () => {
-    const first = await reconcile();
-    await clock.advance(3649 * DAY_MS);
-    expect(await reconcile()).toEqual(first);
-    await clock.advance(2 * DAY_MS);
-    const second = await reconcile();
-    assert.notEqual(second.certificatePem, first.certificatePem);
-    expect(await reconcile()).toEqual(second);
+    ["damaged", { "trusted.crt": btoa("damaged") }],
+    ["MetalLB's", { "ca.crt": btoa(pem("old")), "tls.crt": btoa(pem("old")) }],
+  ])("are those of replicas that start at once, if the Secret is %s", async (_, data) => {
+    const client = new FakeKubeClient();
+    if (data !== undefined) client.put(secrets, { metadata: NAME, type: "Opaque", data });
+    await Promise.all([publish(client, "a"), publish(client, "b")]);
+    const written = client.peek(secrets, NAME);
+    expect(await publish(client, "a")).toBe(pem("a") + pem("b"));
+    expect(client.peek(secrets, NAME)).toEqual(written);
   });
 
-  it.each(["tls.crt", "tls.key"])("is replaced when %s is damaged", async (part) => {
-    const before = await reconcile();
-    client.put(secrets, {
-      ...secret(),
-      data: { ...secret().data, [part]: Buffer.from("damaged").toString("base64") },
-    });
-    const after = await reconcile();
-    assert.notEqual(after.certificatePem, before.certificatePem);
-    expect(await reconcile()).toEqual(after);
+  it("are limited in number, and a running replica adds its own again", async () => {
+    const client = new FakeKubeClient();
+    await publish(client, "running");
+    for (let start = 0; start < MAX_CERTIFICATES; start++) await publish(client, start);
+    expect(await publish(client, MAX_CERTIFICATES - 1)).not.toContain("running");
+    expect(await publish(client, "running")).toContain("running");
   });
 
-  it("is replaced if a replica made it whose clock was ahead", async () => {
-    const future = await makeCertificate({
-      names: [HOST],
-      wallMs: clock.wallMs() + DAY_MS,
-      days: 10,
-    });
-    client.put(secrets, {
-      metadata: NAME,
-      type: "Opaque",
-      data: {
-        "tls.crt": Buffer.from(future.certificatePem).toString("base64"),
-        "tls.key": Buffer.from(future.privateKeyPem).toString("base64"),
-      },
-    });
-    assert.notEqual((await reconcile()).certificatePem, future.certificatePem);
-  });
-
-  it("is replaced for another Service", async () => {
-    await reconcile();
-    assert.equal(
-      new X509Certificate((await reconcile("other.metallb-system.svc")).certificatePem)
-        .subjectAltName,
-      "DNS:other.metallb-system.svc",
-    );
+  it("are valid neither after their end, nor before their start", async () => {
+    const wallMs = Date.UTC(2026, 0, 1);
+    const certificate = await makeCertificate({ names: ["a"], wallMs, days: 10 });
+    const validOn = [-1, 0, 9, 11].filter((day) => isValidAt(certificate, wallMs + day * DAY_MS));
+    expect(validOn).toEqual([0, 9]);
   });
 });

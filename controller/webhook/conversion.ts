@@ -59,17 +59,18 @@ export function convert(body: unknown): object {
  *
  * @throws KubeError
  */
-export async function registerConversion(registration: Registration): Promise<void> {
+export async function registerConversion(registration: Registration): Promise<boolean> {
   const { client, service, certificatePem } = registration;
   const name = { name: BGP_PEER_DEFINITION };
   const { metadata, spec } = await client.get(customResourceDefinitions, name);
   const { service: called, caBundle: trusted } = spec?.conversion?.webhook?.clientConfig ?? {};
   const caBundle = Buffer.from(certificatePem).toString("base64");
   const callsHerald = called?.name === service.name && called.namespace === service.namespace;
-  if (!callsHerald || trusted === caBundle) return;
+  if (!callsHerald || trusted === caBundle) return false;
   const patch = {
     metadata: { resourceVersion: metadata.resourceVersion },
     spec: { conversion: { webhook: { clientConfig: { caBundle } } } },
   };
   await client.patch(customResourceDefinitions, name, patch, { fieldManager: "herald" });
+  return true;
 }

@@ -6,11 +6,11 @@ import { KubeError, type KubeClient } from "../../lib/kube/client.ts";
 import { type Node, nodes, serviceCidrs } from "../../lib/kube/objects.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
-import type { IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
+import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
 import { readCertificate } from "../../lib/server/serving-certificate.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 import { WEBHOOK_PORT } from "../flags.ts";
-import { currentCertificate } from "./certificate-secret.ts";
+import { isValidAt, publishCertificate } from "./certificate-secret.ts";
 import { CONVERSION_PATH, convert, registerConversion } from "./conversion.ts";
 import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
 import { register } from "./registration.ts";
@@ -19,6 +19,10 @@ import { type ExistingObjects, validate, validations } from "./validation.ts";
 
 /** Time between two checks of the certificate and its registration (milliseconds). */
 const POLL_MS = 10_000;
+/** As in MetalLB. */
+const CERTIFICATE_DAYS = 3650;
+/** Most writes of the registration in one check, in case another program keeps changing it. */
+const MAX_REGISTRATIONS = 5;
 
 export interface WebhooksOptions {
   readonly client: KubeClient;
@@ -31,7 +35,7 @@ export interface WebhooksOptions {
   readonly secretName: string;
   /**
    * Directory of a certificate that another program renews and registers. Without it, Herald does
-   * both, and keeps it in a Secret.
+   * both.
    */
   readonly certificateFolder?: string | undefined;
   readonly tls: TlsSettings;
@@ -50,6 +54,7 @@ export interface WebhooksOptions {
 export class Webhooks {
   readonly #options: WebhooksOptions;
   #server: JsonServer | undefined;
+  #certificate: IssuedCertificate | undefined;
 
   constructor(options: WebhooksOptions) {
     this.#options = options;
@@ -88,34 +93,47 @@ export class Webhooks {
    * @throws Error when one of them fails
    */
   async reconcile(): Promise<void> {
-    const {
-      client,
-      log,
-      namespace,
-      serviceName,
-      certificateFolder,
-      tls,
-      extraNames = [],
-    } = this.#options;
+    const { certificateFolder } = this.#options;
     if (certificateFolder !== undefined) return this.#serve(readCertificate(certificateFolder));
-    const certificate = await currentCertificate({
-      ...this.#options,
-      key: tls.key,
-      names: [`${serviceName}.${namespace}.svc`, ...extraNames],
-    });
+    const certificate = await this.#ownCertificate();
     try {
       // The API server must trust a new certificate before it sees it.
-      const service = { namespace, name: serviceName };
-      const registration = { client, service, certificatePem: certificate.certificatePem };
-      const isNew = await register(registration);
-      if (this.#options.hasConversion === true) await registerConversion(registration);
-      if (isNew) {
+      await this.#register(certificate);
+    } finally {
+      await this.#serve(certificate);
+    }
+  }
+
+  async #ownCertificate(): Promise<IssuedCertificate> {
+    const { clock, log, namespace, serviceName, tls } = this.#options;
+    const { extraNames = [], issue = issueCertificate } = this.#options;
+    const wallMs = clock.wallMs();
+    if (this.#certificate !== undefined && isValidAt(this.#certificate, wallMs)) {
+      return this.#certificate;
+    }
+    const names = [`${serviceName}.${namespace}.svc`, ...extraNames] as const;
+    this.#certificate = await issue({ names, wallMs, days: CERTIFICATE_DAYS, key: tls.key });
+    log.info("webhookCertificateMade", { msg: "Created a webhook certificate", names });
+    return this.#certificate;
+  }
+
+  /** Checks again after each write, because another replica may have added its certificate. */
+  async #register({ certificatePem }: IssuedCertificate): Promise<void> {
+    const { client, log, namespace, serviceName, hasConversion } = this.#options;
+    const service = { namespace, name: serviceName };
+    for (let attempt = 0; attempt < MAX_REGISTRATIONS; attempt++) {
+      const bundle = await publishCertificate(this.#options, certificatePem);
+      try {
+        const registration = { client, service, certificatePem: bundle };
+        const changes = [await register(registration)];
+        if (hasConversion === true) changes.push(await registerConversion(registration));
+        if (!changes.includes(true)) return;
         log.info("webhooksRegistered", {
           msg: "The API server now trusts Herald's webhook certificate",
         });
+      } catch (error) {
+        if (!(error instanceof KubeError && error.code === 409)) throw error;
       }
-    } finally {
-      await this.#serve(certificate);
     }
   }
 
