@@ -159,6 +159,20 @@ describe("kubectl herald doctor", () => {
     expect((await herald("explain web", overBgp)).out).toMatch(/^Check: [^]*FRR\s+discards/m);
   });
 
+  it("names Services with pods on only one node as advice, and so does simulate", async () => {
+    const endpointSlices = [endpoints("web", "node1"), endpoints("app", "node2")];
+    const doctor = await herald("doctor", { endpointSlices });
+    expect(doctor.code).toBe(0);
+    expect(doctor.out).toMatch(
+      /^ADVICE +2 Services have .*node1: default\/web\s+node2: default\/app.*replicas.*No problems/s,
+    );
+    const drain = await herald("simulate drain node2", { endpointSlices });
+    expect(drain.code).toBe(0);
+    expect(drain.out).toMatch(
+      /ADVICE +1 Service has pods on only one node\s+node2: default\/app\n/,
+    );
+  });
+
   it("finds Herald although its controller has never started", async () => {
     const client = new FakeKubeClient();
     client.put(deployments, {

@@ -53,5 +53,6 @@ export function limitReport(
     healthy: problems.every(({ severity }) => severity !== "error"),
     problems,
     services: report.services.filter(({ service }) => isSelected(service)),
+    singleNodeServices: report.singleNodeServices.filter(({ service }) => isSelected(service)),
   };
 }

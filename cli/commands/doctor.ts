@@ -22,6 +22,7 @@ import { paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
 import { type EnvironmentRead, environmentReader } from "../read-environment.ts";
+import { describeSingleNodeServices } from "../output/single-node-advice.ts";
 import { selectedReport, show } from "../show.ts";
 
 export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({
@@ -58,9 +59,10 @@ function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterVie
   const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
   return {
     // Programs get an entry for each object.
-    data: { findings: problems, checked, untested },
+    data: { findings: problems, singleNodeServices: report.singleNodeServices, checked, untested },
     blocks: sections(
       ...findings.map(describeFinding),
+      describeSingleNodeServices(report.singleNodeServices),
       paragraph([describeHeadline(findings, report.services), " ", checked]),
       ...(untested.length === 0 ? [] : [paragraph(CHECK_THE_ROUTER)]),
     ),

@@ -4,13 +4,15 @@ import { loadAll } from "js-yaml";
 import type { Move, Simulation } from "../../lib/diagnosis/planning/move.ts";
 import { simulateChange } from "../../lib/diagnosis/planning/simulate-change.ts";
 import { simulateDrain } from "../../lib/diagnosis/planning/simulate-drain.ts";
+import { singleNodeServicesOf } from "../../lib/diagnosis/reports/single-node-services.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { CliError, type CliContext, PROBLEMS_FOUND, messageOf } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { checkNode, nodeArgument } from "../input/node-argument.ts";
 import { openCluster } from "../open-cluster.ts";
-import { type Block, paragraph, table, toned } from "../output/blocks.ts";
+import { type Block, paragraph, sections, table, toned } from "../output/blocks.ts";
 import { print, type Result } from "../output/print.ts";
+import { describeSingleNodeServices } from "../output/single-node-advice.ts";
 
 const EXIT_CODES =
   "Exit codes: 0 if every address stays reachable, 1 if not, 2 if the cluster can't be read.";
@@ -19,7 +21,13 @@ const drain = buildCommand<ClusterFlags, [node: string], CliContext>({
   async func(flags, node) {
     const { view } = await openCluster(this, flags);
     checkNode(node, view);
-    print(this, flags.output, resultOf(simulateDrain(view.snapshot, node)));
+    const simulation = simulateDrain(view.snapshot, node);
+    const singleNodeServices = singleNodeServicesOf(view).filter((each) => each.node === node);
+    print(this, flags.output, {
+      ...resultOf(simulation),
+      data: { ...simulation, singleNodeServices },
+      blocks: sections(describe(simulation), describeSingleNodeServices(singleNodeServices)),
+    });
   },
   parameters: {
     flags: clusterWideFlags,

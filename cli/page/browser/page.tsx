@@ -3,6 +3,7 @@ import { type JSX, render } from "preact";
 import { useCallback, useMemo, useState } from "preact/hooks";
 import type { PageReport } from "../model/page-report.ts";
 import { search } from "../model/placement.ts";
+import { AdviceCard } from "./advice.tsx";
 import { Details } from "./details/details.tsx";
 import { Headline, TopBar } from "./header.tsx";
 import { ClusterMap } from "./map/cluster-map.tsx";
@@ -60,6 +61,9 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
           {report.problems.length > 0 && <Problems problems={report.problems} />}
           <Timeline incidents={report.incidents} />
           <Pools pools={report.pools} />
+          {report.singleNodeServices.length > 0 && (
+            <AdviceCard services={report.singleNodeServices} />
+          )}
         </div>
         <div class="center">
           <ClusterMap report={found} selection={selection} path={path} />

@@ -19,6 +19,7 @@ export interface PageReport {
   readonly isPlayground: boolean;
   /** Errors first. */
   readonly problems: readonly Problem[];
+  readonly singleNodeServices: ClusterReport["singleNodeServices"];
   readonly routers: readonly Router[];
   /** In natural order: node2 comes before node10. */
   readonly nodes: readonly MapNode[];
@@ -64,6 +65,7 @@ export function pageReportOf(
   return {
     ...connection,
     problems: report.problems,
+    singleNodeServices: report.singleNodeServices,
     routers,
     nodes,
     services: servicesOf(report, routers, view),

@@ -24,6 +24,7 @@ import type { Problem } from "../problem.ts";
 import { type NodeReport, nodeReports } from "./node-report.ts";
 import { poolReport, type PoolReport } from "./pool-report.ts";
 import { serviceReport, type ServiceReport } from "./service-report.ts";
+import { type SingleNodeService, singleNodeServicesOf } from "./single-node-services.ts";
 
 export interface ClusterReport {
   /** When the objects were read (RFC 3339). */
@@ -35,6 +36,8 @@ export interface ClusterReport {
   /** Errors first. */
   readonly problems: readonly Problem[];
   readonly services: readonly ServiceReport[];
+  /** Advice, and no problem. Includes Services of other types. */
+  readonly singleNodeServices: readonly SingleNodeService[];
   readonly pools: readonly PoolReport[];
   readonly nodes: readonly NodeReport[];
   readonly sessions: readonly SessionStatus[];
@@ -75,6 +78,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     healthy: !unique.some(isError),
     problems: [...unique.filter(isError), ...unique.filter((problem) => !isError(problem))],
     services,
+    singleNodeServices: singleNodeServicesOf(view),
     pools,
     nodes,
     sessions: cluster.parts.sessions,

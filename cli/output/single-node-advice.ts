@@ -1,0 +1,26 @@
+/** The advice that `doctor` and `simulate drain` give about Services with pods on only one node. */
+import {
+  SINGLE_NODE_ADVICE,
+  type SingleNodeService,
+} from "../../lib/diagnosis/reports/single-node-services.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
+import { type Block, paragraph, toned } from "./blocks.ts";
+
+const INDENT = "  ";
+
+/** Empty without such Services. */
+export function describeSingleNodeServices(services: readonly SingleNodeService[]): Block[] {
+  if (services.length === 0) return [];
+  const subject = countOf(services.length, "Service");
+  const title = `${subject} ${services.length === 1 ? "has" : "have"} pods on only one node`;
+  const lines = [...Map.groupBy(services, ({ node }) => node)].map(([node, ofNode]) => {
+    const names = ofNode.map(({ service }) => service);
+    return paragraph(`${node}: ${listOf(names, Infinity)}`, INDENT + INDENT);
+  });
+  return [
+    paragraph([toned("faint", "ADVICE"), "  ", toned("strong", title)]),
+    ...lines,
+    paragraph(SINGLE_NODE_ADVICE.message, INDENT),
+    paragraph(SINGLE_NODE_ADVICE.nextStep, INDENT),
+  ];
+}

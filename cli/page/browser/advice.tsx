@@ -1,0 +1,40 @@
+/** The Services that no other node can keep up. */
+import type { JSX } from "preact";
+import {
+  SINGLE_NODE_ADVICE,
+  type SingleNodeService,
+} from "../../../lib/diagnosis/reports/single-node-services.ts";
+import { countOf } from "../../../lib/diagnosis/wording.ts";
+import { Icon } from "./icons.tsx";
+import { Card, Link, useFirst } from "./layout.tsx";
+
+export function AdviceCard({
+  services,
+}: {
+  readonly services: readonly SingleNodeService[];
+}): JSX.Element {
+  const [shown, more] = useFirst(services, 3);
+  return (
+    <Card title="Advice" class="advice">
+      <ul class="rows">
+        <li>
+          <details class="problem">
+            <summary>
+              <Icon name="pod" />
+              <strong>{countOf(services.length, "Service")} with pods on only one node</strong>
+            </summary>
+            <p>{SINGLE_NODE_ADVICE.message}</p>
+            <p>{SINGLE_NODE_ADVICE.nextStep}</p>
+          </details>
+        </li>
+        {shown.map(({ service, node, hasVip }) => (
+          <li key={service}>
+            {hasVip ? <Link kind="Service" name={service} /> : service}
+            <span class="muted"> on {node}</span>
+          </li>
+        ))}
+      </ul>
+      {more}
+    </Card>
+  );
+}

@@ -1,0 +1,24 @@
+import { expect, it } from "vitest";
+import { endpoints, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { explainCluster } from "./cluster-report.ts";
+
+const endpointSlices = [
+  endpoints("app", "node2", "node2"),
+  endpoints("spread", "node1", "node2"),
+  endpoints("web", "node1"),
+];
+
+it("names the Services of all types whose pods are on one node, but not as a problem", () => {
+  const report = explainCluster(snapshotWith({ endpointSlices }));
+  expect(report.singleNodeServices).toEqual([
+    { service: "default/web", node: "node1", hasVip: true },
+    { service: "default/app", node: "node2", hasVip: false },
+  ]);
+  expect(report.problems).toEqual([]);
+});
+
+it("names none if the cluster has no other node", () => {
+  const snapshot = snapshotWith({ endpointSlices });
+  const nodes = snapshot.nodes.slice(0, 1);
+  expect(explainCluster({ ...snapshot, nodes }).singleNodeServices).toEqual([]);
+});

@@ -1,0 +1,35 @@
+/** Services that Herald can't keep up when a node fails. That is advice, and not a problem. */
+import { compareText } from "../../compare-text.ts";
+import { servingOf } from "../../placement/eligibility.ts";
+import { endpointInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+
+/** A Service of any type whose ready pods are all on one node. */
+export interface SingleNodeService {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+  /** Herald announces it. */
+  readonly hasVip: boolean;
+}
+
+export const SINGLE_NODE_ADVICE = {
+  message:
+    "If that node fails, Herald has no other pod to send the traffic to. " +
+    "The Service is unreachable until Kubernetes replaces its pods, after more than 5 minutes.",
+  nextStep:
+    "If the application supports it, run at least two replicas, and spread them over nodes with " +
+    "topologySpreadConstraints. Run an ingress controller as a DaemonSet.",
+} as const;
+
+/** Those with a VIP come first. Empty if the cluster has only one node. */
+export function singleNodeServicesOf({ snapshot, services }: ClusterView): SingleNodeService[] {
+  if (snapshot.nodes.length < 2) return [];
+  return [...Map.groupBy(snapshot.endpointSlices, serviceKeyOfSlice)]
+    .flatMap(([service, slices]) => {
+      const [node, ...others] = servingOf(slices.flatMap(endpointInfo)).nodes.keys();
+      if (service === undefined || node === undefined || others.length > 0) return [];
+      return { service, node, hasVip: services.has(service) };
+    })
+    .toSorted((a, b) => Number(b.hasVip) - Number(a.hasVip) || compareText(a.service, b.service));
+}
