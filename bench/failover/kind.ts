@@ -1,165 +1,174 @@
 /**
- * A node of the reference cluster loses power, with real kubelets and Kubernetes' default timings:
- * when does the last connection of a client fail? `--only=herald,metallb` selects parts.
+ * A node of the reference cluster loses power, while a client sends HTTP requests through Traefik:
+ * when does the last failed request begin? The node always has the VIP, or else Traefik's watch.
+ *
+ * `--only=plain,etcd,manager,defaults,blind,metallb` selects cases. `--runs=N` applies to the first
+ * three, and `--comparisons=N` to the others, which take much longer.
  */
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
-import { activeControllerManager } from "../../test/kind/cluster/control-plane.ts";
+import { activeControllerManager, moveEtcdLeader } from "../../test/kind/cluster/control-plane.ts";
+import { HttpClient } from "../../test/kind/http-client.ts";
+import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
-import { backends } from "../../test/kind/workloads.ts";
 import { leadingController } from "../../test/lab/cluster/herald-processes.ts";
 import { eventually } from "../../test/lab/eventually.ts";
-import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
-import { advertisement, pool } from "../../test/lab/resources.ts";
-import { service } from "../../test/lab/walkthrough/manifests.ts";
 import { installMetalLb } from "../../test/peers/metallb/installation.ts";
 import { enterDocker } from "../enter-docker.ts";
-import { listOption } from "../options.ts";
+import { listOption, numberOption } from "../options.ts";
 import { Samples, wantedRuns } from "../samples.ts";
-import { printOutages, valuesOf, watchOutage } from "./outage.ts";
 
-const WEB = { address: "172.20.250.10", tcpPort: 80, udpPort: 81 };
-/** After a node's return, MetalLB moves the VIP back, and API servers renew their endpoints. */
-const SETTLE_MS = 15_000;
-const GOAL = "< 3000 ms";
+/** An outage is over after this time without a failure, in which the client sends 125 requests. */
+const QUIET_MS = 5_000;
 
-interface Fault {
-  start(node: string): Promise<void>;
-  end(node: string): Promise<void>;
+/** What the node runs, besides an API server, an etcd member, and one pod of each workload. */
+interface Role {
+  readonly title: string;
+  readonly goal: string;
+  readonly hasEtcdLeader: boolean;
+  readonly hasManager: boolean;
 }
 
-const POWER_CUT: Fault = { start: (node) => lab.powerOff(node), end: (node) => lab.restore(node) };
-/** The node keeps running, so only its kubelet can undo Herald's mark. */
-const PACKET_LOSS: Fault = {
-  start: (node) =>
-    nft(
-      node,
-      `table inet loss {
-        chain in { type filter hook prerouting priority -500; iifname eth0 drop; }
-        chain out { type filter hook postrouting priority 500; oifname eth0 drop; }
-      }`,
-    ),
-  end: (node) => nft(node, "delete table inet loss"),
-};
+const ROLES = {
+  plain: { title: "a plain node", goal: "<= 3000 ms", hasEtcdLeader: false, hasManager: false },
+  etcd: { title: "etcd's leader", goal: "<= 5000 ms", hasEtcdLeader: true, hasManager: false },
+  manager: {
+    title: "the active kube-controller-manager",
+    goal: "<= 3000 ms",
+    hasEtcdLeader: false,
+    hasManager: true,
+  },
+} as const satisfies Record<string, Role>;
 
 enterDocker();
 
-const runs = wantedRuns(5);
-const parts = listOption("only") ?? ["herald", "metallb"];
+const isWanted = (name: string): boolean => listOption("only")?.includes(name) ?? true;
+const comparisons = numberOption("comparisons", 1);
 const lab = await KindLab.up();
 try {
-  if (parts.includes("metallb")) {
-    await installMetalLb(lab);
-    await addService();
-    await measure("MetalLB, the leader's node", "to compare", leader, {
-      count: Math.ceil(runs / 2),
-    });
-    await lab.clear();
+  await lab.startHerald();
+  await installIngress(lab);
+  for (const [name, role] of Object.entries(ROLES)) {
+    if (!isWanted(name)) continue;
+    const runs = { count: wantedRuns(5), goal: role.goal };
+    await measure(`Herald, ${role.title}`, runs, () => prepareHerald(role));
   }
-  if (parts.includes("herald")) {
-    await lab.startHerald();
-    await addService();
-    const active = (): Promise<string> => activeControllerManager(lab);
-    const another = (): Promise<string> => nodeOtherThan(leader, active);
-    await measure("The leader's node", GOAL, leader);
-    await measure("Another node", GOAL, another);
-    await measure("The active controller's node", GOAL, activeController);
-    await measure("Another node loses its network", GOAL, another, { fault: PACKET_LOSS });
-    await measure("The node of the active kube-controller-manager", "to report", active);
+  for (const name of ["defaults", "blind"].filter(isWanted)) {
+    const where = name === "blind" ? "the failed node" : "another node";
+    const title = `Herald, Traefik without the guide's settings, watching ${where}`;
+    await measure(title, { count: comparisons }, () => prepareDefaults(name === "blind"));
+  }
+  if (isWanted("metallb")) {
+    await lab.clear();
+    await installMetalLb(lab);
+    await installIngress(lab);
+    for (const role of [ROLES.plain, ROLES.etcd]) {
+      await measure(`MetalLB, ${role.title}`, { count: comparisons }, () => prepareMetalLb(role));
+    }
   }
 } finally {
   await KindLab.remove();
 }
 
-/** The default traffic policy, and a pod on every node. */
-async function addService(): Promise<void> {
-  await eventually(() => lab.apply(pool("main", [`${WEB.address}/32`]) + advertisement("all")), {
-    ...BUDGET,
-    what: "the webhooks to admit the pool",
-  });
-  await lab.apply(JSON.stringify(backends("web")));
-  await lab.apply(service({ name: "web", udp: true }));
-}
-
+/** @param prepare returns the node that loses power */
 async function measure(
-  name: string,
-  goal: string,
-  chooseVictim: () => Promise<string>,
-  { count = runs, fault = POWER_CUT } = {},
+  title: string,
+  { count, goal = "to compare" }: { readonly count: number; readonly goal?: string },
+  prepare: () => Promise<string>,
 ): Promise<void> {
-  const samples = new Samples("failover-kind", name);
+  const samples = new Samples("failover-kind", title);
   while (samples.count < count) {
-    await untilWhole();
-    const victim = await chooseVictim();
-    lab.avoid(victim);
-    const outage = await watchOutage({ lab, ...WEB }, () => fault.start(victim));
-    const markedAt = await lastMarkAt();
-    const onAt = Date.now();
-    await fault.end(victim);
-    await untilPodIsReady(victim);
-    samples.add({
-      ...valuesOf(outage),
-      ...(markedAt > outage.offAt ? { marked: markedAt - outage.offAt } : {}),
-      ready: Date.now() - onAt,
-    });
+    await lab.untilWhole();
+    const victim = await prepare();
+    const client = await HttpClient.start(lab, { addresses: [INGRESS_VIP] });
+    const offAt = Date.now();
+    await lab.powerOff(victim);
+    await client.untilSteady(QUIET_MS);
+    const { failed, lastFailureAt } = await client.stop();
+    samples.add({ last: lastFailureAt - offAt, failed: failed.length });
+    if (process.argv.includes("--logs")) await printLogs(victim, offAt);
+    await lab.restore(victim);
   }
-  printOutages(samples, goal);
-  samples.printQuantiles("ready", {
-    what: `${fault === POWER_CUT ? "boot" : "return"} until the pod is ready`,
-    unit: "ms",
-    goals: { max: fault === POWER_CUT ? "to report" : "< 15000 ms" },
-  });
-  if (samples.of("marked").length === 0) return;
-  const goals = goal === GOAL ? {} : { p50: goal, max: goal };
-  samples.printQuantiles("marked", { what: "Herald has marked the pod", unit: "ms", goals });
+  const goals = { p50: goal, max: "to report" };
+  samples.printQuantiles("last", { what: "the last failed request begins", unit: "ms", goals });
 }
 
-async function nft(node: string, input: string): Promise<void> {
-  const { code, stderr } = await lab.exec(node, ["nft", "-f", "-"], { input });
-  assert.equal(code, 0, stderr);
+/** If the role allows it, the node also runs Herald's active controller. */
+async function prepareHerald(role: Role): Promise<string> {
+  await expectMembers(lab);
+  const manager = await activeControllerManager(lab);
+  const active = (await leadingController(lab))?.node;
+  const others = lab.nodes.filter((node) => node !== manager);
+  const victim = role.hasManager ? manager : (others.find((node) => node === active) ?? others[0]);
+  assert.ok(victim !== undefined);
+  await Promise.all([placeEtcdLeader(victim, role), moveVip(victim)]);
+  return victim;
 }
 
-async function untilWhole(): Promise<void> {
-  await lab.untilWhole();
-  if ((await lab.releases()).includes("herald")) await expectMembers(lab);
-  await sleep(SETTLE_MS);
+/** MetalLB's VIP can't be moved, so its node may also run the active kube-controller-manager. */
+async function prepareMetalLb(role: Role): Promise<string> {
+  const victim = await lab.answerer(INGRESS_VIP);
+  await placeEtcdLeader(victim, role);
+  return victim;
 }
 
-async function untilPodIsReady(node: string): Promise<void> {
-  const selectors = ["--selector=app=web", `--field-selector=spec.nodeName=${node}`];
-  await lab.kubectl(["wait", "--for=condition=Ready", "--timeout=180s", "pods", ...selectors]);
-}
-
-/** When a controller last marked pods, by their logs (Unix ms). */
-async function lastMarkAt(): Promise<number> {
-  const selector = "--selector=app.kubernetes.io/component=controller";
-  const nodes = await lab.kubectl([
-    "get",
-    "pods",
-    `--namespace=${HERALD_NAMESPACE}`,
-    selector,
-    "-o=jsonpath={.items[*].spec.nodeName}",
-  ]);
-  const search = "grep -h 'Marked [1-9]' /var/log/pods/*_herald-controller-*/controller/*.log";
-  const logs = await Promise.all(
-    nodes.split(" ").map((node) => lab.onNode(node, ["sh", "-c", search]).catch(() => "")),
+/**
+ * Each Traefik pod watches a random API server. In one of three failures, the pod that has the VIP
+ * afterwards is blind, because it watched the node that failed.
+ */
+function prepareDefaults(isBlind: boolean): Promise<string> {
+  return eventually(
+    async () => {
+      await lab.kubectl(["delete", "daemonset", "traefik", "--cascade=foreground"]);
+      await installIngress(lab, { followsGuide: false });
+      await expectMembers(lab);
+      const watched = await Promise.all(lab.nodes.map(watchedByTraefik));
+      const manager = await activeControllerManager(lab);
+      const blindWithout = (victim: string): string[] =>
+        lab.nodes.filter((node, index) => node !== victim && watched[index] === victim);
+      const victim = lab.nodes
+        .toSorted((a, b) => Number(a === manager) - Number(b === manager))
+        .find((node) => blindWithout(node).length > 0 === isBlind);
+      assert.ok(victim !== undefined, `Traefik watches ${watched.join(", ")}`);
+      await placeEtcdLeader(victim, ROLES.plain);
+      await moveVip(blindWithout(victim)[0] ?? victim);
+      return victim;
+    },
+    { timeoutMs: 600_000, what: "Traefik's pods to choose suitable API servers" },
   );
-  const times = [...logs.join("\n").matchAll(/^\S+/gm)].map(([time]) => Date.parse(time));
-  return Math.max(0, ...times);
 }
 
-function leader(): Promise<string> {
-  return lab.answerer(WEB.address);
+/** The node of the API server to which Traefik's pod on this node has its connection. */
+async function watchedByTraefik(node: string): Promise<string | undefined> {
+  const pods = ["pods", "--selector=app=traefik", `--field-selector=spec.nodeName=${node}`];
+  const ip = await lab.kubectl(["get", ...pods, "-o=jsonpath={.items[0].status.podIP}"]);
+  const filter = ["--proto=tcp", "--state=ESTABLISHED", "--dport=443", `--src=${ip}`];
+  const { stdout } = await lab.exec(node, ["conntrack", "--dump", ...filter]);
+  return lab.nodes.find((each) => stdout.includes(`src=${lab.nodeAddress(each)} `));
 }
 
-async function activeController(): Promise<string> {
-  const leading = await leadingController(lab);
-  assert.ok(leading !== undefined, "no controller has the Lease");
-  return leading.node;
+function placeEtcdLeader(victim: string, { hasEtcdLeader }: Role): Promise<void> {
+  const other = lab.nodes.find((node) => node !== victim) ?? "";
+  return moveEtcdLeader(lab, hasEtcdLeader ? victim : other);
 }
 
-async function nodeOtherThan(...choices: (() => Promise<string>)[]): Promise<string> {
-  const excluded = await Promise.all(choices.map((choose) => choose()));
-  return lab.nodes.find((node) => !excluded.includes(node)) ?? "";
+function moveVip(node: string): Promise<void> {
+  return eventually(
+    async () => {
+      const { code, stdout, stderr } = await lab.herald(["move", "default/traefik", node, "--yes"]);
+      assert.equal(code, 0, stdout + stderr);
+    },
+    { ...BUDGET, what: `the VIP to move to ${node}` },
+  );
+}
+
+/** With `--logs`: what Herald logged on the other nodes, in milliseconds after the power cut. */
+async function printLogs(victim: string, offAt: number): Promise<void> {
+  for (const node of lab.nodes.filter((each) => each !== victim)) {
+    const text = await lab.onNode(node, ["sh", "-c", "cat /var/log/pods/*_herald-*/*/*.log"]);
+    for (const [, time = "", line = ""] of text.matchAll(/^(\S+) \S+ \S+ (.*)$/gm)) {
+      const ms = Date.parse(time) - offAt;
+      if (ms > 0) console.log(`  ${ms} ${node} ${line}`);
+    }
+  }
 }

@@ -11,12 +11,20 @@ import { type BackendOptions, backends, onEveryNode, rolledOut } from "./workloa
 /** The VIP of Traefik's Service. It's the first address of the pool `main`. */
 export const INGRESS_VIP = "172.20.250.10";
 
+/** A watch on the API server of the pod's own node can fail only together with the pod. */
+const OWN_API_SERVER = [
+  { name: "KUBERNETES_SERVICE_HOST", valueFrom: { fieldRef: { fieldPath: "status.hostIP" } } },
+  { name: "KUBERNETES_SERVICE_PORT", value: "6443" },
+];
+
 /** The shape of the installation. */
 export interface IngressOptions {
   /** Makes Traefik a Deployment. By default, it's a DaemonSet. */
   readonly replicas?: number;
   /** The policy of Traefik's Service. The default is Local. */
   readonly externalTrafficPolicy?: "Cluster" | "Local";
+  /** Whether Traefik has the ingress guide's settings for a fast failover. The default is true. */
+  readonly followsGuide?: boolean;
   /** More flags for Traefik. */
   readonly args?: readonly string[];
   /** The application. By default, it's a Deployment with one pod on each node. */
@@ -56,7 +64,7 @@ export async function installIngress(lab: KindLab, options: IngressOptions = {})
 }
 
 /** It has the update strategy of Traefik's chart. */
-function traefik({ replicas, args = [] }: IngressOptions): object {
+function traefik({ replicas, followsGuide = true, args = [] }: IngressOptions): object {
   const labels = { app: "traefik" };
   const strategy = { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } };
   const container = {
@@ -70,8 +78,10 @@ function traefik({ replicas, args = [] }: IngressOptions): object {
       "--ping",
       "--providers.kubernetesIngress",
       "--global.checkNewVersion=false",
+      ...(followsGuide ? ["--providers.providersThrottleDuration=100ms"] : []),
       ...args,
     ],
+    env: followsGuide ? OWN_API_SERVER : [],
     resources: RESOURCES,
     readinessProbe: {
       httpGet: { path: "/ping", port: 8080 },

@@ -35,3 +35,25 @@ export function activeControllerManager(lab: KindLab): Promise<string> {
     { ...BUDGET, what: "an active kube-controller-manager" },
   );
 }
+
+/** Makes the member on this node etcd's leader. */
+export async function moveEtcdLeader(lab: KindLab, node: string): Promise<void> {
+  const call = async (on: string, method: string, body: object): Promise<string> => {
+    const pki = "/etc/kubernetes/pki/etcd";
+    const tls = `--cacert ${pki}/ca.crt --cert ${pki}/server.crt --key ${pki}/server.key`;
+    const url = `https://127.0.0.1:2379/v3/maintenance/${method}`;
+    return lab.onNode(on, ["curl", "-fsSm5", ...tls.split(" "), "-d", JSON.stringify(body), url]);
+  };
+  await eventually(
+    async () => {
+      const leader = await etcdLeader(lab);
+      if (leader === node) return;
+      const { header } = JSON.parse(await call(node, "status", {})) as {
+        header: { member_id: string };
+      };
+      await call(leader, "transfer-leadership", { targetID: header.member_id });
+      assert.equal(await etcdLeader(lab), node);
+    },
+    { ...BUDGET, what: `etcd's leader to move to ${node}` },
+  );
+}
