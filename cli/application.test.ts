@@ -164,7 +164,7 @@ describe("kubectl herald doctor", () => {
     const doctor = await herald("doctor", { endpointSlices });
     expect(doctor.code).toBe(0);
     expect(doctor.out).toMatch(
-      /^ADVICE +2 Services have .*node1: default\/web\s+node2: default\/app.*replicas.*No problems/s,
+      /^ADVICE +2 Services.*node1: default\/web\s+node2: default\/app.*replicas.*No problems/s,
     );
     const drain = await herald("simulate drain node2", { endpointSlices });
     expect(drain.code).toBe(0);

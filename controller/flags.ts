@@ -48,7 +48,7 @@ export const controllerFlags = defineFlags({
     choices: ["auto", "true", "false"],
     default: "false",
     help:
-      "Mark the pods of a dead node as not ready, so that Herald's Services stop using them. " +
+      "Mark the pods of a node that is down as not ready, so that all Services stop using them. " +
       "auto: only if an admission policy limits the controller to this change",
   },
   "ml-secret-name": {
@@ -123,7 +123,7 @@ export const controllerFlags = defineFlags({
   "webhook-secret": {
     ...string,
     default: "metallb-webhook-cert",
-    help: "Name of the Secret where the controller keeps the webhooks' certificate",
+    help: "Name of the Secret where the controller keeps the webhooks' certificates, but no key",
   },
   "webhook-mode": {
     kind: "enum",

@@ -146,7 +146,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   followApiService(context);
   routeChanges(context, reconcilers, reporters.leaderStatuses, tester);
   const eventLog = new EventLog(log, metrics.registry);
-  const downNodes = new DownNodeReporter(options.clock, reporters.speakerStatus);
+  const downNodes = new DownNodeReporter(options.clock, reporters.speakerStatus, options.process);
   listeners.push(downNodes, eventLog, networkEvents, announced, tester, counters, bgp);
   const firewall = createFirewall(context, reporters);
   listeners.push(...firewall, hooks, ...options.listeners);

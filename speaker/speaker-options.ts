@@ -1,6 +1,7 @@
 /** The settings of a speaker, and the parts of the system that it uses. Tests pass fakes. */
 import type { KubeClient } from "../lib/kube/client.ts";
 import type { IpFamily } from "../lib/net/ip-address.ts";
+import type { SpeakerProcess } from "../lib/placement/speaker-status.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
@@ -22,6 +23,8 @@ export interface SpeakerOptions {
    * cluster.
    */
   readonly podName: string | undefined;
+  /** How the controller can ask whether this process still runs. Absent without metrics. */
+  readonly process?: SpeakerProcess;
   readonly loadBalancerClass: string | undefined;
   readonly ignoreExcludeLb: boolean;
   readonly connectionDraining: boolean;

@@ -21,8 +21,8 @@ import { openCluster } from "../open-cluster.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
-import { type EnvironmentRead, environmentReader } from "../read-environment.ts";
 import { describeSingleNodeServices } from "../output/single-node-advice.ts";
+import { type EnvironmentRead, environmentReader } from "../read-environment.ts";
 import { selectedReport, show } from "../show.ts";
 
 export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliContext>({

@@ -1,285 +1,348 @@
 /**
- * Takes the pods of a dead node out of Herald's Services, so that kube-proxy stops sending
- * connections to them. docs/concepts/node-failure.md has the rules.
+ * Takes the pods of a node that is down out of their Services, so that kube-proxy and ingress
+ * controllers stop sending requests to them. docs/concepts/node-failure.md has the rules.
  *
- * It runs in every replica, because the dead node may have run the active one. The change is
- * idempotent.
+ * It's level-triggered: while any speaker reports a node that is still Ready, each pass reads the
+ * cluster anew. It runs in every replica, because that node may have run the active one.
  */
 import type { Counter, Registry } from "prom-client";
-import { speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
-import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { podsOf, speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
-import { Informer } from "../../lib/kube/informer.ts";
+import { type Change, Informer } from "../../lib/kube/informer.ts";
 import {
   type CustomResource,
-  type EndpointSlice,
-  endpointSlices,
   type Node,
   nodes,
   type Pod,
   pods,
-  type Service,
-  services,
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
-import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
-import { stripFor, stripMetadata } from "../../lib/kube/strip.ts";
+import { identityOf, stripFor } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
-import { type DownNodes, downNodesOf } from "../../lib/placement/down-nodes.ts";
+import { countVotes, downNodesOf, reportsOf } from "../../lib/placement/down-nodes.ts";
 import { isNotReady } from "../../lib/placement/object-info.ts";
 import { speakerStatusOf } from "../../lib/placement/speaker-status.ts";
 import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import { registerDownNodeMetrics } from "../metrics.ts";
-import { type TcpProbe, probeKubelet } from "./kubelet-probe.ts";
-import { markPod, NODE_DOWN } from "./pod-marks.ts";
-import { type PodOnNode, podsToMark, type Workloads } from "./pods-to-mark.ts";
+import { addressesOf, type TcpProbe, silentNodes } from "./kubelet-probe.ts";
+import { MarkRemover } from "./mark-remover.ts";
+import {
+  forEachPod,
+  isPolicyEnforced,
+  isReady,
+  markMessage,
+  markOf,
+  markPod,
+  NODE_DOWN,
+  readPod,
+} from "./pod-marks.ts";
+import { podsToMark, type Situation, unreadyPods } from "./pods-to-mark.ts";
+import { SliceFollower } from "./slice-follower.ts";
+import type { AskSpeaker } from "./speaker-probe.ts";
+import { readAnnouncers, readWorkloads } from "./workloads.ts";
 
+const KEY = "cluster";
 /** Number of nodes that are probed for comparison. */
 const CONTROL_NODES = 3;
-/** Number of dead nodes that are handled at the same time. */
-const CONCURRENCY = 4;
 /**
- * Number of a node's pods that are marked at the same time. Without a limit, each mark would wait
- * in the client's queue for the dry runs of all other pods.
+ * Time between two passes (milliseconds): while a node is down, while the reported nodes answer,
+ * and while Kubernetes knows all of them as not ready. A new report starts a pass at once.
  */
-const CONCURRENT_MARKS = 16;
+const INTERVAL_MS = { down: 500, reported: 2_000, notReady: 30_000 } as const;
+/** Most Services that one log line names. */
+const MAX_NAMES = 10;
 
 /** Why pods stay ready for now, and what the user can do. */
 const OBSTACLES = {
-  mostNodesDead: "more than half of the nodes seem dead. Check the network",
+  mostNodesLost: "more than half of the nodes are down or not ready. Check the network",
   answered: "it answers the controller. Check the network between the nodes",
+  noMajority: "too few speakers agree. Check the network between the nodes",
   inconclusive:
     "no other node answers the controller either. " +
     "Allow TCP connections from the controller to the kubelet port of all nodes",
+  noPolicy:
+    "the cluster doesn't enforce Herald's ValidatingAdmissionPolicy. " +
+    "Set the Helm value controller.markDeadNodePods to true or false",
+  liveKubelet: "its kubelet still runs, and has made them ready again. Check the node's network",
 } as const;
 
-/** Lasts while the speakers report the node dead. */
-interface Death {
-  readonly node: string;
-  /** The UIDs of the pods that were handled. No pod is marked twice. */
-  readonly handled: Set<string>;
-  /** Why its pods stay ready, as last logged. */
-  obstacle?: string;
-}
-
 export interface DownNodeReconcilerOptions {
+  /** Has its own connections, so that no other work delays a failover. */
   readonly client: KubeClient;
-  /** For the path of a failover. Its watches notice a dead API server within seconds. */
-  readonly urgentClient: KubeClient;
+  /** Its watches notice a failed API server about as soon as the speakers notice the node. */
+  readonly watchClient: KubeClient;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
   readonly registry: Registry;
   readonly tcpProbe: TcpProbe;
+  readonly askSpeaker: AskSpeaker;
   /** Herald's own namespace. */
   readonly namespace: string;
   /** Name of this Pod. Empty outside of a cluster. */
   readonly podName: string;
-  readonly lbClass: string;
   /** Whether to mark pods. `auto`: only if an admission policy limits the controller. */
   readonly marksPods: "auto" | "true" | "false";
+}
+
+/** What one pass knows of the cluster. */
+interface Cluster {
+  readonly nodes: readonly Node[];
+  /** Herald's own pods. */
+  readonly pods: readonly Pod[];
 }
 
 export class DownNodeReconciler {
   readonly #options: DownNodeReconcilerOptions;
   readonly #statuses: Informer<CustomResource>;
-  readonly #nodes: Informer<Node>;
-  /** Herald's own pods. */
-  readonly #pods: Informer<Pod>;
   readonly #queue: WorkQueue;
+  readonly #slices: SliceFollower;
+  readonly #remover: MarkRemover;
   readonly #markedTotal: Counter;
-  /** By name of the node. */
-  readonly #deaths = new Map<string, Death>();
+  /**
+   * By node, since it last answered: the UIDs of the pods that weren't ready at some time. If one
+   * of them is ready again, a live kubelet has said so.
+   */
+  readonly #unready = new Map<string, Set<string>>();
+  /** By node: why its pods stay ready, as last logged. */
+  readonly #obstacles = new Map<string, string>();
+  /** The nodes with a ready speaker, in the last pass. */
+  #speakers: ReadonlySet<string> = new Set();
+  /** The Ready nodes that were down by the vote and by the probe, in the last pass. */
+  #down: ReadonlySet<string> = new Set();
 
   constructor(options: DownNodeReconcilerOptions) {
     this.#options = options;
-    const { client, urgentClient, clock, random, log, namespace, registry } = options;
-    const common = { client, clock, random, log };
-    const onChange = (): void => this.#countVotes();
+    const { watchClient, clock, random, log, namespace, registry } = options;
+    const common = { clock, random, log };
     this.#statuses = new Informer({
       ...common,
-      client: urgentClient,
+      client: watchClient,
       type: speakerStatuses,
       namespace,
-      transform: (object) => ({
-        metadata: stripMetadata(object.metadata),
-        status: { deadNodes: speakerStatusOf(object).deadNodes },
-      }),
-      onChange,
+      transform: (object) => {
+        const { deadNodes = [], process } = speakerStatusOf(object);
+        return { metadata: identityOf(object.metadata), status: { deadNodes, process } };
+      },
+      onChange: (change) => this.#onStatus(change),
     });
-    this.#nodes = new Informer({ ...common, type: nodes });
-    this.#pods = new Informer({
-      ...common,
-      type: pods,
-      namespace,
-      labelSelector: "app.kubernetes.io/component in (controller,speaker)",
-      onChange,
-    });
-    this.#queue = new WorkQueue({ ...common, name: "deadNodes", baseBackoffMs: 250 });
-    this.#markedTotal = registerDownNodeMetrics(registry, () => this.#deaths.keys());
+    const backoff = { baseBackoffMs: 100, maxBackoffMs: INTERVAL_MS.reported };
+    this.#queue = new WorkQueue({ ...common, ...backoff, name: "downNodes" });
+    this.#slices = new SliceFollower(options);
+    const isDown = (node: string): boolean => this.#down.has(node);
+    this.#remover = new MarkRemover({ ...options, slices: this.#slices, isDown });
+    this.#markedTotal = registerDownNodeMetrics(registry, () =>
+      downNodesOf(this.#statuses.list(), this.#speakers).keys(),
+    );
   }
 
-  /** Starts the informers. Call it once. */
-  async start(): Promise<void> {
-    for (const informer of [this.#statuses, this.#nodes, this.#pods]) informer.start();
-    await this.#nodes.whenSynced();
-    if (this.#options.marksPods === "false") return;
-    this.#queue.run((node) => this.#reconcile(node), { concurrency: CONCURRENCY });
+  /** Call it once. */
+  start(): void {
+    this.#statuses.start();
+    this.#queue.run(() => this.#reconcile());
   }
 
   async stop(): Promise<void> {
-    const parts = [this.#queue, this.#statuses, this.#nodes, this.#pods];
-    await Promise.all(parts.map((part) => part.stop()));
+    await Promise.all([this.#queue, this.#remover, this.#statuses].map((part) => part.stop()));
   }
 
-  #countVotes(): void {
-    const { ready } = speakersOf(this.#pods.list());
-    const down: DownNodes = downNodesOf(this.#statuses.list(), ready);
-    for (const node of this.#deaths.keys()) {
-      if (!down.has(node)) this.#deaths.delete(node);
-    }
-    for (const node of down.keys()) {
-      if (this.#deaths.has(node)) continue;
-      this.#deaths.set(node, { node, handled: new Set() });
-      this.#queue.add(node);
+  #onStatus({ kind, object, previous }: Change<CustomResource>): void {
+    const before = reportedBy(previous);
+    const after = reportedBy(kind === "deleted" ? undefined : object);
+    if (after.symmetricDifference(before).size === 0) return;
+    // Idle connections may lead to an API server on that node.
+    if (!after.isSubsetOf(before)) this.#options.client.closeIdleConnections();
+    this.#forgetAllBut(this.#reported());
+    this.#queue.add(KEY);
+  }
+
+  #reported(): ReadonlySet<string> {
+    return new Set(this.#statuses.list().flatMap((object) => Array.from(reportedBy(object))));
+  }
+
+  #forgetAllBut(reported: ReadonlySet<string>): void {
+    this.#down = this.#down.intersection(reported);
+    for (const memory of [this.#unready, this.#obstacles]) {
+      for (const node of memory.keys()) if (!reported.has(node)) memory.delete(node);
     }
   }
 
   /** @throws KubeError */
-  async #reconcile(name: string): Promise<WorkResult> {
-    const { urgentClient } = this.#options;
-    const death = this.#deaths.get(name);
-    const suspect = this.#nodes.get(name);
+  async #reconcile(): Promise<WorkResult> {
+    const { clock, marksPods } = this.#options;
+    if (this.#reported().size === 0) return "done";
+    const startedAt = clock.now();
+    const cluster = await this.#readCluster();
+    // A large cluster or a slow API server gets fewer requests.
+    const pauseMs = clock.now() - startedAt;
+    const again = (ms: number): WorkResult => ({ kind: "retryAfter", ms: ms + pauseMs });
+    this.#speakers = speakersOf(cluster.pods).ready;
+    const reports = reportsOf(this.#statuses.list(), this.#speakers);
     // Kubernetes itself marks the pods of a Node that isn't ready.
-    if (death === undefined || suspect === undefined || isNotReady(suspect)) return "done";
-    if (this.#areMostNodesDead()) return this.#postpone(death, OBSTACLES.mostNodesDead);
+    const suspects = cluster.nodes.filter((node) => reports.has(nameOf(node)) && !isNotReady(node));
+    if (suspects.length === 0 || marksPods === "false") {
+      this.#down = new Set();
+      return again(INTERVAL_MS.notReady);
+    }
+    const lost = await this.#judge(suspects, cluster);
+    if (this.#down.size === 0) return again(INTERVAL_MS.reported);
+    try {
+      await this.#markAll(cluster, lost);
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      for (const node of this.#down) this.#explain(node, `a request failed: ${reason}`);
+      throw error;
+    }
+    return again(INTERVAL_MS.down);
+  }
 
-    // Idle connections may lead to an API server on the dead node.
-    urgentClient.closeIdleConnections();
-    const [probe, workloads] = await Promise.all([
-      probeKubelet({ suspect, controls: this.#controlNodes() }, this.#options),
-      this.#readWorkloads(),
+  async #readCluster(): Promise<Cluster> {
+    const { client, namespace } = this.#options;
+    const labelSelector = "app.kubernetes.io/component in (controller,speaker)";
+    const [nodeList, podList] = await Promise.all([
+      client.list(nodes, { transform: stripFor(nodes) }),
+      client.list(pods, { namespace, labelSelector, transform: stripFor(pods) }),
     ]);
-    if (this.#deaths.get(name) !== death) return "done";
+    return { nodes: nodeList.items, pods: podList.items };
+  }
+
+  /**
+   * Decides which suspects are down. The voters are the ready speakers on the nodes that aren't
+   * silent. Returns all nodes whose pods are lost: those that are silent or not ready.
+   */
+  async #judge(suspects: readonly Node[], cluster: Cluster): Promise<ReadonlySet<string>> {
+    const controls = this.#controlNodes(suspects, cluster);
+    const silent = await silentNodes({ suspects, controls }, this.#options);
+    const notReady = cluster.nodes.filter(isNotReady).map(nameOf);
+    const lost = new Set([...notReady, ...(silent ?? [])]);
     // More reports may have arrived during the probe.
-    if (this.#areMostNodesDead()) return this.#postpone(death, OBSTACLES.mostNodesDead);
-    if (probe !== "silent") return this.#postpone(death, OBSTACLES[probe]);
-    const selected = podsToMark(name, this.#deadNodes(), workloads);
-    return this.#markAll(
-      death,
-      selected.filter(({ uid }) => !death.handled.has(uid)),
-    );
-  }
-
-  #areMostNodesDead(): boolean {
-    return 2 * this.#deadNodes().size > this.#nodes.list().length;
-  }
-
-  /** The nodes that are down by the speakers' vote, or not ready for Kubernetes. */
-  #deadNodes(): ReadonlySet<string> {
-    const dead = this.#nodes
-      .list()
-      .filter((node) => this.#deaths.has(node.metadata.name) || isNotReady(node));
-    return new Set(dead.map(({ metadata }) => metadata.name));
+    const reports = reportsOf(this.#statuses.list(), this.#speakers);
+    const voted = countVotes(reports, this.#speakers.difference(lost));
+    const obstacleOf = (node: string): string | undefined => {
+      if (silent === undefined) return OBSTACLES.inconclusive;
+      if (!silent.has(node)) return OBSTACLES.answered;
+      if (2 * lost.size > cluster.nodes.length) return OBSTACLES.mostNodesLost;
+      return voted.has(node) ? undefined : OBSTACLES.noMajority;
+    };
+    const down = new Set<string>();
+    for (const node of suspects.map(nameOf).filter((name) => reports.has(name))) {
+      const obstacle = obstacleOf(node);
+      if (obstacle === undefined) down.add(node);
+      else this.#explain(node, obstacle);
+      if (obstacle === OBSTACLES.answered) this.#unready.delete(node);
+    }
+    this.#down = down;
+    return lost;
   }
 
   /** A pod reaches its own node despite NetworkPolicies, so that one is the last choice. */
-  #controlNodes(): readonly Node[] {
-    const { namespace, podName } = this.#options;
-    const own = this.#pods.get(`${namespace}/${podName}`)?.spec?.nodeName;
-    const dead = this.#deadNodes();
-    const alive = this.#nodes.list().filter(({ metadata }) => !dead.has(metadata.name));
-    const others = alive.filter(({ metadata }) => metadata.name !== own);
-    return others.length > 0 ? others.slice(0, CONTROL_NODES) : alive;
-  }
-
-  /** Nodes rarely die, so no cache keeps the pods of all endpoints in memory. */
-  async #readWorkloads(): Promise<Workloads> {
-    const { urgentClient, lbClass } = this.#options;
-    const strip = stripFor(services);
-    const [serviceList, sliceList] = await Promise.all([
-      urgentClient.list(services, { transform: (object) => strip(object as Service) }),
-      urgentClient.list(endpointSlices, {
-        transform: (object) => withPodsOnly(object as EndpointSlice),
-      }),
-    ]);
-    return { services: serviceList.items, slices: sliceList.items, lbClass };
-  }
-
-  async #markAll(death: Death, selected: readonly PodOnNode[]): Promise<WorkResult> {
-    const { node, handled } = death;
-    const limiter = new RequestLimiter(CONCURRENT_MARKS);
-    const results = await Promise.allSettled(
-      selected.map((pod) => limiter.run(() => this.#mark(pod, handled))),
-    );
-    const outcomes = results.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
-    const errors = results.flatMap((each): unknown[] =>
-      each.status === "rejected" ? [each.reason] : [],
-    );
-    const marked = outcomes.filter((outcome) => outcome === "marked").length;
-    this.#options.log.info("deadNodePodsMarked", {
-      msg: `Node ${node} is down. Marked ${marked} of its pods as not ready`,
-      node,
-      marked,
-    });
-    if (outcomes.includes("noPolicy")) {
-      this.#logObstacle(
-        death,
-        "the cluster doesn't enforce Herald's ValidatingAdmissionPolicy. " +
-          "Set the Helm value controller.markDeadNodePods to true or false",
-      );
-    }
-    const [error] = errors;
-    if (error === undefined) return "done";
-    const reason = error instanceof KubeError ? error.message : "of an unexpected error";
-    return this.#postpone(death, `the API server refused the change: ${reason}`);
+  #controlNodes(suspects: readonly Node[], cluster: Cluster): readonly Node[] {
+    const own = cluster.pods.find(({ metadata }) => metadata.name === this.#options.podName);
+    const up = cluster.nodes.filter((node) => !suspects.includes(node) && !isNotReady(node));
+    const others = up.filter((node) => nameOf(node) !== own?.spec?.nodeName);
+    return others.length > 0 ? others.slice(0, CONTROL_NODES) : up;
   }
 
   /** @throws KubeError */
-  async #mark(pod: PodOnNode, handled: Set<string>): ReturnType<typeof markPod> {
-    const { urgentClient, clock, recorder, marksPods } = this.#options;
-    const message =
-      `Node ${pod.node} is down: it answers neither Herald's speakers nor its controller. ` +
-      "Herald marked this pod as not ready, so that Services stop using it. " +
-      "The kubelet reverts this when the node is back.";
-    const at = rfc3339Seconds(clock.wallMs());
-    const outcome = await markPod(urgentClient, pod, {
-      message,
-      at,
-      requiresPolicy: marksPods === "auto",
-    });
-    handled.add(pod.uid);
-    if (outcome === "marked") {
-      this.#markedTotal.inc();
-      const reference = referenceTo(pods, { metadata: pod });
-      recorder.event(reference, { type: "Warning", reason: NODE_DOWN, message });
+  async #markAll(cluster: Cluster, lost: ReadonlySet<string>): Promise<void> {
+    const { client, namespace } = this.#options;
+    const down = cluster.nodes.filter((node) => this.#down.has(nameOf(node)));
+    const [workloads, announcers, mayMark] = await Promise.all([
+      readWorkloads(client, this.#down),
+      readAnnouncers(client, namespace),
+      this.#mayMark(cluster),
+    ]);
+    if (!mayMark) {
+      for (const node of down) this.#explain(nameOf(node), OBSTACLES.noPolicy);
+      return;
     }
-    return outcome;
+    const situation = { ...workloads, announcers, lost };
+    const results = await Promise.allSettled(down.map((node) => this.#markNode(node, situation)));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  /** An obstacle can go away while the node stays dead, so the queue tries again. */
-  #postpone(death: Death, why: string): WorkResult {
-    this.#logObstacle(death, why);
-    return "retry";
+  /** Checks the policy once for each outage, on a pod that no tenant can delete. */
+  async #mayMark(cluster: Cluster): Promise<boolean> {
+    const { client, namespace, marksPods } = this.#options;
+    if (marksPods === "true" || this.#down.isSubsetOf(this.#unready)) return true;
+    const [pod] = podsOf(cluster.pods, "speaker");
+    return pod !== undefined && isPolicyEnforced(client, { namespace, name: pod.metadata.name });
   }
 
-  #logObstacle(death: Death, why: string): void {
-    if (death.obstacle === why) return;
-    death.obstacle = why;
-    const { node } = death;
-    this.#options.log.warn("deadNodePodsLeftReady", {
-      msg: `The speakers report node ${node} dead, but its pods stay ready, because ${why}`,
+  /** @throws KubeError */
+  async #markNode(object: Node, situation: Situation): Promise<void> {
+    const { client, namespace, log } = this.#options;
+    const node = nameOf(object);
+    const status = this.#statuses.get(`${namespace}/${node}`);
+    const speaker = status && speakerStatusOf(status).process;
+    const unready = this.#unready.get(node) ?? new Set();
+    this.#unready.set(node, unready);
+    const { pods: selected, withoutSurvivor } = podsToMark(node, situation);
+    const marked: Pod[] = [];
+    const count = { marked: 0, reverted: 0 };
+    const errors = await forEachPod(selected, async (claim) => {
+      const pod = await readPod(client, claim);
+      if (pod === undefined || !this.#down.has(node)) return;
+      if (isReady(pod) && unready.has(claim.uid)) {
+        count.reverted += 1;
+      } else if (isReady(pod) && (await this.#mark(pod, markMessage(node, speaker?.id)))) {
+        count.marked += 1;
+        marked.push(pod);
+      } else if (markOf(pod) !== undefined) {
+        marked.push(pod);
+      }
+    });
+    for (const { metadata } of marked) unready.add(metadata.uid ?? "");
+    for (const { uid } of unreadyPods(node, situation)) unready.add(uid);
+    if (count.marked > 0) {
+      const msg = `Node ${node} is down. Marked ${count.marked} of its pods as not ready`;
+      log.info("downNodePodsMarked", { msg, node, marked: count.marked });
+    }
+    if (count.reverted > 0) this.#explain(node, OBSTACLES.liveKubelet);
+    else if (withoutSurvivor.length > 0) this.#explain(node, noSurvivor(withoutSurvivor));
+    try {
+      await this.#slices.follow(marked, false);
+    } finally {
+      // This comes last, so that the remover sees all of this pass.
+      this.#remover.follow({ name: node, addresses: addressesOf(object), speaker });
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+
+  /** @throws KubeError */
+  async #mark(pod: Pod, message: string): Promise<boolean> {
+    const { client, clock, recorder } = this.#options;
+    const at = rfc3339Seconds(clock.wallMs());
+    if (!(await markPod(client, pod, { message, at }))) return false;
+    this.#markedTotal.inc();
+    recorder.event(referenceTo(pods, pod), { type: "Warning", reason: NODE_DOWN, message });
+    return true;
+  }
+
+  #explain(node: string, why: string): void {
+    if (this.#obstacles.get(node) === why) return;
+    this.#obstacles.set(node, why);
+    this.#options.log.warn("downNodePodsLeftReady", {
+      msg: `Node ${node} is reported as down, but pods on it stay ready, because ${why}`,
       node,
     });
   }
 }
 
-/** What `podsToMark` needs of a slice. */
-function withPodsOnly(slice: EndpointSlice): EndpointSlice {
-  const endpoints = (slice.endpoints ?? []).map((endpoint) => ({ ...endpoint, addresses: [] }));
-  const { metadata, addressType, ports } = slice;
-  return { metadata: stripMetadata(metadata), addressType, endpoints, ports: ports ?? [] };
+function noSurvivor(services: readonly string[]): string {
+  const names = services.slice(0, MAX_NAMES).join(", ");
+  const more = services.length > MAX_NAMES ? `, and ${services.length - MAX_NAMES} more` : "";
+  return `the traffic of these Services reaches no ready pod on another node: ${names}${more}`;
+}
+
+function reportedBy(status: CustomResource | undefined): ReadonlySet<string> {
+  return new Set(status && speakerStatusOf(status).deadNodes?.map(({ node }) => node));
+}
+
+function nameOf({ metadata }: Node): string {
+  return metadata.name;
 }

@@ -3,14 +3,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { describe, expect, it } from "vitest";
 import type { Node } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
-import {
-  CONTROL_TIMEOUT_MS,
-  type TcpProbe,
-  probeByTcp,
-  probeKubelet,
-  type ProbeResult,
-  SILENCE_MS,
-} from "./kubelet-probe.ts";
+import { type TcpProbe, probeByTcp, silentNodes } from "./kubelet-probe.ts";
 
 function nodeAt(...addresses: string[]): Node {
   return {
@@ -20,24 +13,29 @@ function nodeAt(...addresses: string[]): Node {
 }
 
 /** @param delays by host: when it answers (milliseconds). Other hosts are silent. */
-async function probe(delays: Record<string, number>, suspect: Node): Promise<ProbeResult> {
+async function probe(delays: Record<string, number>, suspect: Node): Promise<string> {
   const clock = new FakeClock();
   const tcpProbe: TcpProbe = ({ host }, _, onAnswer) => {
     const delay = delays[host];
     if (delay !== undefined) clock.after(delay, onAnswer);
   };
-  const result = probeKubelet({ suspect, controls: [nodeAt("control")] }, { clock, tcpProbe });
-  await clock.advance(CONTROL_TIMEOUT_MS + SILENCE_MS);
-  return result;
+  const result = silentNodes(
+    { suspects: [suspect], controls: [nodeAt("control")] },
+    { clock, tcpProbe },
+  );
+  await clock.advance(2_000);
+  const silent = await result;
+  if (silent === undefined) return "inconclusive";
+  return silent.has("node") ? "silent" : "answered";
 }
 
 describe("the probe of a kubelet", () => {
   it.each([
     ["silent", { control: 1 }],
-    ["silent", { control: 1, "192.0.2.1": SILENCE_MS + 2 }],
+    ["silent", { control: 1, "192.0.2.1": 302 }],
     ["answered", { "192.0.2.1": 1 }],
-    ["answered", { control: 1, "2001:db8::1": SILENCE_MS }],
-    ["answered", { control: CONTROL_TIMEOUT_MS - 1, "192.0.2.1": CONTROL_TIMEOUT_MS + 100 }],
+    ["answered", { control: 1, "2001:db8::1": 299 }],
+    ["answered", { control: 999, "192.0.2.1": 1_100 }],
     ["inconclusive", {}],
   ])("is %s with the answers %o", async (expected, delays) => {
     expect(await probe(delays, nodeAt("192.0.2.1", "2001:db8::1"))).toBe(expected);

@@ -1,22 +1,22 @@
-import { setMaxListeners } from "node:events";
 /**
- * The controller's own check that a node is dead: TCP connections to the port of its kubelet. It
+ * The controller's own check that a node is down: TCP connections to the port of its kubelet. It
  * shares neither a port nor credentials with the speakers, so a closed port or a stolen token
  * can't fool both.
  */
+import { setMaxListeners } from "node:events";
 import { createConnection } from "node:net";
 import type { Node } from "../../lib/kube/objects.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 
 const DEFAULT_KUBELET_PORT = 10_250;
-/** Connections to each address, so that a lost packet isn't silence. */
-const CONNECTIONS = 3;
-/** Longest wait for an answer of a control node (milliseconds). */
-export const CONTROL_TIMEOUT_MS = 1_000;
-/** How much later than a control node the suspect may answer (milliseconds). */
-export const SILENCE_MS = 300;
+/** Time between two connections to a silent node, so that a lost packet isn't silence (ms). */
+const ROUND_MS = 100;
+/** Rounds that a suspect must miss, from the one in which another node answered. */
+const SILENT_ROUNDS = 3;
+/** Longest wait for an answer of any node, in rounds. */
+const CONTROL_ROUNDS = 10;
 /** Errors that the other host or its firewall causes. Other errors arise on this side. */
-const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EHOSTUNREACH", "EACCES"]);
+const REFUSALS = new Set(["ECONNREFUSED", "ECONNRESET", "EACCES"]);
 
 /** Calls `onAnswer` if the host accepts or refuses a connection before `signal` aborts. */
 export type TcpProbe = (
@@ -26,52 +26,56 @@ export type TcpProbe = (
 ) => void;
 
 export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
-  const socket = createConnection({ ...target, signal });
-  socket.on("connect", onAnswer);
-  socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => {
-    if (REFUSALS.has(code)) onAnswer();
-  });
+  const connect = (onUnreachable: () => void): void => {
+    const socket = createConnection({ ...target, signal });
+    socket.on("connect", onAnswer);
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => {
+      if (REFUSALS.has(code)) onAnswer();
+      if (code === "EHOSTUNREACH") onUnreachable();
+    });
+  };
+  // A firewall rejects each connection like this. So does a failed ARP request, but only after 3 s.
+  connect(() => connect(onAnswer));
 };
 
 /**
- * - `answered`: the node's kernel runs.
- * - `silent`: it didn't answer, but a control node did.
- * - `inconclusive`: no node answered. A NetworkPolicy or a firewall may drop the probes.
+ * Probes the suspects, and for comparison the control nodes, which are believed to be up.
+ *
+ * @returns the names of the suspects that didn't answer. Undefined if no node answered: then a
+ *   NetworkPolicy or a firewall may drop the probes.
  */
-export type ProbeResult = "answered" | "silent" | "inconclusive";
-
-/** Probes the suspect, and at the same time the control nodes, which are believed to be alive. */
-export async function probeKubelet(
-  { suspect, controls }: { readonly suspect: Node; readonly controls: readonly Node[] },
+export async function silentNodes(
+  { suspects, controls }: Readonly<Record<"suspects" | "controls", readonly Node[]>>,
   { clock, tcpProbe }: { readonly clock: Clock; readonly tcpProbe: TcpProbe },
-): Promise<ProbeResult> {
-  if (targetsOf(suspect).length === 0) return "inconclusive";
+): Promise<ReadonlySet<string> | undefined> {
   const abort = new AbortController();
   setMaxListeners(0, abort.signal);
-  const firstAnswerOf = (nodes: readonly Node[]): Promise<void> =>
-    new Promise((resolve) => {
-      for (const target of nodes.flatMap(targetsOf)) {
-        for (let count = 0; count < CONNECTIONS; count++) tcpProbe(target, abort.signal, resolve);
+  const answered = new Set<Node>();
+  const waiting = (): Node[] =>
+    suspects.filter((node) => !answered.has(node) && targetsOf(node).length > 0);
+  let missed = 0;
+  for (let round = 0; missed < SILENT_ROUNDS && waiting().length > 0; round++) {
+    if (answered.size === 0 && round === CONTROL_ROUNDS) break;
+    for (const node of [...waiting(), ...(answered.size === 0 ? controls : [])]) {
+      for (const target of targetsOf(node)) {
+        tcpProbe(target, abort.signal, () => answered.add(node));
       }
-    });
-  const suspectAnswers = firstAnswerOf([suspect]).then(() => "answered" as const);
-  const controlAnswers = firstAnswerOf(controls).then(() => "control" as const);
-  const after = (ms: number, result: ProbeResult): Promise<ProbeResult> =>
-    sleep(clock, ms, abort.signal).then(() => result);
-  try {
-    const timeout = after(CONTROL_TIMEOUT_MS, "inconclusive");
-    const first = await Promise.race([suspectAnswers, controlAnswers, timeout]);
-    if (first !== "control") return first;
-    return await Promise.race([suspectAnswers, after(SILENCE_MS, "silent")]);
-  } finally {
-    abort.abort();
+    }
+    await sleep(clock, ROUND_MS);
+    if (answered.size > 0) missed += 1;
   }
+  abort.abort();
+  return answered.size === 0 ? undefined : new Set(waiting().map(({ metadata }) => metadata.name));
 }
 
 /** The node's first internal address of each IP family. */
-function targetsOf({ status }: Node): { host: string; port: number }[] {
-  const port = status?.daemonEndpoints?.kubeletEndpoint?.Port || DEFAULT_KUBELET_PORT;
+export function addressesOf({ status }: Node): string[] {
   const internal = (status?.addresses ?? []).filter(({ type }) => type === "InternalIP");
   const byFamily = Map.groupBy(internal, ({ address }) => address.includes(":"));
-  return [...byFamily.values()].flatMap(([first]) => (first ? { host: first.address, port } : []));
+  return [...byFamily.values()].flatMap(([first]) => first?.address ?? []);
+}
+
+function targetsOf(node: Node): { host: string; port: number }[] {
+  const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || DEFAULT_KUBELET_PORT;
+  return addressesOf(node).map((host) => ({ host, port }));
 }

@@ -1,71 +1,142 @@
 /**
- * Sets a pod's condition Ready to False, as the node lifecycle controller does 50 seconds after a
- * node's death. If the node is alive after all, its kubelet reverts that within 10 seconds.
+ * A mark is a pod's condition Ready set to False, as the node lifecycle controller sets it 50
+ * seconds after a node went down. A live kubelet reverts it within 10 seconds.
  *
- * The status codes here are those of the chart's policy, templates/controller/pod-policy.yaml.
+ * The chart's policy, templates/controller/pod-policy.yaml, allows only the changes made here.
  */
-import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
-import { pods } from "../../lib/kube/objects.ts";
+import { type KubeClient, KubeError, type ObjectName } from "../../lib/kube/client.ts";
+import { type Pod, pods } from "../../lib/kube/objects.ts";
+import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
 import type { PodOnNode } from "./pods-to-mark.ts";
 
 /** The reason of the condition, and of the event. */
 export const NODE_DOWN = "NodeDown";
 
 const FORBIDDEN = 403;
-/** The pod is gone, was replaced, isn't on the node, or is no longer ready. */
-const NOTHING_TO_DO = new Set([404, 409, 422]);
+const NOT_FOUND = 404;
+const CONFLICT = 409;
+/** Pods that change at the same time. Otherwise, each write would wait for all reads. */
+const CONCURRENCY = 16;
 
 export interface Mark {
+  /** See `markMessage`. */
   readonly message: string;
   /** RFC 3339. */
   readonly at: string;
-  /** Mark only if an admission policy limits what this controller can do to pods. */
-  readonly requiresPolicy: boolean;
 }
 
-/** @throws KubeError, with code 403 if the controller lacks the RBAC permission */
-export async function markPod(
-  client: KubeClient,
-  pod: PodOnNode,
-  { message, at, requiresPolicy }: Mark,
-): Promise<"marked" | "skipped" | "noPolicy"> {
-  const { namespace, name, uid } = pod;
-  const ready = { type: "Ready", status: "False", reason: NODE_DOWN, message };
+/**
+ * The message of a mark. It names the speaker's process, so the mark itself says which answer takes
+ * it back, also to another replica.
+ */
+export function markMessage(node: string, processId: string | undefined): string {
+  const speaker = processId === undefined ? "" : ` Its speaker was process ${processId}.`;
+  return (
+    `Node ${node} is down: it answers neither Herald's speakers nor its controller. ` +
+    "Herald marked this pod as not ready, so that Services stop using it until the node is back." +
+    speaker
+  );
+}
+
+/**
+ * The pod that an EndpointSlice names. Undefined if it's gone, terminates, or isn't what the slice
+ * claims.
+ *
+ * @throws KubeError
+ */
+export async function readPod(client: KubeClient, claim: PodOnNode): Promise<Pod | undefined> {
   try {
-    const hasPolicy = await verify(client, pod);
-    if (requiresPolicy && !hasPolicy) return "noPolicy";
-    await client.patch(
-      pods,
-      { namespace, name },
-      { metadata: { uid }, status: { conditions: [{ ...ready, lastTransitionTime: at }] } },
-      { subresource: "status", type: "strategic" },
-    );
-    return "marked";
+    const pod = await client.get(pods, nameOf(claim), { subresource: "status" });
+    const { uid, deletionTimestamp } = pod.metadata;
+    const isAsClaimed = uid === claim.uid && pod.spec?.nodeName === claim.node;
+    return isAsClaimed && deletionTimestamp === undefined ? pod : undefined;
   } catch (error) {
-    if (error instanceof KubeError && NOTHING_TO_DO.has(error.code)) return "skipped";
+    if (error instanceof KubeError && error.code === NOT_FOUND) return undefined;
     throw error;
   }
 }
 
+export function isReady(pod: Pod): boolean {
+  return isTrue(pod, "Ready");
+}
+
+/** The message of Herald's mark. Undefined if the pod has none. */
+export function markOf({ status }: Pod): string | undefined {
+  const ready = status?.conditions?.find(({ type }) => type === "Ready");
+  return ready?.status === "False" && ready.reason === NODE_DOWN ? ready.message : undefined;
+}
+
+/** Whether the kubelet would call the pod ready, going by the rest of its status. */
+export function wouldBeReady(pod: Pod): boolean {
+  const gates = (pod.spec?.readinessGates ?? []).map(({ conditionType }) => conditionType);
+  return ["ContainersReady", ...gates].every((type) => isTrue(pod, type));
+}
+
 /**
- * Checks that the pod is on the node, which the controller can't read, with a dry run of a change
- * that the policy forbids. Returns whether the policy refused it.
+ * Returns false if the pod has changed since it was read.
  *
- * @throws KubeError with code 422 if it's another pod, or on another node
+ * @throws KubeError, with code 403 if the controller lacks the RBAC permission
  */
-async function verify(client: KubeClient, pod: PodOnNode): Promise<boolean> {
-  const { namespace, name, uid, node } = pod;
-  const operations = [
-    { op: "test", path: "/metadata/uid", value: uid },
-    { op: "test", path: "/spec/nodeName", value: node },
-    { op: "add", path: "/status/message", value: "A dry run by Herald" },
-  ];
+export function markPod(client: KubeClient, pod: Pod, { message, at }: Mark): Promise<boolean> {
+  const condition = { status: "False", reason: NODE_DOWN, message, lastTransitionTime: at };
+  return setReady(client, pod, condition);
+}
+
+/**
+ * Returns false if the pod has changed since it was read.
+ *
+ * @throws KubeError
+ */
+export function unmarkPod(client: KubeClient, pod: Pod, at: string): Promise<boolean> {
+  const condition = { status: "True", reason: null, message: null, lastTransitionTime: at };
+  return setReady(client, pod, condition);
+}
+
+/**
+ * Whether an admission policy limits this controller: a dry run of a forbidden change is refused.
+ *
+ * @throws KubeError
+ */
+export async function isPolicyEnforced(client: KubeClient, pod: ObjectName): Promise<boolean> {
+  const patch = { status: { message: "A dry run by Herald" } };
   try {
-    const options = { subresource: "status", type: "json", dryRun: true } as const;
-    await client.patch(pods, { namespace, name }, operations, options);
+    await client.patch(pods, pod, patch, { subresource: "status", dryRun: true });
     return false;
   } catch (error) {
     if (error instanceof KubeError && error.code === FORBIDDEN) return true;
     throw error;
   }
+}
+
+/** Calls `visit` for all pods, a few at a time. One failure stops no other. Returns the errors. */
+export async function forEachPod(
+  claims: readonly PodOnNode[],
+  visit: (claim: PodOnNode) => Promise<void>,
+): Promise<unknown[]> {
+  const limiter = new RequestLimiter(CONCURRENCY);
+  const results = await Promise.allSettled(claims.map((claim) => limiter.run(() => visit(claim))));
+  return results.flatMap((each): unknown[] => (each.status === "rejected" ? [each.reason] : []));
+}
+
+async function setReady(client: KubeClient, pod: Pod, condition: object): Promise<boolean> {
+  const patch = {
+    metadata: { resourceVersion: pod.metadata.resourceVersion },
+    status: { conditions: [{ type: "Ready", ...condition }] },
+  };
+  try {
+    const options = { subresource: "status", type: "strategic" } as const;
+    await client.patch(pods, nameOf(pod.metadata), patch, options);
+    return true;
+  } catch (error) {
+    if (error instanceof KubeError && [NOT_FOUND, CONFLICT].includes(error.code)) return false;
+    throw error;
+  }
+}
+
+function isTrue({ status }: Pod, type: string): boolean {
+  return (status?.conditions ?? []).some((each) => each.type === type && each.status === "True");
+}
+
+function nameOf({ namespace = "", name }: ObjectName): ObjectName {
+  return { namespace, name };
 }

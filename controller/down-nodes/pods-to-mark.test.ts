@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { type EndpointSlice, SERVICE_NAME_LABEL, type Service } from "../../lib/kube/objects.ts";
 import { MAX_PODS, podsToMark } from "./pods-to-mark.ts";
+import type { Announcer } from "./workloads.ts";
 
 /** Each endpoint is "pod@node". One that isn't ready ends with "!". */
 function slice(key: string, ...endpoints: string[]): EndpointSlice {
@@ -21,32 +21,68 @@ function slice(key: string, ...endpoints: string[]): EndpointSlice {
   };
 }
 
-const WEB = service("web", "10.0.0.1");
-
-function marked(slices: EndpointSlice[], services: Service[] = [WEB], dead = ["a"]): string[] {
-  const pods = podsToMark("a", new Set(dead), { services, slices, lbClass: "" });
-  return pods.map(({ name }) => name);
+interface Options {
+  /** Of the Service web. */
+  readonly spec?: Service["spec"];
+  readonly lost?: string;
+  readonly announcers?: readonly Announcer[];
 }
 
-describe("the pods to mark when node a is dead", () => {
+/** Each slice has a Service. */
+function select(slices: EndpointSlice[], options: Options = {}): ReturnType<typeof podsToMark> {
+  const { spec = {}, lost = "a", announcers = [] } = options;
+  const services = slices.map(({ metadata }) => ({
+    metadata,
+    spec: metadata.name === "web" ? spec : {},
+  }));
+  return podsToMark("a", { services, slices, lost: new Set(lost), announcers });
+}
+
+function marked(slices: EndpointSlice[], options?: Options): string[] {
+  return select(slices, options).pods.map(({ name }) => name);
+}
+
+describe("the pods to mark when node a is down", () => {
   it("are its ready endpoints, in the namespace of the slice", () => {
-    const slices = [slice("web", "1@a", "2@a!", "3@b")];
-    expect(podsToMark("a", new Set("a"), { services: [WEB], slices, lbClass: "" })).toEqual([
+    expect(select([slice("web", "1@a", "2@a!", "3@b")]).pods).toEqual([
       { namespace: "default", name: "1", uid: "uid-1", node: "a" },
     ]);
   });
 
+  it.each<[string, Service["spec"]]>([
+    ["is headless", { clusterIP: "None" }],
+    ["ignores readiness", { publishNotReadyAddresses: true }],
+  ])("exclude those whose only Service %s", (_, spec) => {
+    const web = slice("web", "1@a", "2@a", "3@b");
+    expect(marked([web, slice("other", "2@a", "3@b")], { spec })).toEqual(["2"]);
+  });
+
+  it("exclude those of a Service with internalTrafficPolicy: Local", () => {
+    const slices = [slice("web", "1@a", "2@b"), slice("other", "1@a", "2@b")];
+    expect(select(slices, { spec: { internalTrafficPolicy: "Local" } })).toEqual({
+      pods: [],
+      withoutSurvivor: ["default/web"],
+    });
+  });
+
   it.each([
-    ["of another type", service("web", "10.0.0.1", { type: "ClusterIP" })],
-    ["of another class", service("web", "10.0.0.1", { loadBalancerClass: "example.com/other" })],
-    ["without an address", service("web")],
-  ])("exclude those of a Service %s", (_, other) => {
-    expect(marked([slice("web", "1@a", "2@b")], [other])).toEqual([]);
+    ["the VIP has moved to the survivor", { layer2: "b" }, ["1"]],
+    ["the survivor announces it over BGP", { bgp: "ab" }, ["1"]],
+    ["the VIP hasn't moved", { layer2: "a" }, []],
+    ["only routers reach the survivor", { layer2: "a", bgp: "b" }, []],
+    ["a node without a ready pod announces it", { bgp: "c" }, []],
+    ["Herald doesn't announce it", {}, []],
+  ])("with externalTrafficPolicy: Local, if %s", (_, nodes, expected) => {
+    const announcers = Object.entries(nodes).flatMap(([protocol, names]) =>
+      Array.from(names, (node) => ({ service: "default/web", node, protocol }) as Announcer),
+    );
+    const spec = { externalTrafficPolicy: "Local" } as const;
+    expect(marked([slice("web", "1@a", "2@b", "3@c!")], { spec, announcers })).toEqual(expected);
   });
 
   it("never leave the Service without a ready endpoint", () => {
     expect(marked([slice("web", "1@a", "2@a", "3@b!")])).toEqual([]);
-    expect(marked([slice("web", "1@a", "2@b")], [WEB], ["a", "b"])).toEqual([]);
+    expect(marked([slice("web", "1@a", "2@b")], { lost: "ab" })).toEqual([]);
     expect(marked([slice("web", "1@a"), slice("web", "2@b")])).toEqual(["1"]);
   });
 
@@ -69,13 +105,12 @@ describe("the pods to mark when node a is dead", () => {
 
   it("can't be protected or crowded out by another namespace", () => {
     const forged = Array.from({ length: 2 * MAX_PODS }, (_, index) => `x${index}@a`);
-    const own = { ...WEB, metadata: { namespace: "tenant", name: "web" } };
     const slices = [
       slice("tenant/web", "y@b", ...forged),
       slice("tenant/primary", "1@a"),
       slice("web", "1@a", "2@b"),
     ];
-    const names = marked(slices, [own, WEB]);
+    const names = marked(slices);
     expect(names).toHaveLength(MAX_PODS);
     expect(names[1]).toBe("1");
   });

@@ -1,6 +1,7 @@
-/** Selects the pods of a dead node that Herald marks as not ready. Pure. */
+/** Selects the pods of a node that is down that Herald marks as not ready. Pure. */
 import { type Endpoint, type EndpointSlice, keyOf, type Service } from "../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import type { Announcer, Workloads } from "./workloads.ts";
 
 /** Most pods of one node. A kubelet runs 110 by default, but a forged slice can name any number. */
 export const MAX_PODS = 1_000;
@@ -13,78 +14,115 @@ export interface PodOnNode {
   readonly node: string;
 }
 
-export interface Workloads {
-  readonly services: readonly Service[];
-  /** Of all Services, not only of Herald's. */
-  readonly slices: readonly EndpointSlice[];
-  /** Class of Herald's Services. Empty for Services without a class. */
-  readonly lbClass: string;
+export interface Situation extends Workloads {
+  /** All nodes that are down or not ready. */
+  readonly lost: ReadonlySet<string>;
+  readonly announcers: readonly Announcer[];
+}
+
+export interface Selection {
+  readonly pods: readonly PodOnNode[];
+  /** The Services, as "namespace/name", that can't do without their pods on the node. */
+  readonly withoutSurvivor: readonly string[];
 }
 
 /**
- * The ready endpoints of Herald's Services on `node`, except for those that a Service can't do
- * without. Operators watch readiness: the primary of a database is the only endpoint of its
- * Service, and a false alarm must not take that away.
- *
- * The namespaces take turns in the result, so that one with many pods doesn't delay the others.
- *
- * @param dead all nodes that seem dead, including `node`
+ * The ready endpoints on `node`, except for those that a Service can't do without. Operators watch
+ * readiness: the primary of a database is the only endpoint of its Service, and a false alarm must
+ * not take that away.
  */
-export function podsToMark(
-  node: string,
-  dead: ReadonlySet<string>,
-  { services, slices, lbClass }: Workloads,
-): PodOnNode[] {
-  const managed = new Set(services.filter((service) => isManaged(service, lbClass)).map(keyOf));
-  const wanted = new Map<string, PodOnNode>();
+export function podsToMark(node: string, situation: Situation): Selection {
+  const slicesByService = Map.groupBy(situation.slices, serviceKeyOfSlice);
+  const announcersByService = Map.groupBy(situation.announcers, ({ service }) => service);
+  const wanted: PodOnNode[] = [];
   const indispensable = new Set<string>();
-  const hasSurvivor = (slice: EndpointSlice): boolean =>
-    readyEndpointsOf(slice).some(({ nodeName }) => !dead.has(nodeName ?? ""));
-  const survivingPorts = new Set(slices.filter(hasSurvivor).flatMap(servicePortsOf));
-  for (const slice of slices) {
-    const survives = servicePortsOf(slice).every((port) => survivingPorts.has(port));
-    for (const endpoint of readyEndpointsOf(slice)) {
-      const pod = podOf(slice, endpoint);
-      if (pod?.node !== node) continue;
-      const key = `${pod.namespace}/${pod.name}`;
-      if (!survives) indispensable.add(key);
-      if (managed.has(serviceKeyOfSlice(slice) ?? "")) wanted.set(key, pod);
+  const withoutSurvivor = new Set<string>();
+  for (const service of situation.services) {
+    const key = keyOf(service);
+    const slices = slicesByService.get(key) ?? [];
+    const paths = pathsOf(service, announcersByService.get(key) ?? []);
+    const survivingPorts = paths.map((isReached) => {
+      const isSurvivor = ({ nodeName = "" }: Endpoint): boolean =>
+        isReached(nodeName) && !situation.lost.has(nodeName);
+      const surviving = slices.filter((slice) => endpointsOf(slice, true).some(isSurvivor));
+      return new Set(surviving.flatMap(portsOf));
+    });
+    for (const slice of slices) {
+      const pods = podsOf(slice, node, true);
+      if (isBalanced(service)) wanted.push(...pods);
+      const ports = portsOf(slice);
+      if (survivingPorts.every((surviving) => ports.every((port) => surviving.has(port)))) continue;
+      for (const pod of pods) indispensable.add(keyOfPod(pod));
+      if (pods.length > 0 && isBalanced(service)) withoutSurvivor.add(key);
     }
   }
-  for (const key of indispensable) wanted.delete(key);
-  return alternateNamespaces([...wanted.values()]).slice(0, MAX_PODS);
+  const pods = fairShare(wanted.filter((pod) => !indispensable.has(keyOfPod(pod))));
+  return { pods, withoutSurvivor: [...withoutSurvivor] };
 }
 
-function isManaged({ spec, status }: Service, lbClass: string): boolean {
-  const hasAddress = (status?.loadBalancer?.ingress ?? []).length > 0;
-  return spec.type === "LoadBalancer" && (spec.loadBalancerClass ?? "") === lbClass && hasAddress;
+/** The endpoints on `node` that aren't ready, and don't terminate. They may have a mark. */
+export function unreadyPods(node: string, { slices }: Workloads): PodOnNode[] {
+  return fairShare(slices.flatMap((slice) => podsOf(slice, node, false)));
+}
+
+/** Whether kube-proxy spreads connections over the ready pods of the Service. */
+function isBalanced({ spec }: Service): boolean {
+  return spec.clusterIP !== "None" && spec.publishNotReadyAddresses !== true;
+}
+
+/**
+ * For each way in which traffic enters the Service: whether it reaches the pods of a node. With a
+ * policy Local, it stays on the node at which it arrives. Only the traffic of a VIP can arrive at
+ * another node, and a node that announces the VIP now proves that it does.
+ */
+function pathsOf(
+  { spec }: Service,
+  announcers: readonly Announcer[],
+): ((node: string) => boolean)[] {
+  if (spec.internalTrafficPolicy === "Local") return [() => false];
+  if (spec.externalTrafficPolicy !== "Local") return [() => true];
+  if (announcers.length === 0) return [() => false];
+  return [...Map.groupBy(announcers, ({ protocol }) => protocol).values()].map(
+    (ofProtocol) => (node) => ofProtocol.some((announcer) => announcer.node === node),
+  );
 }
 
 /**
  * A key for each port that the slice serves. kube-proxy balances each port and IP family of a
  * Service separately, and named target ports can lead to different pods.
  */
-function servicePortsOf(slice: EndpointSlice): string[] {
-  const names = (slice.ports ?? []).map(({ name }) => name ?? "");
-  const family = `${serviceKeyOfSlice(slice)} ${slice.addressType}`;
-  return [family, ...names.map((name) => `${family} ${name}`)];
+function portsOf({ addressType, ports }: EndpointSlice): string[] {
+  return [addressType, ...(ports ?? []).map(({ name }) => `${addressType} ${name ?? ""}`)];
 }
 
-function readyEndpointsOf(slice: EndpointSlice): Endpoint[] {
-  if (serviceKeyOfSlice(slice) === undefined) return [];
-  return (slice.endpoints ?? []).filter(({ conditions }) => conditions?.ready ?? true);
+function endpointsOf({ endpoints }: EndpointSlice, ready: boolean): Endpoint[] {
+  return (endpoints ?? []).filter(
+    ({ conditions }) => (conditions?.ready ?? true) === ready && conditions?.terminating !== true,
+  );
 }
 
-/** The pod is always in the namespace of the slice, whatever the reference says. */
-function podOf(slice: EndpointSlice, { targetRef, nodeName }: Endpoint): PodOnNode | undefined {
-  const { kind, name, uid } = targetRef ?? {};
-  if (kind !== "Pod" || name === undefined || uid === undefined) return undefined;
-  return { namespace: slice.metadata.namespace ?? "", name, uid, node: nodeName ?? "" };
+/** A pod is always in the namespace of the slice, whatever the reference says. */
+function podsOf(slice: EndpointSlice, node: string, ready: boolean): PodOnNode[] {
+  return endpointsOf(slice, ready).flatMap(({ targetRef, nodeName }) => {
+    const { kind, name, uid } = targetRef ?? {};
+    if (nodeName !== node || kind !== "Pod" || name === undefined || uid === undefined) return [];
+    return { namespace: slice.metadata.namespace ?? "", name, uid, node };
+  });
 }
 
-function alternateNamespaces(pods: readonly PodOnNode[]): PodOnNode[] {
-  return [...Map.groupBy(pods, ({ namespace }) => namespace).values()]
+function keyOfPod({ namespace, name }: PodOnNode): string {
+  return `${namespace}/${name}`;
+}
+
+/**
+ * Each pod once, and at most MAX_PODS. The namespaces take turns, so that one with many pods
+ * doesn't delay the others.
+ */
+function fairShare(pods: readonly PodOnNode[]): PodOnNode[] {
+  const distinct = new Map(pods.map((pod) => [keyOfPod(pod), pod])).values();
+  return [...Map.groupBy(distinct, ({ namespace }) => namespace).values()]
     .flatMap((ofNamespace) => ofNamespace.map((pod, turn) => ({ pod, turn })))
     .toSorted((a, b) => a.turn - b.turn)
-    .map(({ pod }) => pod);
+    .map(({ pod }) => pod)
+    .slice(0, MAX_PODS);
 }

@@ -55,7 +55,8 @@ export function convert(body: unknown): object {
 }
 
 /**
- * Writes the certificate into the CRD, if its conversion webhook calls Herald.
+ * Writes the certificate into the CRD, if its conversion webhook calls Herald. Returns whether it
+ * was missing.
  *
  * @throws KubeError
  */

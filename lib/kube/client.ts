@@ -93,11 +93,17 @@ export interface PatchOptions {
   readonly fieldManager?: string;
   /** Server-side apply only: take ownership of conflicting fields. */
   readonly force?: boolean;
+  /** In place of the client's timeout (milliseconds). The change can still take effect after it. */
+  readonly timeoutMs?: number;
 }
 
 /** Every call rejects with a KubeError. */
 export interface KubeClient {
-  get<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<T>;
+  get<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    options?: Pick<PatchOptions, "subresource">,
+  ): Promise<T>;
   list<T extends KubeObject>(
     type: ResourceType<T>,
     options?: ListOptions,

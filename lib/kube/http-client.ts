@@ -89,6 +89,7 @@ interface WriteRequest {
   /** JSON by default. */
   readonly contentType?: string;
   readonly body: string;
+  readonly timeoutMs?: number | undefined;
 }
 
 interface ListResponse {
@@ -125,8 +126,12 @@ class HttpKubeClient implements KubeClient {
     this.#connection.closeIdle();
   }
 
-  get<T extends KubeObject>(type: ResourceType<T>, name: ObjectName): Promise<T> {
-    return this.#json<T>({ method: "GET", path: objectPath(type, name) });
+  get<T extends KubeObject>(
+    type: ResourceType<T>,
+    name: ObjectName,
+    { subresource }: Pick<PatchOptions, "subresource"> = {},
+  ): Promise<T> {
+    return this.#json<T>({ method: "GET", path: objectPath(type, name, subresource) });
   }
 
   async list<T extends KubeObject>(
@@ -168,7 +173,7 @@ class HttpKubeClient implements KubeClient {
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent<T>> {
     const { signal, resourceVersion, transform = unchanged } = options;
-    const timeoutSeconds = String(Math.round(this.#watchSeconds * (1 + this.#random.next())));
+    const timeoutSeconds = String(Math.floor(this.#watchSeconds * (1 + this.#random.next())));
     const query = {
       ...selection(options),
       watch: "1",
@@ -241,8 +246,7 @@ class HttpKubeClient implements KubeClient {
       dryRun: options.dryRun === true ? "All" : undefined,
       force: apply && options.force === true ? "true" : undefined,
     };
-    const path =
-      objectPath(type, name) + (options.subresource === undefined ? "" : `/${options.subresource}`);
+    const path = objectPath(type, name, options.subresource);
     // Server-side apply needs the kind and the name in the body.
     const identity = { apiVersion: apiVersion(type), kind: type.kind };
     const metadata = { ...Reflect.get(patch, "metadata"), ...name };
@@ -253,6 +257,7 @@ class HttpKubeClient implements KubeClient {
       query,
       contentType: patchTypes[options.type ?? "merge"],
       body,
+      timeoutMs: options.timeoutMs,
     });
   }
 
@@ -280,17 +285,14 @@ class HttpKubeClient implements KubeClient {
     query = {},
     contentType = "application/json",
     body,
+    timeoutMs,
   }: WriteRequest): Promise<R> {
-    return this.#json<R>({
-      method,
-      path: path + queryOf(query),
-      headers: { "content-type": contentType },
-      body,
-    });
+    const headers = { "content-type": contentType };
+    return this.#json<R>({ method, path: path + queryOf(query), headers, body }, timeoutMs);
   }
 
-  async #json<R>(request: Omit<HttpRequest, "timeoutMs">): Promise<R> {
-    return this.#parse<R>(await this.#text(request));
+  async #json<R>(request: Omit<HttpRequest, "timeoutMs">, timeoutMs?: number): Promise<R> {
+    return this.#parse<R>(await this.#text(request, timeoutMs));
   }
 
   #text(
@@ -350,8 +352,13 @@ function collectionPath(type: ResourceType<KubeObject>, namespace: string | unde
     : `${root}/${type.plural}`;
 }
 
-function objectPath(type: ResourceType<KubeObject>, name: ObjectName): string {
-  return `${collectionPath(type, name.namespace)}/${encodeURIComponent(name.name)}`;
+function objectPath(
+  type: ResourceType<KubeObject>,
+  name: ObjectName,
+  subresource?: string,
+): string {
+  const path = `${collectionPath(type, name.namespace)}/${encodeURIComponent(name.name)}`;
+  return subresource === undefined ? path : `${path}/${subresource}`;
 }
 
 function selection(options: ListOptions): Record<string, string | undefined> {

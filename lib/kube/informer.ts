@@ -59,7 +59,7 @@ const maxBackoffMs = 10_000;
  */
 const backoffShare = 0.1;
 /** A watch that ends sooner without any event counts as a failure (milliseconds). */
-const shortWatchMs = 1_000;
+const shortWatchMs = 500;
 
 /** Never modify the objects that it returns: they are the cache. */
 export class Informer<T extends KubeObject> {

@@ -65,12 +65,14 @@ interface ServiceSpec extends Fields<
   | "loadBalancerIP"
   | "loadBalancerClass"
   | "loadBalancerSourceRanges"
+  | "publishNotReadyAddresses"
   | "selector"
 > {
   type?: "ClusterIP" | "NodePort" | "LoadBalancer" | "ExternalName";
   ipFamilies?: ("IPv4" | "IPv6")[];
   ipFamilyPolicy?: "SingleStack" | "PreferDualStack" | "RequireDualStack";
   externalTrafficPolicy?: "Cluster" | "Local";
+  internalTrafficPolicy?: "Cluster" | "Local";
   ports?: ServicePort[];
 }
 
@@ -98,7 +100,7 @@ export interface Pod extends KubeObject {
   status?: PodStatus;
 }
 
-interface PodSpec extends Fields<k8s.V1PodSpec, "nodeName" | "hostNetwork"> {
+interface PodSpec extends Fields<k8s.V1PodSpec, "nodeName" | "hostNetwork" | "readinessGates"> {
   containers?: Container[];
 }
 
@@ -106,7 +108,7 @@ interface PodStatus extends Fields<
   k8s.V1PodStatus,
   "phase" | "podIP" | "podIPs" | "hostIP" | "hostIPs"
 > {
-  conditions?: Fields<k8s.V1PodCondition, "type" | "status" | "message">[];
+  conditions?: Fields<k8s.V1PodCondition, "type" | "status" | "reason" | "message">[];
   containerStatuses?: ContainerStatus[];
 }
 

@@ -24,6 +24,8 @@ describe("the vote on which nodes are down", () => {
       ["a:b", "c:a"],
       "a",
     ],
+    ["a firewall cuts one node off", "abc", ["a:bc", "b:a", "c:a"], "a"],
+    ["another node fails after that", "abc", ["a:bc", "b:ac", "c:a"], "ac"],
     ["one speaker of three lies", "abc", ["a:c"], ""],
     ["one speaker repeats its lie", "abc", ["a:ccc"], ""],
     ["one speaker also accuses a witness", "abcd", ["a:cd"], ""],

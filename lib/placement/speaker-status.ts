@@ -9,7 +9,12 @@ export const MAX_DOWN_NODES = 100;
 /** Most entries of each other list, and most Services in all `moves` together. */
 export const MAX_REPORTS = 500;
 
+/** Where a speaker serves the ID of its process, on its port for metrics. */
+export const PROCESS_PATH = "/process";
+
 export interface SpeakerStatus {
+  /** Absent if the speaker serves no metrics. */
+  readonly process?: SpeakerProcess;
   /** The nodes that are down now, according to this speaker's failure detector. */
   readonly deadNodes?: readonly DownNode[];
   /** Nodes whose speaker runs, but exchanges no messages with this one. */
@@ -25,6 +30,14 @@ export interface SpeakerStatus {
   readonly moves?: readonly ServiceMoves[];
   readonly draining?: readonly DrainingVip[];
   readonly firewallProblems?: readonly FirewallProblem[];
+}
+
+/** One run of a speaker, and where it answers PROCESS_PATH with its ID. */
+export interface SpeakerProcess {
+  /** Random. */
+  readonly id: string;
+  readonly port: number;
+  readonly scheme: "HTTP" | "HTTPS";
 }
 
 export interface DownNode {

@@ -14,6 +14,7 @@ import {
   type HttpServer,
   listen,
   listenerOf,
+  type Route,
   SERVER_LIMITS,
   text,
 } from "./http-server.ts";
@@ -26,6 +27,8 @@ export interface MetricsServerOptions {
   /** 0 turns metrics off. */
   readonly port: number;
   readonly registry: Registry;
+  /** More paths, which need no authorization. */
+  readonly open?: ReadonlyMap<string, Route>;
   /** What HTTPS needs; without it, plain HTTP without tokens. */
   readonly guard?: MetricsGuard | undefined;
   /** SERVER_LIMITS unless a test says otherwise. */
@@ -52,7 +55,7 @@ const PATH = "/metrics";
 export async function startMetricsServer(
   options: MetricsServerOptions,
 ): Promise<HttpServer | undefined> {
-  const { host, port, registry, guard, limits = SERVER_LIMITS } = options;
+  const { host, port, registry, guard, open = [], limits = SERVER_LIMITS } = options;
   if (port === 0) return undefined;
   const metrics = async (): Promise<HttpResponse> => ({
     code: 200,
@@ -64,7 +67,7 @@ export async function startMetricsServer(
       purpose: "metrics",
       host,
       port,
-      server: createPlainServer(limits, listenerOf(new Map([[PATH, metrics]]))),
+      server: createPlainServer(limits, listenerOf(new Map([...open, [PATH, metrics]]))),
     });
   }
 
@@ -80,7 +83,7 @@ export async function startMetricsServer(
   };
   const server = createServer(
     { ...limits, ...settings, handshakeTimeout: limits.requestTimeout },
-    listenerOf(new Map([[PATH, guarded]])),
+    listenerOf(new Map([...open, [PATH, guarded]])),
   );
   const listening = await listen({ purpose: "metrics", host, port, server });
   const closing = new AbortController();

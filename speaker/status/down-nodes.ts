@@ -1,5 +1,9 @@
 /** Publishes the verdicts of the failure detector, as `deadNodes` of this node's SpeakerStatus. */
-import { type DownNode, MAX_DOWN_NODES } from "../../lib/placement/speaker-status.ts";
+import {
+  type DownNode,
+  MAX_DOWN_NODES,
+  type SpeakerProcess,
+} from "../../lib/placement/speaker-status.ts";
 import type { Clock } from "../../lib/runtime/clock.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { SpeakerStatusWriter } from "./speaker-status-writer.ts";
@@ -9,9 +13,14 @@ export class DownNodeReporter {
   readonly #writer: Pick<SpeakerStatusWriter, "update" | "reconnect">;
   readonly #down = new Map<string, DownNode>();
 
-  constructor(clock: Clock, writer: Pick<SpeakerStatusWriter, "update" | "reconnect">) {
+  constructor(
+    clock: Clock,
+    writer: Pick<SpeakerStatusWriter, "update" | "reconnect">,
+    process: SpeakerProcess | undefined,
+  ) {
     this.#clock = clock;
     this.#writer = writer;
+    if (process !== undefined) writer.update({ process });
   }
 
   take(message: FromPacketThread): void {

@@ -9,11 +9,20 @@ import type { SpeakerStatus } from "../../lib/placement/speaker-status.ts";
 import { GATHER_MS, type StatusObjectsOptions } from "./status-objects.ts";
 
 const KEY = "status";
+const MAX_TIMEOUT_MS = 10_000;
 const PARTS = {
-  /** They are on the path of a failover, so each change is written at once. */
-  deadNodes: { fieldManager: "herald-speaker", gatherMs: 0 },
+  /**
+   * They are on the path of a failover, so each change is written at once. If the node that is down
+   * ran etcd's leader, etcd loses the write and says so only after 7 seconds. So the first attempts
+   * are short.
+   */
+  deadNodes: { fieldManager: "herald-speaker", gatherMs: 0, firstTimeoutMs: 500 },
   /** All other fields. The hundreds of moves after a node's death become one write. */
-  reports: { fieldManager: "herald-speaker-reports", gatherMs: GATHER_MS },
+  reports: {
+    fieldManager: "herald-speaker-reports",
+    gatherMs: GATHER_MS,
+    firstTimeoutMs: MAX_TIMEOUT_MS,
+  },
 } as const;
 /** Time until the next attempt if the CRD is missing, as among MetalLB's CRDs (milliseconds). */
 const NO_CRD_MS = 60_000;
@@ -28,6 +37,8 @@ export class SpeakerStatusWriter {
   readonly #part: (typeof PARTS)[keyof typeof PARTS];
   readonly #queue: WorkQueue;
   #status: SpeakerStatus = {};
+  /** Number of failed writes in a row. */
+  #failures = 0;
 
   constructor(part: keyof typeof PARTS, options: StatusObjectsOptions) {
     this.#options = options;
@@ -69,15 +80,19 @@ export class SpeakerStatusWriter {
     const { client, namespace, node, owner } = this.#options;
     const reference = owner();
     const metadata = reference === undefined ? {} : { ownerReferences: [reference] };
+    const { fieldManager, firstTimeoutMs } = this.#part;
+    const timeoutMs = Math.min(firstTimeoutMs * 1.5 ** this.#failures, MAX_TIMEOUT_MS);
     try {
       await client.patch(
         speakerStatuses,
         { namespace, name: node },
         { metadata, status: this.#status },
-        { type: "apply", fieldManager: this.#part.fieldManager, force: true },
+        { type: "apply", fieldManager, force: true, timeoutMs },
       );
+      this.#failures = 0;
       return { kind: "retryAfter", ms: REWRITE_MS };
     } catch (error) {
+      this.#failures += 1;
       if (error instanceof KubeError && error.code === 404) {
         return { kind: "retryAfter", ms: NO_CRD_MS };
       }

@@ -1,17 +1,24 @@
-/** The controller marks a dead node's pods, with the chart's RBAC rules and admission policy. */
+/** The controller marks the pods of a node that is down, with the chart's RBAC and policies. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { Registry } from "prom-client";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { DownNodeReconciler } from "../../controller/down-nodes/down-node-reconciler.ts";
-import { markPod } from "../../controller/down-nodes/pod-marks.ts";
+import {
+  isPolicyEnforced,
+  markPod,
+  readPod,
+  unmarkPod,
+} from "../../controller/down-nodes/pod-marks.ts";
 import type { PodOnNode } from "../../controller/down-nodes/pods-to-mark.ts";
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
 import {
+  type Endpoint,
   endpointSlices,
   nodes,
+  type Pod,
   pods,
   SERVICE_NAME_LABEL,
   services,
@@ -32,7 +39,9 @@ const RUNNING = {
   podIP: "10.1.0.1",
   conditions: ["Initialized", "Ready", "ContainersReady"].map((type) => ({ type, status: "True" })),
 };
-const MARK = { message: "down", at: "2026-01-01T12:00:00Z", requiresPolicy: true };
+const MARK = { message: "down", at: "2026-01-01T12:00:00Z" };
+const NOT_READY = { type: "Ready", status: "False", reason: "NodeDown" };
+const POLL = { timeout: 30_000 };
 
 const missing = whyNoApiServerOrHelm();
 let server: ApiServer;
@@ -40,83 +49,135 @@ let admin: KubeClient;
 /** With the token of the controller's service account. */
 let controller: KubeClient;
 
-describe.skipIf(missing !== undefined)(`a dead node${missing ? ` (${missing})` : ""}`, () => {
-  beforeAll(install);
-  afterAll(() => server?.stop());
+describe.skipIf(missing !== undefined)(
+  `a node that is down${missing ? ` (${missing})` : ""}`,
+  () => {
+    beforeAll(install);
+    afterAll(() => server?.stop());
 
-  it("has its pod marked as not ready, once", async () => {
-    const pod = await addPod("once", "node1");
-    expect(await markPod(controller, pod, MARK)).toBe("marked");
-    expect(await readyOf(pod)).toMatchObject({ status: "False", reason: "NodeDown" });
-    expect(await markPod(controller, pod, MARK)).toBe("skipped");
-  });
+    it("has its pod marked as not ready, and as ready again", async () => {
+      const claim = await addPod("once", "node1");
+      const before = await read(claim);
+      expect(await markPod(controller, before, MARK)).toBe(true);
+      expect(await readyOf(claim)).toMatchObject({ status: "False", reason: "NodeDown" });
+      expect(await markPod(controller, before, MARK)).toBe(false);
+      expect(await unmarkPod(controller, await read(claim), MARK.at)).toBe(true);
+      expect((await read(claim)).status).toMatchObject(RUNNING);
+      expect(await readyOf(claim)).not.toHaveProperty("reason");
+    });
 
-  it("isn't confused with the node or the pod in a forged EndpointSlice", async () => {
-    const pod = await addPod("forged", "node2");
-    for (const forged of [{ node: "node1" }, { uid: "other" }, { name: "missing" }]) {
-      expect(await markPod(controller, { ...pod, ...forged }, MARK)).toBe("skipped");
-    }
-    expect(await readyOf(pod)).toMatchObject({ status: "True" });
-  });
+    it("isn't confused with the node or the pod in a forged EndpointSlice", async () => {
+      const pod = await addPod("forged", "node2");
+      for (const forged of [{ node: "node1" }, { uid: "other" }, { name: "missing" }]) {
+        expect(await readPod(controller, { ...pod, ...forged })).toBeUndefined();
+      }
+    });
 
-  it("keeps its pods if no policy limits the controller, unless the user insists", async () => {
-    const pod = await addPod("unlimited", "node1");
-    expect(await markPod(admin, pod, MARK)).toBe("noPolicy");
-    expect(await readyOf(pod)).toMatchObject({ status: "True" });
-    expect(await markPod(admin, pod, { ...MARK, requiresPolicy: false })).toBe("marked");
-  });
+    it("is no excuse for a stolen token to make other changes to a pod", async () => {
+      const pod = await addPod("stolen", "node1");
+      expect(await isPolicyEnforced(admin, nameOf(pod))).toBe(false);
+      expect(await isPolicyEnforced(controller, nameOf(pod))).toBe(true);
+      const attacks = [
+        {},
+        { status: { conditions: [{ type: "Ready", $patch: "delete" }] } },
+        { status: { conditions: [{ ...NOT_READY, status: "Unknown" }] } },
+        { status: { conditions: [{ ...NOT_READY, reason: "Other" }] } },
+        { status: { conditions: [NOT_READY, { type: "Initialized", status: "False" }] } },
+        { status: { conditions: [NOT_READY, { type: "DisruptionTarget", status: "True" }] } },
+        { status: { conditions: [NOT_READY], phase: "Failed" } },
+        { status: { conditions: [NOT_READY], podIP: "10.9.9.9", podIPs: null } },
+        { status: { conditions: [NOT_READY], podIP: null, podIPs: null } },
+        { status: { conditions: [NOT_READY] }, metadata: { labels: { app: "other" } } },
+        { status: { conditions: [NOT_READY] }, metadata: { annotations: { a: "b" } } },
+        { status: { conditions: [NOT_READY] }, metadata: { finalizers: ["example.com/keep"] } },
+      ];
+      for (const attack of attacks) {
+        expect(await refusalOf(pod, attack), JSON.stringify(attack)).toMatch(/Herald's controller/);
+      }
+      expect(await refusalOf(pod, { status: { conditions: [NOT_READY] } })).toBeUndefined();
+    });
 
-  it("is no excuse for a stolen token to make other changes", async () => {
-    const pod = await addPod("stolen", "node1");
-    const notReady = { type: "Ready", status: "False" };
-    const attacks = [
-      {},
-      { status: { conditions: [{ type: "Ready", $patch: "delete" }] } },
-      { status: { conditions: [{ type: "Ready", status: "Unknown" }] } },
-      { status: { conditions: [notReady, { type: "Initialized", status: "False" }] } },
-      { status: { conditions: [notReady, { type: "DisruptionTarget", status: "True" }] } },
-      { status: { conditions: [notReady], phase: "Failed" } },
-      { status: { conditions: [notReady], podIP: "10.9.9.9", podIPs: null } },
-      { status: { conditions: [notReady], podIP: null, podIPs: null } },
-      { status: { conditions: [notReady] }, metadata: { labels: { app: "other" } } },
-      { status: { conditions: [notReady] }, metadata: { annotations: { a: "b" } } },
-      { status: { conditions: [notReady] }, metadata: { finalizers: ["example.com/keep"] } },
-    ];
-    for (const attack of attacks) {
-      expect(await refusalOf(pod, attack), JSON.stringify(attack)).toMatch(/Herald's controller/);
-    }
-    const allowed = { status: { conditions: [notReady] } };
-    expect(await refusalOf(pod, allowed, true)).toMatch(/must not send dry runs/);
-    expect(await refusalOf(pod, allowed)).toBeUndefined();
-    const back = { status: { conditions: [{ type: "Ready", status: "True" }] } };
-    expect(await refusalOf(pod, back)).toMatch(/only from True to False/);
-  });
+    it("is no excuse to make a pod ready that isn't", async () => {
+      const ready = { status: { conditions: [{ type: "Ready", status: "True" }] } };
+      const podWith = async (name: string, ...conditions: object[]): Promise<PodOnNode> => {
+        const pod = await addPod(name, "node1", { gated: name === "gated" });
+        const options = { subresource: "status", type: "strategic" } as const;
+        await admin.patch(pods, nameOf(pod), { status: { conditions } }, options);
+        return pod;
+      };
+      const unmarked = await podWith("unmarked", { type: "Ready", status: "False" });
+      expect(await refusalOf(unmarked, ready)).toMatch(/can only mark a ready pod/);
+      const relabel = { status: { conditions: [NOT_READY] } };
+      expect(await refusalOf(unmarked, relabel)).toMatch(/can only mark a ready pod/);
 
-  it("loses its pods once per death, and only while most nodes are alive", async () => {
-    const web = await addWeb();
-    const messages = await startReconciler({ silent: [NODES.node2, NODES.node3] });
-    const count = (text: string): number => messages.filter((each) => each.includes(text)).length;
-    const marks = (): number => count("node3 is down. Marked 1");
+      const crashed = await podWith("crashed", NOT_READY, {
+        type: "ContainersReady",
+        status: "False",
+      });
+      const gated = await podWith("gated", NOT_READY);
+      const terminating = await podWith("terminating", NOT_READY);
+      await admin.delete(pods, nameOf(terminating));
+      for (const pod of [crashed, gated, terminating]) {
+        expect(await refusalOf(pod, ready), pod.name).toMatch(/must not make a pod ready/);
+      }
+    });
 
-    await report({ node1: ["node2", "node3"] });
-    await expect.poll(() => count("more than half")).toBe(2);
-    await report({ node1: [] });
-    await report({ node1: ["node3"], node2: ["node3"] });
-    await expect.poll(marks).toBe(1);
-    expect(await readyOf(web.node3)).toMatchObject({ status: "False" });
+    it("is no excuse to redirect traffic", async () => {
+      const claim = { namespace: "default", name: "p", uid: "1", node: "node1" };
+      // The largest slice that the API server accepts must fit into the policy's cost limit.
+      const others = Array.from({ length: 998 }, () => endpointOf(claim));
+      const ending = { ...endpointOf(claim), conditions: { ready: false, terminating: true } };
+      await addSlice("target", [endpointOf(claim), ending, ...others]);
+      await addSlice("custom", [endpointOf(claim)], "example.com");
+      const unready = { op: "replace", path: "/endpoints/0/conditions/ready", value: false };
+      const attacks = [
+        { op: "replace", path: "/endpoints/0/addresses/0", value: "10.9.9.9" },
+        { op: "add", path: "/endpoints/0/addresses/0", value: "10.9.9.9" },
+        { op: "replace", path: "/endpoints/0/nodeName", value: "node2" },
+        { op: "replace", path: "/endpoints/0/targetRef/name", value: "other" },
+        { op: "add", path: "/endpoints/0/hostname", value: "other" },
+        { op: "add", path: "/endpoints/0/zone", value: "other" },
+        { op: "add", path: "/endpoints/0/hints", value: { forZones: [{ name: "other" }] } },
+        { op: "add", path: "/endpoints/0/conditions/terminating", value: true },
+        { op: "replace", path: "/endpoints/1/conditions/ready", value: true },
+        { op: "remove", path: "/endpoints/2" },
+        { op: "remove", path: "/endpoints" },
+        { op: "replace", path: "/ports/0/port", value: 22 },
+        { op: "replace", path: "/metadata/labels/kubernetes.io~1service-name", value: "other" },
+        { op: "add", path: "/metadata/finalizers", value: ["example.com/keep"] },
+      ];
+      for (const attack of attacks) {
+        const refusal = await sliceRefusalOf("target", [unready, attack]);
+        expect(refusal, JSON.stringify(attack)).toMatch(/only the conditions ready and serving/);
+      }
+      expect(await sliceRefusalOf("custom", [unready])).toMatch(/that Kubernetes manages/);
+      expect(await sliceRefusalOf("target", [unready])).toBeUndefined();
+    });
 
-    // The kubelet takes the mark back, and the speakers repeat their reports.
-    await admin.patch(pods, nameOf(web.node3), { status: RUNNING }, { subresource: "status" });
-    await report({ node1: ["node3", "gone"] });
-    // A later death shows that the controller has seen all that.
-    await report({ node1: ["node3", "node2"] });
-    await expect.poll(() => count("more than half")).toBe(3);
-    expect(marks()).toBe(1);
-    for (const pod of Object.values(web)) {
-      expect(await readyOf(pod)).toMatchObject({ status: "True" });
-    }
-  });
-});
+    it("leaves its Service and returns, without kube-controller-manager", async () => {
+      const metadata = { namespace: "default", name: "web" };
+      const web = await Promise.all(Object.keys(NODES).map((node) => addPod(`web-${node}`, node)));
+      await admin.create(services, { metadata, spec: { ports: [{ port: 80 }] } });
+      await addSlice("web", web.map(endpointOf));
+      const serving = async (): Promise<unknown> => {
+        const { endpoints } = await admin.get(endpointSlices, metadata);
+        return endpoints
+          ?.filter(({ conditions }) => conditions?.serving)
+          .map((each) => each.nodeName);
+      };
+      const silent = new Set<string>([NODES.node3]);
+      const warnings = startReconciler(admin, silent);
+      await report({ node3: [], node1: ["node3"], node2: ["node3"] });
+      await expect.poll(() => warnings.join(), POLL).toMatch(/doesn't enforce Herald's Validating/);
+      expect(await serving()).toEqual(["node1", "node2", "node3"]);
+
+      startReconciler(controller, silent);
+      await expect.poll(serving, POLL).toEqual(["node1", "node2"]);
+      silent.clear();
+      await expect.poll(serving, POLL).toEqual(["node1", "node2", "node3"]);
+    });
+  },
+);
 
 async function install(): Promise<void> {
   server = await startApiServer({ serverArgs: ["--disable-admission-plugins=ServiceAccount"] });
@@ -135,12 +196,16 @@ async function install(): Promise<void> {
   for (const [name, address] of Object.entries(NODES)) {
     const addresses = [{ type: "InternalIP", address }];
     await admin.create(nodes, { metadata: { name }, status: { addresses } });
-    await addPod(`speaker-${name}`, name, NAMESPACE);
+    await addPod(`speaker-${name}`, name, { namespace: NAMESPACE });
   }
   const canary = await addPod("canary", "node1");
+  await addSlice("canary", [], "example.com");
   await eventually(
-    async () => assert.match((await refusalOf(canary, {})) ?? "", /Herald's controller/),
-    { timeoutMs: 60_000, what: "the policy to take effect" },
+    async () => {
+      assert.match((await refusalOf(canary, {})) ?? "", /Herald's controller/);
+      assert.match((await sliceRefusalOf("canary", [])) ?? "", /Herald's controller/);
+    },
+    { timeoutMs: 60_000, what: "the policies to take effect" },
   );
 }
 
@@ -155,65 +220,70 @@ function clientWith(token: string): KubeClient {
 }
 
 /** A ready pod. In Herald's namespace, it's a speaker. */
-async function addPod(name: string, node: string, namespace = "default"): Promise<PodOnNode> {
+async function addPod(
+  name: string,
+  node: string,
+  { namespace = "default", gated = false } = {},
+): Promise<PodOnNode> {
+  const readinessGates = gated ? [{ conditionType: "example.com/gate" }] : [];
   const { metadata } = await admin.create(pods, {
     metadata: { namespace, name, labels: { "app.kubernetes.io/component": "speaker" } },
-    spec: { nodeName: node, containers: [{ name: "main", image: "main" }] },
+    spec: { nodeName: node, readinessGates, containers: [{ name: "main", image: "main" }] },
   });
   await admin.patch(pods, { namespace, name }, { status: RUNNING }, { subresource: "status" });
   return { namespace, name, uid: metadata.uid ?? "", node };
 }
 
-/** A Service with a pod on each node. */
-async function addWeb(): Promise<Record<keyof typeof NODES, PodOnNode>> {
-  const web = {
-    node1: await addPod("web1", "node1"),
-    node2: await addPod("web2", "node2"),
-    node3: await addPod("web3", "node3"),
+function endpointOf({ name, uid, node }: PodOnNode): Endpoint {
+  return {
+    addresses: [RUNNING.podIP],
+    nodeName: node,
+    conditions: { ready: true, serving: true, terminating: false },
+    targetRef: { kind: "Pod", name, uid },
   };
-  const metadata = { namespace: "default", name: "web" };
-  await admin.create(services, { metadata, spec: { type: "LoadBalancer", ports: [{ port: 80 }] } });
-  const status = { loadBalancer: { ingress: [{ ip: "192.0.2.80" }] } };
-  await admin.patch(services, metadata, { status }, { subresource: "status" });
-  await admin.create(endpointSlices, {
-    metadata: { ...metadata, labels: { [SERVICE_NAME_LABEL]: "web" } },
-    addressType: "IPv4",
-    endpoints: Object.values(web).map(({ name, uid, node }, index) => ({
-      addresses: [`10.1.0.${index + 1}`],
-      nodeName: node,
-      targetRef: { kind: "Pod", name, uid },
-    })),
-  });
-  return web;
 }
 
-/** Returns the messages of its log, now and later. */
-async function startReconciler({ silent }: { silent: readonly string[] }): Promise<string[]> {
-  const messages: string[] = [];
-  const remember = (_: string, { msg }: { msg: string }): void => void messages.push(msg);
+async function addSlice(
+  name: string,
+  endpoints: Endpoint[],
+  manager = "endpointslice-controller.k8s.io",
+): Promise<void> {
+  const labels = { [SERVICE_NAME_LABEL]: name, "endpointslice.kubernetes.io/managed-by": manager };
+  await admin.create(endpointSlices, {
+    metadata: { namespace: "default", name, labels },
+    addressType: "IPv4",
+    endpoints,
+    ports: [{ name: "", port: 80 }],
+  });
+}
+
+/** Returns the warnings of its log, now and later. */
+function startReconciler(client: KubeClient, silent: ReadonlySet<string>): string[] {
+  const warnings: string[] = [];
   const reconciler = new DownNodeReconciler({
-    client: controller,
-    urgentClient: controller,
+    client,
+    watchClient: client,
     clock,
     random,
-    log: { ...silentLogger, info: remember, warn: remember },
+    log: { ...silentLogger, warn: (_, fields) => void warnings.push(String(fields?.["msg"])) },
     recorder: { event() {} },
     registry: new Registry(),
-    tcpProbe: ({ host }, _, onAnswer) => (silent.includes(host) ? undefined : onAnswer()),
+    tcpProbe: ({ host }, _, onAnswer) => (silent.has(host) ? undefined : onAnswer()),
+    askSpeaker: async (host) => (silent.has(host) ? undefined : "1"),
     namespace: NAMESPACE,
     podName: "",
-    lbClass: "",
     marksPods: "auto",
   });
   onTestFinished(() => reconciler.stop());
-  await reconciler.start();
-  return messages;
+  reconciler.start();
+  return warnings;
 }
 
 /** Writes the SpeakerStatuses of these nodes, in order. */
-async function report(deadByReporter: Record<string, readonly string[]>): Promise<void> {
-  for (const [name, dead] of Object.entries(deadByReporter)) {
-    const status = { deadNodes: dead.map((node) => ({ node, since: MARK.at })) };
+async function report(downByReporter: Record<string, readonly string[]>): Promise<void> {
+  for (const [name, down] of Object.entries(downByReporter)) {
+    const deadNodes = down.map((node) => ({ node, since: MARK.at }));
+    const status = { deadNodes, process: { id: "1", port: 9120, scheme: "HTTPS" } };
     await admin.patch(
       speakerStatuses,
       { namespace: NAMESPACE, name },
@@ -227,20 +297,30 @@ function nameOf({ namespace, name }: PodOnNode): { namespace: string; name: stri
   return { namespace, name };
 }
 
-async function readyOf(pod: PodOnNode): Promise<unknown> {
-  const { status } = await admin.get(pods, nameOf(pod));
-  return status?.conditions?.find(({ type }) => type === "Ready");
+async function read(claim: PodOnNode): Promise<Pod> {
+  const pod = await readPod(controller, claim);
+  assert.ok(pod);
+  return pod;
+}
+
+async function readyOf(claim: PodOnNode): Promise<unknown> {
+  return (await read(claim)).status?.conditions?.find(({ type }) => type === "Ready");
 }
 
 /** Why the API server refuses this patch of the controller. Undefined if it accepts it. */
-async function refusalOf(
-  pod: PodOnNode,
-  patch: object,
-  dryRun = false,
-): Promise<string | undefined> {
-  const options = { subresource: "status", type: "strategic", dryRun } as const;
+function refusalOf(pod: PodOnNode, patch: object): Promise<string | undefined> {
+  const options = { subresource: "status", type: "strategic" } as const;
+  return errorOf(controller.patch(pods, nameOf(pod), patch, options));
+}
+
+function sliceRefusalOf(name: string, operations: readonly object[]): Promise<string | undefined> {
+  const slice = { namespace: "default", name };
+  return errorOf(controller.patch(endpointSlices, slice, operations, { type: "json" }));
+}
+
+async function errorOf(request: Promise<unknown>): Promise<string | undefined> {
   try {
-    await controller.patch(pods, nameOf(pod), patch, options);
+    await request;
     return undefined;
   } catch (error) {
     if (error instanceof KubeError) return error.message;

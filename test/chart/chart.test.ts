@@ -101,6 +101,13 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       hasRight: resources.includes("pods/status"),
       hasPolicy: objects.some(({ metadata }) => metadata.name.endsWith("-pod-status")),
     }).toEqual(expected);
+    const slicePatches = objects
+      .flatMap(({ rules = [] }) => rules)
+      .filter((rule) => rule.resources?.includes("endpointslices") && rule.verbs.includes("patch"));
+    const slicePolicies = objects.filter(({ metadata }) => metadata.name.endsWith("-readiness"));
+    expect([slicePatches.length, slicePolicies.length]).toEqual(
+      expected.hasPolicy ? [1, 2] : [0, 0],
+    );
   });
 
   it("takes a values file of MetalLB's to mean the same", () => {

@@ -57,6 +57,10 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
       ...BUDGET,
       what: "Herald to mark Traefik's pod",
     });
+    await eventually(() => expectSliceUpdated(victim), {
+      timeoutMs: 30_000,
+      what: "Herald to update an EndpointSlice in place of kube-controller-manager",
+    });
     await client.untilSteady();
     console.log(`${victim} lost its power: ${client.results().toString()}`);
 
@@ -95,6 +99,14 @@ describeOnKind("the reference cluster", { name: "node-failure" }, (lab) => {
       ...BUDGET,
       what: "kubectl to work through the VIP",
     });
+  }
+
+  /** Only a controller's log shows who updated the slice of the application behind Traefik. */
+  async function expectSliceUpdated(victim: string): Promise<void> {
+    const read = ["sh", "-c", "cat /var/log/pods/*_herald-controller-*/*/*.log || true"];
+    const others = lab.nodes.filter((node) => node !== victim);
+    const logs = await Promise.all(others.map((node) => lab.onNode(node, read)));
+    assert.ok(/endpointSliceUpdated.*default\/web-/.test(logs.join("")), "no log line says so");
   }
 
   /** Status and reason of the Ready condition of Traefik's pod on a node. */

@@ -15,10 +15,10 @@ spec:
       served: true
       storage: true
       additionalPrinterColumns:
-        - name: Dead Nodes
+        - name: Down Nodes
           jsonPath: .status.deadNodes[*].node
           type: string
-          description: A node that this speaker has declared dead
+          description: A node that this speaker reports as down
         - name: Age
           jsonPath: .metadata.creationTimestamp
           type: date
@@ -43,6 +43,26 @@ spec:
               description: What the speaker observes.
               type: object
               properties:
+                process:
+                  description: >-
+                    The running speaker. If the same process answers after the node was down, the
+                    node didn't reboot, and the controller makes its pods ready again.
+                  type: object
+                  required: [id, port, scheme]
+                  properties:
+                    id:
+                      description: Random identifier, which the speaker serves at /process.
+                      type: string
+                      pattern: ^[0-9a-f-]{1,36}$
+                    port:
+                      description: The speaker's port for metrics.
+                      type: integer
+                      minimum: 1
+                      maximum: 65535
+                    scheme:
+                      description: Protocol of that port.
+                      type: string
+                      enum: [HTTP, HTTPS]
                 deadNodes:
                   description: >-
                     The nodes whose speaker and kernel have stopped answering this speaker. Herald

@@ -30,9 +30,14 @@ spec:
         - port: {{ .Values.networkpolicies.apiPort | default 6443 }}
           protocol: TCP
         {{- if ne (include "herald.markDeadNodePods" .) "false" }}
-        # The controller probes the kubelet's port of a node that the speakers report dead.
+        # The controller probes the kubelet's port of a node that the speakers report as down.
         - port: 10250
           protocol: TCP
+        {{- with .Values.prometheus.metricsPort }}
+        # It asks that node's speaker whether it's back.
+        - port: {{ . }}
+          protocol: TCP
+        {{- end }}
         {{- end }}
 {{- end }}
 {{- if .Values.networkpolicies.defaultDeny }}

@@ -13,11 +13,13 @@ import { type NodePods, PodBackends } from "./pod-backends.ts";
 import { PodProgram } from "./pod-program.ts";
 import { mountVolumes, unmountVolumes } from "./pod-volumes.ts";
 import {
+  LATE_ANNOTATION,
   type Node,
   type Pod,
   READY_ANNOTATION,
   chooseNode,
   componentOf,
+  isConditionTrue,
   portsOf,
   programOf,
   requestedNode,
@@ -43,6 +45,8 @@ export type KubeletCommand =
 /** A stopped backend continues to answer for this time, while its endpoints are removed. */
 const DRAIN_MS = 1500;
 const DEFAULT_GRACE_SECONDS = 30;
+/** A kubelet compares its pods with the API every 10 seconds. This one takes the worst case. */
+const REVERT_MS = 10_000;
 const RETRY_MS = 250;
 
 class KubeletSimulator {
@@ -62,6 +66,8 @@ class KubeletSimulator {
   readonly #turns = new Map<string, boolean>();
   /** Number of power failures of a pod's node. */
   readonly #powerCuts = new Map<string, number>();
+  /** When a pod's mark gets reverted (Unix milliseconds). */
+  readonly #revertAt = new Map<string, number>();
   readonly #heldSpeakers = new Set<string>();
 
   constructor(state: LabState, folder: LabFolder) {
@@ -258,6 +264,7 @@ class KubeletSimulator {
   }
 
   async #report(uid: string, pod: Pod, host: Host): Promise<void> {
+    if (pod.metadata.annotations?.[LATE_ANNOTATION] !== undefined) return;
     const program = this.#programs.get(uid);
     const wantsReady = pod.metadata.annotations?.[READY_ANNOTATION] !== "false";
     const view = {
@@ -265,12 +272,28 @@ class KubeletSimulator {
       ready: wantsReady && (program?.ready ?? true),
       restarts: program?.restarts ?? this.#powerCuts.get(uid) ?? 0,
     };
-    if (statusSays(pod, view)) return;
+    if (statusSays(pod, view) && !this.#mayRevert(uid, pod, view.ready)) return;
+    this.#revertAt.delete(uid);
     await this.#api.call(
       "PATCH",
       `${pathOf(pod)}/status`,
       runningStatus(pod, host, view, new Date().toISOString()),
     );
+  }
+
+  /** Whether it's time to undo another program's change of the condition Ready. */
+  #mayRevert(uid: string, pod: Pod, ready: boolean): boolean {
+    if (isConditionTrue(pod, "Ready") === ready) {
+      this.#revertAt.delete(uid);
+      return false;
+    }
+    // Kubernetes marks the pods of a Node that isn't ready, which took longer than REVERT_MS.
+    if (!pod.status?.conditions?.some(({ reason }) => reason === "NodeDown")) return true;
+    const at = this.#revertAt.get(uid) ?? Date.now() + REVERT_MS;
+    this.#revertAt.set(uid, at);
+    if (Date.now() >= at) return true;
+    setTimeout(() => this.#play(uid), at - Date.now());
+    return false;
   }
 
   /** Stops a pod as a kubelet does: stops it, waits, and then deletes it from the API. */
@@ -288,6 +311,7 @@ class KubeletSimulator {
     await this.#programs.get(uid)?.stop(graceMs);
     this.#programs.delete(uid);
     this.#powerCuts.delete(uid);
+    this.#revertAt.delete(uid);
     unmountVolumes(this.#folder.path, uid);
     for (const backends of this.#backends.values()) await backends.release(uid);
   }

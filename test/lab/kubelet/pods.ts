@@ -35,6 +35,7 @@ export interface Pod extends ApiObject {
     readonly conditions?: readonly {
       readonly type: string;
       readonly status: string;
+      readonly reason?: string;
       readonly lastTransitionTime?: string;
     }[];
     readonly containerStatuses?: readonly { readonly restartCount: number }[];
@@ -84,6 +85,8 @@ export interface Node extends ApiObject {
 
 /** Annotation of a pod. With "false", the pod isn't Ready, but continues to answer. */
 export const READY_ANNOTATION = "lab.herald/ready";
+/** Annotation of a pod. While it has this, its kubelet is late, and doesn't report its status. */
+export const LATE_ANNOTATION = "lab.herald/late";
 /** Annotation of a pod: path of a JavaScript program that runs as this pod, on its node. */
 export const PROGRAM_ANNOTATION = "lab.herald/program";
 /** Annotation of a pod: JSON, a `ProgramOverride` by node name. */
@@ -199,11 +202,11 @@ export interface PodView {
   readonly restarts: number;
 }
 
-/** Whether the pod's status is already up to date. */
+/** Whether the status is the one that the kubelet last sent. Others change only `Ready`. */
 export function statusSays(pod: Pod, view: PodView): boolean {
   return (
     pod.status?.phase === "Running" &&
-    isConditionTrue(pod, "Ready") === view.ready &&
+    isConditionTrue(pod, "ContainersReady") === view.ready &&
     (pod.status.podIPs ?? []).map((entry) => entry.ip).join() === view.ips.join() &&
     (pod.status.containerStatuses?.[0]?.restartCount ?? -1) === view.restarts
   );
@@ -218,6 +221,8 @@ export function runningStatus(pod: Pod, host: Host, view: PodView, now: string):
     return {
       type,
       status: text,
+      reason: null,
+      message: null,
       lastTransitionTime: before?.status === text ? (before.lastTransitionTime ?? now) : now,
     };
   };

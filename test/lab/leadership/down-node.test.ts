@@ -1,17 +1,19 @@
 /**
  * An ordinary Service, with a pod on each node. No Node becomes NotReady here, so only Herald can
- * take a dead node's pod out of the Service.
+ * take the pod of a node that is down out of the Service.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, beforeEach, test } from "vitest";
+import { beforeAll, beforeEach, onTestFinished, test } from "vitest";
 import { leadingController } from "../cluster/herald-processes.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
 import { eventually } from "../eventually.ts";
+import { LATE_ANNOTATION } from "../kubelet/pods.ts";
 import type { Lab } from "../lab.ts";
 import { metricOf } from "../observers/metrics.ts";
 import { WITHIN } from "../observers/observe.ts";
+import { pause } from "../poll.ts";
 import { Prober } from "../prober.ts";
 import { advertisement, pool } from "../resources.ts";
 import { app, deployment, service } from "../walkthrough/manifests.ts";
@@ -20,102 +22,128 @@ import { BUDGET, expectMembers, membersOf } from "./scene.ts";
 const WEB = { address: "172.20.250.10", tcpPort: 80, udpPort: 81 };
 const NAMESPACE = "metallb-system";
 
-describeOnLab("a dead node", { name: "deadnode", nodes: 3, nodeGraceSeconds: 3_600 }, (lab) => {
-  beforeAll(async () => {
-    const annotations = { "metallb.io/loadBalancerIPs": WEB.address };
-    await lab().apply(
-      pool("main", ["172.20.250.10-172.20.250.60"]) +
-        advertisement("all") +
-        app({ name: "web", replicas: 3, udp: true, annotations }),
-    );
-  });
-  beforeEach(async () => {
-    await lab().dropMatching([]);
-    for (const node of lab().nodes) await lab().restore(node);
-    await expectMembers(lab(), lab().nodes);
-    await expectReadyOn(lab(), "web", lab().nodes);
-  });
+describeOnLab(
+  "a node that is down",
+  { name: "downnode", nodes: 3, nodeGraceSeconds: 3_600 },
+  (lab) => {
+    beforeAll(async () => {
+      const annotations = { "metallb.io/loadBalancerIPs": WEB.address };
+      await lab().apply(
+        pool("main", ["172.20.250.10-172.20.250.60"]) +
+          advertisement("all") +
+          app({ name: "web", replicas: 3, udp: true, annotations }),
+      );
+    });
+    beforeEach(async () => {
+      await lab().dropMatching([]);
+      for (const node of lab().nodes) await lab().restore(node);
+      await expectMembers(lab(), lab().nodes);
+      await expectReadyOn(lab(), "web", lab().nodes);
+    });
 
-  test("isn't a hung speaker, a closed port, or a silent switch", async () => {
-    const before = marksOf(lab());
-    const expectAway = (count: number): Promise<void> =>
-      eventually(async () => assert.equal(await membersOf(lab(), "node1", "away"), count), {
-        ...WITHIN,
-        what: `${count} silent speakers`,
-      });
+    test("isn't a hung speaker, a closed port, or a silent switch", async () => {
+      const before = marksOf(lab());
+      const expectAway = (count: number): Promise<void> =>
+        eventually(async () => assert.equal(await membersOf(lab(), "node1", "away"), count), {
+          ...WITHIN,
+          what: `${count} silent speakers`,
+        });
 
-    await Promise.all([lab().pauseSpeaker("node2", 8_000), expectAway(1)]);
-    await expectMembers(lab(), lab().nodes);
+      await Promise.all([lab().pauseSpeaker("node2", 8_000), expectAway(1)]);
+      await expectMembers(lab(), lab().nodes);
 
-    await lab().dropMatching(["udp dport 7947", "tcp dport 7947"]);
-    await expectAway(2);
-    await lab().dropMatching([]);
-    await expectMembers(lab(), lab().nodes);
+      await lab().dropMatching(["udp dport 7947", "tcp dport 7947"]);
+      await expectAway(2);
+      await lab().dropMatching([]);
+      await expectMembers(lab(), lab().nodes);
 
-    const prober = await Prober.start({ lab: lab(), ...WEB });
-    await lab().silenceSwitch(4_000);
-    await prober.untilSteady(Date.now() + 4_000);
-    await prober.stop();
-    await expectMembers(lab(), lab().nodes);
-    assert.equal(marksOf(lab()), before);
-  });
+      const prober = await Prober.start({ lab: lab(), ...WEB });
+      await lab().silenceSwitch(4_000);
+      await prober.untilSteady(Date.now() + 4_000);
+      await prober.stop();
+      await expectMembers(lab(), lab().nodes);
+      assert.equal(marksOf(lab()), before);
+    });
 
-  test("isn't a node that speakers lie about, even if a policy drops the probes", async () => {
-    const before = marksOf(lab());
-    const expectLog = async (text: string, change: () => Promise<void>): Promise<void> => {
-      const known = countInLogs(lab(), text);
-      await change();
-      await eventually(() => assert.ok(countInLogs(lab(), text) > known), {
-        ...WITHIN,
-        what: text,
-      });
-    };
-    try {
-      await forgeReport(lab(), "node1", ["node3"]);
-      assert.doesNotMatch((await lab().herald(["status"])).stdout, /NodeDown/);
-      await expectLog("it answers the controller", () => forgeReport(lab(), "node2", ["node3"]));
+    test("isn't a node that speakers lie about, even if a policy drops the probes", async () => {
+      const before = marksOf(lab());
+      const expectLog = async (text: string, change: () => Promise<void>): Promise<void> => {
+        const known = countInLogs(lab(), text);
+        await change();
+        await eventually(() => assert.ok(countInLogs(lab(), text) > known), {
+          ...WITHIN,
+          what: text,
+        });
+      };
+      try {
+        await expectLog("it answers the controller", () => forgeReport(lab(), "node1", ["node3"]));
+        assert.doesNotMatch((await lab().herald(["status"])).stdout, /NodeDown/);
+        await forgeReport(lab(), "node2", ["node3"]);
+        await expectLog("no other node answers", () => lab().dropMatching(["tcp dport 10250"]));
+      } finally {
+        for (const node of ["node1", "node2"]) await forgeReport(lab(), node, []);
+      }
+      assert.equal(marksOf(lab()), before);
+    });
 
-      await forgeReport(lab(), "node2", []);
-      await lab().dropMatching(["tcp dport 10250"]);
-      await expectLog("no other node answers", () => forgeReport(lab(), "node2", ["node3"]));
-    } finally {
-      for (const node of ["node1", "node2"]) await forgeReport(lab(), node, []);
-    }
-    assert.equal(marksOf(lab()), before);
-  });
+    test("gets its pods back after a pause, but not after a reboot", async () => {
+      const annotate = (change: string): Promise<string> =>
+        lab().kubectl(["annotate", "pods", "--selector=app=web", "--overwrite", change]);
+      onTestFinished(async () => void (await annotate(`${LATE_ANNOTATION}-`)));
+      await annotate(`${LATE_ANNOTATION}=`);
+      await lab().dropMatching(["iifname node2", "oifname node2"]);
+      await expectReadyOn(lab(), "web", ["node1", "node3"]);
+      await lab().dropMatching([]);
+      await expectReadyOn(lab(), "web", lab().nodes);
+      await expectMembers(lab(), lab().nodes);
 
-  test("stops failing clients, also if it ran the VIP and the active controller", async () => {
-    const victim = (await leadingController(lab()))?.node ?? "";
-    const others = lab().nodes.filter((node) => node !== victim);
-    await lab().apply(app({ name: "primary", replicas: 1, nodeName: victim }));
-    await lab().apply(deployment({ name: "inner", replicas: 3 }));
-    await lab().apply(service({ name: "inner" }).replace(/LoadBalancer\n.*/, "ClusterIP"));
-    await expectReadyOn(lab(), "primary", [victim]);
-    await expectReadyOn(lab(), "inner", lab().nodes);
-    const move = await lab().herald(["move", "web", victim, "--yes"]);
-    assert.equal(move.code, 0, move.stderr);
+      // The node hangs first, so its speaker is dead before the node is down.
+      await lab().dropMatching(["iifname node2 udp dport 7947"]);
+      await pause(6_000);
+      await lab().powerOff("node2");
+      await expectReadyOn(lab(), "web", ["node1", "node3"]);
+      await lab().dropMatching([]);
+      await lab().restore("node2");
+      await expectMembers(lab(), lab().nodes);
+      // The controller asks the new speaker every second.
+      await pause(3_000);
+      await expectReadyOn(lab(), "web", ["node1", "node3"]);
+    });
 
-    const prober = await Prober.start({ lab: lab(), ...WEB });
-    const offAt = Date.now();
-    await lab().powerOff(victim);
-    await prober.untilSteady(offAt);
-    const lastMs = (await prober.stop()).lastFailureAt("tcp") - offAt;
-    console.log(`the last connection failed ${Math.round(lastMs)} ms after the power cut`);
-    await expectReadyOn(lab(), "web", others);
-    await expectReadyOn(lab(), "primary", [victim]);
-    await expectReadyOn(lab(), "inner", lab().nodes);
-    await expectReported(lab(), victim);
+    test("stops failing clients, also if it ran the VIP and the active controller", async () => {
+      const victim = (await leadingController(lab()))?.node ?? "";
+      const others = lab().nodes.filter((node) => node !== victim);
+      await lab().apply(app({ name: "primary", replicas: 1, nodeName: victim }));
+      await lab().apply(deployment({ name: "inner", replicas: 3 }));
+      await lab().apply(service({ name: "inner" }).replace(/LoadBalancer\n.*/, "ClusterIP"));
+      await expectReadyOn(lab(), "primary", [victim]);
+      await expectReadyOn(lab(), "inner", lab().nodes);
+      const move = await lab().herald(["move", "web", victim, "--yes"]);
+      assert.equal(move.code, 0, move.stderr);
 
-    await lab().restore(victim);
-    await expectReadyOn(lab(), "web", lab().nodes);
-    await eventually(
-      async () => assert.doesNotMatch((await lab().herald(["status"])).stdout, /NodeDown/),
-      { ...WITHIN, what: "the node to be up again" },
-    );
-  });
-});
+      const prober = await Prober.start({ lab: lab(), ...WEB });
+      const offAt = Date.now();
+      await lab().powerOff(victim);
+      await prober.untilSteady(offAt);
+      const lastMs = (await prober.stop()).lastFailureAt("tcp") - offAt;
+      console.log(`the last connection failed ${Math.round(lastMs)} ms after the power cut`);
+      await expectReadyOn(lab(), "web", others);
+      await expectReadyOn(lab(), "primary", [victim]);
+      await expectReadyOn(lab(), "inner", others);
+      await expectServedInside(lab(), "inner", others[0] ?? "");
+      await expectReported(lab(), victim);
 
-/** The plugin, the metric, and the pod's event name the dead node. */
+      await lab().restore(victim);
+      await expectReadyOn(lab(), "web", lab().nodes);
+      await eventually(
+        async () => assert.doesNotMatch((await lab().herald(["status"])).stdout, /NodeDown/),
+        { ...WITHIN, what: "the node to be up again" },
+      );
+    });
+  },
+);
+
+/** The plugin, the metric, and the pod's event name the node. */
 async function expectReported(lab: Lab, victim: string): Promise<void> {
   await eventually(
     async () => {
@@ -137,6 +165,20 @@ async function expectReported(lab: Lab, victim: string): Promise<void> {
   );
 }
 
+/** A client on this node reaches the Service's cluster IP, many times in a row. */
+async function expectServedInside(lab: Lab, name: string, node: string): Promise<void> {
+  const address = await lab.kubectl(["get", "service", name, "-o=jsonpath={.spec.clusterIP}"]);
+  const urls = Array.from({ length: 40 }, () => `http://${address}/`);
+  const curl = ["curl", "-sSf", "--fail-early", "--max-time", "2", "-H", "Connection: close"];
+  await eventually(
+    async () => {
+      const { code, stderr } = await lab.exec(node, [...curl, ...urls]);
+      assert.equal(code, 0, stderr);
+    },
+    { ...BUDGET, what: `${name} to answer all requests from ${node}` },
+  );
+}
+
 /** Waits until the app has ready pods on exactly these nodes. */
 async function expectReadyOn(lab: Lab, name: string, nodes: readonly string[]): Promise<void> {
   const path =
@@ -151,8 +193,8 @@ async function expectReadyOn(lab: Lab, name: string, nodes: readonly string[]): 
   );
 }
 
-async function forgeReport(lab: Lab, reporter: string, dead: readonly string[]): Promise<void> {
-  const deadNodes = dead.map((node) => ({ node, since: new Date().toISOString() }));
+async function forgeReport(lab: Lab, reporter: string, down: readonly string[]): Promise<void> {
+  const deadNodes = down.map((node) => ({ node, since: new Date().toISOString() }));
   const patch = JSON.stringify({ status: { deadNodes } });
   await lab.kubectl([
     "patch",
@@ -166,9 +208,9 @@ async function forgeReport(lab: Lab, reporter: string, dead: readonly string[]):
   ]);
 }
 
-/** How often a controller has gone as far as marking pods. */
+/** How often a controller has marked pods. */
 function marksOf(lab: Lab): number {
-  return countInLogs(lab, "deadNodePodsMarked");
+  return countInLogs(lab, "downNodePodsMarked");
 }
 
 function countInLogs(lab: Lab, text: string): number {

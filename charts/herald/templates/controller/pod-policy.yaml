@@ -1,7 +1,7 @@
 {{- include "herald.restoreDefaults" . -}}
-{{- if and (ne (include "herald.markDeadNodePods" .) "false") (include "herald.hasAdmissionPolicies" .) }}
+{{- if include "herald.limitsMarks" . }}
 {{- $name := printf "%s-%s-pod-status" .Release.Namespace (include "herald.controller.name" .) }}
-# RBAC can only allow all changes of a pod's status. This policy limits the controller to one.
+# RBAC can only allow all changes of a pod's status. This policy limits the controller to setting and removing its mark.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -23,6 +23,16 @@ spec:
       expression: dyn(object)
     - name: old
       expression: dyn(oldObject)
+    # The condition Ready after and before the change, as "True", or as "False" with its reason.
+    - name: ready
+      expression: >-
+        [variables.new, variables.old].map(pod,
+          pod.status.?conditions.orValue([]).filter(each, each.type == "Ready")
+            .map(each, each.status == "True" ? "True" : each.status + " " + each.?reason.orValue("")))
+    - name: marks
+      expression: variables.ready == [["False NodeDown"], ["True"]]
+    - name: unmarks
+      expression: variables.ready == [["True"], ["False NodeDown"]]
   validations:
     - expression: >-
         [variables.new, variables.old].all(pod, pod.metadata.all(field,
@@ -38,17 +48,15 @@ spec:
         variables.old.status.?conditions.orValue([]).filter(each, each.type != "Ready")
       message: Herald's controller can change only the condition Ready of a pod.
       reason: Forbidden
-    # The response to a patch contains the pod, so a dry run would read it without a trace.
-    - expression: "!request.dryRun"
-      message: Herald's controller must not send dry runs for pods.
+    - expression: variables.marks || variables.unmarks
+      message: Herald's controller can only mark a ready pod with the reason NodeDown, and take that mark back.
       reason: Forbidden
     - expression: >-
-        variables.old.status.?conditions.orValue([]).filter(each, each.type == "Ready")
-          .map(each, each.status) == ["True"] &&
-        variables.new.status.?conditions.orValue([]).filter(each, each.type == "Ready")
-          .map(each, each.status) == ["False"]
-      message: Herald's controller can change the condition Ready only from True to False.
-      reason: Invalid
+        !variables.unmarks || !has(variables.old.metadata.deletionTimestamp) &&
+        (["ContainersReady"] + variables.old.spec.?readinessGates.orValue([]).map(gate, gate.conditionType)).all(name,
+          variables.old.status.conditions.exists(each, each.type == name && each.status == "True"))
+      message: Herald's controller must not make a pod ready that terminates, or whose containers or readiness gates aren't ready.
+      reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -31,10 +31,17 @@ rules:
     resources: [endpointslices]
     verbs: [list, watch]
   {{- if ne (include "herald.markDeadNodePods" .) "false" }}
-  # Mark the pods of a dead node as not ready. pod-policy.yaml refuses all other changes.
+  # Mark the pods of a node that is down as not ready. pod-policy.yaml refuses all other changes.
+  # Each of the two verbs is enough to read any pod.
   - apiGroups: [""]
     resources: [pods/status]
+    verbs: [get, patch]
+  {{- if include "herald.limitsMarks" . }}
+  # Make EndpointSlices follow the marks while kube-controller-manager fails over. slice-policy.yaml refuses all other changes.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
     verbs: [patch]
+  {{- end }}
   {{- include "herald.obeyRule" (dict "component" "controller") | nindent 2 }}
   {{- end }}
   # Check the connection to the API server.
@@ -105,7 +112,7 @@ rules:
   - apiGroups: [metallb.io]
     resources: [configurationstates/status]
     verbs: [patch]
-  # Learn which nodes are dead, and which addresses another machine uses.
+  # Learn which nodes are down, and which addresses another machine uses.
   - apiGroups: [metallb.io]
     resources: [speakerstatuses]
     verbs: [list, watch]

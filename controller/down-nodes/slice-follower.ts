@@ -1,0 +1,109 @@
+/**
+ * Makes EndpointSlices follow the readiness of pods, if kube-controller-manager doesn't. Its active
+ * replica may have run on the node that is down, and the next one takes over after 15 to 20
+ * seconds. This is the change that it would make, so the two never disagree.
+ *
+ * The chart's policy, templates/controller/slice-policy.yaml, allows only this change.
+ */
+import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import {
+  type Endpoint,
+  type EndpointSlice,
+  endpointSlices,
+  keyOf,
+  type Pod,
+} from "../../lib/kube/objects.ts";
+import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { type Clock, sleep } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import { readWorkloads } from "./workloads.ts";
+
+const MANAGED_BY = "endpointslice.kubernetes.io/managed-by";
+const KUBERNETES = "endpointslice-controller.k8s.io";
+/** The head start of kube-controller-manager (milliseconds). A conflict would make it back off. */
+const HEAD_START_MS = 100;
+
+export interface SliceFollowerOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class SliceFollower {
+  readonly #options: SliceFollowerOptions;
+  #hasWarned = false;
+
+  constructor(options: SliceFollowerOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Gives the endpoints of these pods this readiness. Returns false if another program changed a
+   * slice in the meantime.
+   *
+   * @throws KubeError
+   */
+  async follow(pods: readonly Pod[], ready: boolean): Promise<boolean> {
+    if (pods.length === 0) return true;
+    const { client, clock } = this.#options;
+    await sleep(clock, HEAD_START_MS);
+    const nodes = new Set(pods.map(({ spec }) => spec?.nodeName ?? ""));
+    const { services, slices } = await readWorkloads(client, nodes);
+    const following = new Set(
+      services.filter(({ spec }) => spec.publishNotReadyAddresses !== true).map(keyOf),
+    );
+    const byUid = new Map(pods.map((pod) => [pod.metadata.uid, pod]));
+    const isBehind = ({ targetRef, addresses, conditions }: Endpoint): boolean => {
+      const ips = byUid.get(targetRef?.uid)?.status?.podIPs ?? [];
+      // After a reboot, the slice can have the pod's old IP.
+      const isCurrent = ips.some(({ ip }) => ip === addresses[0]);
+      return isCurrent && conditions?.terminating !== true && conditions?.ready !== ready;
+    };
+    const patches = slices
+      .filter(({ metadata }) => metadata.labels?.[MANAGED_BY] === KUBERNETES)
+      .filter((slice) => following.has(serviceKeyOfSlice(slice) ?? ""))
+      .filter(({ endpoints }) => endpoints?.some(isBehind))
+      .map((slice) => {
+        const endpoints = slice.endpoints?.map((each) =>
+          isBehind(each) ? withReadiness(each, ready) : each,
+        );
+        return this.#patch(slice, endpoints ?? []);
+      });
+    return (await Promise.all(patches)).every(Boolean);
+  }
+
+  async #patch({ metadata }: EndpointSlice, endpoints: readonly Endpoint[]): Promise<boolean> {
+    const { client, log } = this.#options;
+    const { namespace = "", name, resourceVersion } = metadata;
+    try {
+      const patch = { metadata: { resourceVersion }, endpoints };
+      await client.patch(endpointSlices, { namespace, name }, patch);
+      log.info("endpointSliceUpdated", {
+        msg: "Updated an EndpointSlice, because kube-controller-manager hadn't done it yet",
+        key: `${namespace}/${name}`,
+      });
+      return true;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      if (error.code === 404 || error.code === 409) return false;
+      if (error.code !== 403) throw error;
+      this.#warnOnce(error);
+      return true;
+    }
+  }
+
+  #warnOnce(reason: KubeError): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#options.log.warn("endpointSliceRefused", {
+      msg:
+        "The controller isn't allowed to update EndpointSlices, so clients wait for " +
+        "kube-controller-manager. The chart grants this on Kubernetes 1.30 or later",
+      reason,
+    });
+  }
+}
+
+function withReadiness(endpoint: Endpoint, ready: boolean): Endpoint {
+  return { ...endpoint, conditions: { ...endpoint.conditions, ready, serving: ready } };
+}

@@ -1,0 +1,20 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
+import { FakeClock } from "../../lib/runtime/clock-fake.ts";
+import { askByHttp } from "./speaker-probe.ts";
+
+it.each([
+  ["the ID of a speaker", 200, "1234\n", "1234"],
+  ["nothing for an older speaker", 404, "not found\n", undefined],
+  ["nothing for an oversized response", 200, "x".repeat(1_000_000), undefined],
+])("returns %s", async (_, code, body, expected) => {
+  const clock = new FakeClock();
+  const server = createServer((_request, response) => response.writeHead(code).end(body));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  expect(await askByHttp("127.0.0.1", { port, scheme: "HTTP" }, clock)).toBe(expected);
+  expect(await askByHttp("127.0.0.1", { port, scheme: "HTTPS" }, clock)).toBeUndefined();
+});

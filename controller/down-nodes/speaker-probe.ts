@@ -1,0 +1,49 @@
+/**
+ * Asks the speaker of a node for the ID of its process. The same ID as before an outage proves that
+ * the node didn't reboot, so its containers still run.
+ */
+import http from "node:http";
+import https from "node:https";
+import { PROCESS_PATH, type SpeakerProcess } from "../../lib/placement/speaker-status.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+
+/** Much less than the second after which the kernel would try again (milliseconds). */
+const CONNECT_MS = 150;
+/** A node that has just resumed is busy (milliseconds). */
+const RESPONSE_MS = 2_000;
+const MAX_RESPONSE_LENGTH = 100;
+
+/** Resolves to the ID of the process that answers. Undefined if none does. Never rejects. */
+export type AskSpeaker = (
+  host: string,
+  listener: Pick<SpeakerProcess, "port" | "scheme">,
+  clock: Clock,
+) => Promise<string | undefined>;
+
+export const askByHttp: AskSpeaker = (host, { port, scheme }, clock) =>
+  new Promise((resolve) => {
+    const request = (scheme === "HTTPS" ? https : http).get({
+      host,
+      port,
+      path: PROCESS_PATH,
+      agent: false,
+      signal: AbortSignal.timeout(RESPONSE_MS),
+      // As in the kubelet's probes. The certificate is self-signed, and nothing secret is sent.
+      rejectUnauthorized: false,
+    });
+    request.on("socket", (socket) => {
+      const giveUp = (): void => void (socket.connecting && request.destroy());
+      // After a stall of this process, the event loop first gets a turn to notice the connection.
+      clock.after(CONNECT_MS, () => clock.after(1, giveUp));
+    });
+    request.on("response", (response) => {
+      let body = "";
+      response.setEncoding("utf8").on("data", (chunk: string) => {
+        body += chunk;
+        if (body.length > MAX_RESPONSE_LENGTH) request.destroy();
+      });
+      response.on("end", () => resolve(response.statusCode === 200 ? body.trim() : undefined));
+    });
+    request.on("error", () => resolve(undefined));
+    request.on("close", () => resolve(undefined));
+  });

@@ -1,0 +1,106 @@
+/**
+ * Reads the Services and their endpoints. Nodes rarely go down, so no cache keeps them in memory.
+ * A list is also up to date if the node that is down ran an API server, and a watch may not be.
+ */
+import { leaderStatus, routeStatus } from "../../lib/diagnosis/cluster/speaker-statuses.ts";
+import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import {
+  type CustomResource,
+  type EndpointSlice,
+  endpointSlices,
+  type ResourceType,
+  type Service,
+  serviceBgpStatuses,
+  serviceL2Statuses,
+  services,
+} from "../../lib/kube/objects.ts";
+import { identityOf } from "../../lib/kube/strip.ts";
+
+export interface Workloads {
+  /** All Services, not only Herald's. */
+  readonly services: readonly Service[];
+  /** Complete if they have an endpoint on a node that is down. Others lack the addresses. */
+  readonly slices: readonly EndpointSlice[];
+}
+
+/** A node that attracts the external traffic of a Service now. */
+export interface Announcer {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+  readonly protocol: "layer2" | "bgp";
+}
+
+/** @throws KubeError */
+export async function readWorkloads(
+  client: KubeClient,
+  nodes: ReadonlySet<string>,
+): Promise<Workloads> {
+  const [serviceList, sliceList] = await Promise.all([
+    client.list(services, { transform: (object) => stripService(object as Service) }),
+    client.list(endpointSlices, {
+      transform: (object) => stripSlice(object as EndpointSlice, nodes),
+    }),
+  ]);
+  return { services: serviceList.items, slices: sliceList.items };
+}
+
+/**
+ * According to the status objects in Herald's namespace.
+ *
+ * @throws KubeError
+ */
+export async function readAnnouncers(client: KubeClient, namespace: string): Promise<Announcer[]> {
+  const list = async (type: ResourceType<CustomResource>): Promise<CustomResource[]> => {
+    try {
+      return (await client.list(type, { namespace, transform: stripStatus })).items;
+    } catch (error) {
+      // Older versions of MetalLB's CRDs lack these kinds.
+      if (error instanceof KubeError && error.code === 404) return [];
+      throw error;
+    }
+  };
+  const [leaders, routes] = await Promise.all([list(serviceL2Statuses), list(serviceBgpStatuses)]);
+  const announcer =
+    (protocol: Announcer["protocol"]) =>
+    ({ service, node }: Omit<Announcer, "protocol">): Announcer => ({ service, node, protocol });
+  return [
+    ...leaders.map(leaderStatus).map(announcer("layer2")),
+    ...routes
+      .map(routeStatus)
+      .filter(({ peers }) => peers.length > 0)
+      .map(announcer("bgp")),
+  ];
+}
+
+function stripService({ metadata, spec }: Service): Service {
+  return {
+    metadata: identityOf(metadata),
+    spec: {
+      clusterIP: spec.clusterIP ?? "",
+      externalTrafficPolicy: spec.externalTrafficPolicy ?? "Cluster",
+      internalTrafficPolicy: spec.internalTrafficPolicy ?? "Cluster",
+      publishNotReadyAddresses: spec.publishNotReadyAddresses ?? false,
+    },
+  };
+}
+
+function stripSlice(slice: EndpointSlice, nodes: ReadonlySet<string>): EndpointSlice {
+  const { metadata, addressType, ports } = slice;
+  const all = slice.endpoints ?? [];
+  const isAffected = all.some(({ nodeName = "" }) => nodes.has(nodeName));
+  const endpoints = isAffected
+    ? all
+    : all.map(({ nodeName = "", conditions = {} }) => ({ nodeName, conditions, addresses: [] }));
+  const labels = metadata.labels ?? {};
+  return {
+    metadata: { ...identityOf(metadata), labels },
+    addressType,
+    endpoints,
+    ports: ports ?? [],
+  };
+}
+
+function stripStatus({ metadata, status = {} }: CustomResource): CustomResource {
+  return { metadata: { name: metadata.name }, status };
+}

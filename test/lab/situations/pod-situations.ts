@@ -1,0 +1,83 @@
+/**
+ * Situations in which the application runs on the nodes, so that Herald marks its pods. The kubelet
+ * takes 10 seconds to revert a mark, and a mark that outlasts its cause shows as an outage.
+ */
+import { silenceSwitch } from "../cluster/link-faults.ts";
+import { HOSTNAME_LABEL } from "../kubelet/pods.ts";
+import { pause } from "../poll.ts";
+import { powerOff } from "./scene/faults.ts";
+import type { Scene } from "./scene/scene.ts";
+import type { Situation } from "./situation.ts";
+
+const PAUSE_MS = 2_000;
+const APP = "on-nodes";
+const selector = { app: APP };
+
+export const POD_SITUATIONS: readonly Situation[] = [
+  {
+    name: "pause",
+    title: "A node with one of two pods pauses for 2 s",
+    services: { ipv4Only: true, spec: { selector } },
+    network: runPods,
+    fault: (scene) => pauseNode(scene, "node1"),
+    watchSeconds: 2,
+  },
+  {
+    name: "pauses-in-turn",
+    title: "The nodes of both pods pause for 2 s in turn",
+    services: { ipv4Only: true, spec: { selector } },
+    network: runPods,
+    async fault(scene) {
+      await pauseNode(scene, "node1");
+      await pause(1_000);
+      await pauseNode(scene, "node2");
+    },
+    watchSeconds: 2,
+  },
+  {
+    name: "pause-then-power-loss",
+    title: "The node of one pod pauses for 2 s, and then that of the other loses power",
+    services: { ipv4Only: true, spec: { selector } },
+    network: runPods,
+    async fault(scene) {
+      await pauseNode(scene, "node1");
+      await pause(1_000);
+      await powerOff(scene, "node2");
+    },
+    watchSeconds: 2,
+  },
+  {
+    name: "local-pause",
+    title: "The only node that may announce a `Local` Service pauses for 2 s",
+    services: {
+      ipv4Only: true,
+      spec: { selector, externalTrafficPolicy: "Local" },
+      advertisement: { nodeSelectors: [{ matchLabels: { [HOSTNAME_LABEL]: "node1" } }] },
+    },
+    network: runPods,
+    fault: (scene) => pauseNode(scene, "node1"),
+    watchSeconds: 2,
+  },
+];
+
+/** One pod on node1, and one on node2. */
+async function runPods({ lab }: Scene): Promise<void> {
+  const containers = [{ name: "web", image: "lab/backend", ports: [{ containerPort: 8080 }] }];
+  const items = ["node1", "node2"].map((nodeName) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: `${APP}-${nodeName}`, labels: selector },
+    spec: { nodeName, containers },
+  }));
+  // They stay for the next scene. No other Service selects them.
+  await lab.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  await lab.kubectl(["wait", "--for=condition=Ready", "pods", `--selector=app=${APP}`]);
+}
+
+/** As a VM for a snapshot: the node sends no frame, and its speaker doesn't run. */
+async function pauseNode({ lab, testbed }: Scene, node: string): Promise<void> {
+  await silenceSwitch(lab.name, [node], PAUSE_MS);
+  testbed.signalSpeakers([node], "SIGSTOP");
+  await pause(PAUSE_MS);
+  testbed.signalSpeakers([node], "SIGCONT");
+}
