@@ -38,10 +38,10 @@ export class Sticky implements Checker {
       this.applied += 1;
     }
     if (event.kind === "lost") this.#lost(event, world);
+    if (event.kind !== "leads" || !event.taken) return;
     // What a node takes in a blackout counts only if the leader yields to it.
-    if (event.kind !== "leads" || !event.taken || world.nodes[event.node]?.machine?.isCutOff) {
-      return;
-    }
+    const isCutOff = world.nodes[event.node]?.machine?.isCutOff === true;
+    if (isCutOff && world.leaders(event.address).size > 1) return;
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
     if (before === undefined || before === event.node || !this.#holds(world)) return;
