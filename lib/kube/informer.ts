@@ -188,9 +188,10 @@ export class Informer<T extends KubeObject> {
       const worked = clock.now() - openedMs >= shortWatchMs;
       if (worked) this.#failures = 0;
       if (worked && failure === undefined) continue;
-      // If the list works and only the watch fails, it's no outage, and retries are expensive.
+      // Retries are expensive if the list works, or if the API server times out on it.
       const hasListed = needsList && this.#version !== undefined;
-      if (isOutage(failure) && !hasListed) this.#outageAt = clock.now();
+      const isTimeout = failure instanceof KubeError && failure.code === 504;
+      if (isOutage(failure) && !hasListed && !isTimeout) this.#outageAt = clock.now();
       if (!canResume(failure, worked)) this.#version = undefined;
       await this.#waitAfterFailure(failure, signal);
     }

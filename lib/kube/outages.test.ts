@@ -139,6 +139,32 @@ test("during an outage, a queue with many keys adds one request per second", asy
   expect(api.requests).toBeLessThanOrEqual(2 * 100 + 30);
 });
 
+test("an API server that throttles after an outage doesn't get the whole queue", async () => {
+  const api = new FaultyApi();
+  const client = api.client();
+  const queue = new WorkQueue({ name: "writes", clock: api.clock, log, random: seededRandom(1) });
+  queue.run(async (name) => {
+    await client.delete(namespaces, { name });
+    return "done";
+  });
+  for (let key = 0; key < 100; key++) queue.add(`key${key}`);
+  await lasts(api, 0, 120_000);
+  api.requests = 0;
+  await lasts(api, 429, 2_000);
+  expect(api.requests).toBeLessThan(30);
+});
+
+test("an informer backs off from lists that time out in the API server", async () => {
+  const api = new FaultyApi();
+  const { clock } = api;
+  api.fail(504);
+  new Informer({ client: api.client(), clock, log, random: seededRandom(1), type: nodes }).start();
+  await clock.advance(600_000);
+  api.requests = 0;
+  await clock.advance(60_000);
+  expect(api.requests).toBeLessThanOrEqual(12);
+});
+
 test("closing the connections ends a watch that hangs, and later requests work", async () => {
   const opened = Promise.withResolvers<void>();
   const server = createServer((request, response) => {

@@ -132,10 +132,10 @@ export class WorkQueue {
     // An API server that is starting also answers 403 and 404, for a few seconds.
     const { clock } = this.#options;
     if (isOutage(error)) this.#outageAt = clock.now();
-    const isRefused = error instanceof KubeError && error.code !== 429;
-    if (isRefused && clock.now() < this.#outageAt + START_MS) {
+    const isThrottled = error instanceof KubeError && error.code === 429;
+    if (error instanceof KubeError && !isThrottled && clock.now() < this.#outageAt + START_MS) {
       this.#stalled.add(key);
-    } else if (wasStalled) {
+    } else if (wasStalled && !isThrottled) {
       for (const each of this.#stalled) this.add(each);
       this.#stalled.clear();
     }
