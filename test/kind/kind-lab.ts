@@ -9,7 +9,7 @@ import { CLIENT, type CommandOptions, type CommandResult, Lab } from "../lab/lab
 import { pause } from "../lab/poll.ts";
 import { CHECKOUT, programPath } from "../lab/programs.ts";
 import { type ReleaseStep, writeTrail } from "./audit-trail.ts";
-import { auditLog, createNodes, promoteWorkers } from "./cluster/create.ts";
+import { EXCLUSION_LABEL, auditLog, createNodes, promoteWorkers } from "./cluster/create.ts";
 import { NAME, NODES, addressOf, docker, kind, run } from "./cluster/docker.ts";
 import { KindHosts } from "./cluster/hosts.ts";
 import { heraldImage, waitForRelease } from "./release.ts";
@@ -238,8 +238,9 @@ export class KindLab extends Lab {
       .filter((name) => name !== "");
   }
 
-  /** Removes Herald, MetalLB, and all Services and pods of earlier tests. */
+  /** Removes Herald, MetalLB, and all Services, pods, and exclusions of earlier tests. */
   async clear(): Promise<void> {
+    await this.kubectl(["label", "nodes", "--all", "--overwrite", `${EXCLUSION_LABEL}=`]);
     await this.kubectl(["delete", "deployments,daemonsets,ingresses", "--all", "--wait=false"]);
     await this.kubectl(["delete", "services", "--field-selector=metadata.name!=kubernetes"]);
     for (const release of await this.releases()) {

@@ -16,6 +16,9 @@ import { NODES, addressOf, docker, kind } from "./docker.ts";
 /** An unused address that the certificates of the API servers include. */
 export const API_SERVER_VIP = "172.20.255.100";
 
+/** kubeadm sets this label on control plane nodes, with an empty value. */
+export const EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+
 /** The directory on each node with the program `traefik`. Importing it would take ten seconds. */
 export const TRAEFIK_FOLDER = "/opt/traefik";
 
@@ -66,7 +69,7 @@ export async function promoteWorkers(): Promise<void> {
   await shell(
     FIRST,
     `kubectl label nodes --all --overwrite node-role.kubernetes.io/control-plane= \
-       node.kubernetes.io/exclude-from-external-load-balancers=
+       ${EXCLUSION_LABEL}=
      kubectl patch node ${FIRST} --patch '{"spec": {"taints": null}}'`,
   );
   await Promise.all(OTHERS.map(useOwnApiServer));
