@@ -36,9 +36,9 @@ const VARIANTS: Readonly<Record<string, Variant>> = {
   draining: {
     title: "Herald with draining",
     goal: "0",
-    install: () => lab.startHerald({ values: { speaker: { connectionDraining: true } } }),
+    install: () => installHerald(true),
   },
-  herald: { title: "Herald", goal: "to compare", install: () => lab.startHerald() },
+  herald: { title: "Herald", goal: "to compare", install: () => installHerald(false) },
   metallb: {
     title: "MetalLB",
     goal: "to compare",
@@ -62,6 +62,8 @@ const lab = await KindLab.up();
 try {
   for (const variant of chosen(VARIANTS, "only")) {
     await variant.install();
+    // The entries of an earlier variant would stay for two minutes.
+    for (const node of lab.nodes) await lab.exec(node, ["nft", "delete", "table", "ip", "herald"]);
     await installIngress(lab, {
       ...(isDaemonSet ? {} : { replicas: 2 }),
       args: [`--entryPoints.web.transport.lifeCycle.requestAcceptGraceTimeout=${GRACE_SECONDS}s`],
@@ -74,6 +76,11 @@ try {
   }
 } finally {
   await KindLab.remove();
+}
+
+/** The value is always given, because an upgrade without values keeps the earlier ones. */
+function installHerald(connectionDraining: boolean): Promise<void> {
+  return lab.startHerald({ values: { speaker: { connectionDraining } } });
 }
 
 function chosen<T>(all: Readonly<Record<string, T>>, option: string): T[] {
