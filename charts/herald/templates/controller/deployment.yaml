@@ -70,7 +70,7 @@ spec:
             - /opt/herald/controller.mjs
             {{- include "herald.flags" (dict "root" . "values" .Values.controller "certificate" $certificate) | nindent 12 }}
             - --webhook-mode={{ .Values.controller.webhookMode | default "enabled" }}
-            {{- if and $webhooks (include "herald.keepsConversionWebhook" .) }}
+            {{- if include "herald.keepsConversionWebhook" . }}
             - --conversion-webhook=true
             {{- end }}
             - --mark-dead-node-pods={{ include "herald.markDeadNodePods" . }}
