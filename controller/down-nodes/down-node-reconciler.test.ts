@@ -195,7 +195,7 @@ describe("the pods of a node that is down", () => {
     expect(cluster.warnings).toEqual([expect.stringMatching(/no ready pod .*: default\/web$/)]);
 
     cluster.setService("web", ["a1", "b1"]);
-    await cluster.clock.advance(1_000);
+    await cluster.clock.advance(2_000);
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
@@ -214,6 +214,28 @@ describe("the pods of a node that is down", () => {
     cluster.silent.add("a");
     await cluster.report("c:ab", 10_000);
     expect(await cluster.marked()).toEqual([]);
+  });
+
+  it.each([
+    ["aren't marked if it reports the other of two speakers, too", "a:b b:a", []],
+    ["are marked by the other of two speakers", "a: b:a", ["a1"]],
+  ])("%s", async (_, reports, expected) => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.client.remove(pods, { namespace: NAMESPACE, name: "c" });
+    cluster.silent.add("a");
+    await cluster.report(reports);
+    expect(await cluster.marked()).toEqual(expected);
+  });
+
+  it("are marked in a second outage, although a stale report has named it all along", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.report("gone:a");
+    await cluster.takeDownA();
+    cluster.silent.clear();
+    await cluster.report("b: c:");
+    expect(await cluster.marked()).toEqual([]);
+    await cluster.takeDownA();
+    expect(await cluster.marked()).toEqual(["a1"]);
   });
 
   it("are marked after the API server has failed for a while", async () => {

@@ -51,7 +51,7 @@ const CONTROL_NODES = 3;
  * Time between two passes (milliseconds): while a node is down, while the reported nodes answer,
  * and while Kubernetes knows all of them as not ready. A new report starts a pass at once.
  */
-const INTERVAL_MS = { down: 500, reported: 2_000, notReady: 30_000 } as const;
+const INTERVAL_MS = { down: 200, reported: 2_000, notReady: 30_000 } as const;
 /** Most Services that one log line names. */
 const MAX_NAMES = 10;
 
@@ -60,6 +60,7 @@ const OBSTACLES = {
   mostNodesLost: "more than half of the nodes are down or not ready. Check the network",
   answered: "it answers the controller. Check the network between the nodes",
   noMajority: "too few speakers agree. Check the network between the nodes",
+  contested: "its side reports this side as down, too. Check the network between the nodes",
   inconclusive:
     "no other node answers the controller either. " +
     "Allow TCP connections from the controller to the kubelet port of all nodes",
@@ -177,11 +178,14 @@ export class DownNodeReconciler {
     if (this.#reported().size === 0) return "done";
     const startedAt = clock.now();
     const cluster = await this.#readCluster();
-    // A large cluster or a slow API server gets fewer requests.
-    const pauseMs = clock.now() - startedAt;
-    const again = (ms: number): WorkResult => ({ kind: "retryAfter", ms: ms + pauseMs });
+    // A pause is longer than the pass, so a large cluster or a slow API server gets fewer requests.
+    const again = (ms: number): WorkResult => ({
+      kind: "retryAfter",
+      ms: ms + clock.now() - startedAt,
+    });
     this.#speakers = speakersOf(cluster.pods).ready;
     const reports = reportsOf(this.#statuses.list(), this.#speakers);
+    this.#forgetAllBut(new Set(reports.keys()));
     // Kubernetes itself marks the pods of a Node that isn't ready.
     const suspects = cluster.nodes.filter((node) => reports.has(nameOf(node)) && !isNotReady(node));
     if (suspects.length === 0 || marksPods === "false") {
@@ -221,11 +225,17 @@ export class DownNodeReconciler {
     const lost = new Set([...notReady, ...(silent ?? [])]);
     // More reports may have arrived during the probe.
     const reports = reportsOf(this.#statuses.list(), this.#speakers);
-    const voted = countVotes(reports, this.#speakers.difference(lost));
+    const voters = this.#speakers.difference(lost);
+    const voted = countVotes(reports, voters);
+    // A node that is down writes no report. In an even split, both halves would mark each other.
+    const others = this.#speakers.intersection(lost);
+    const isContested =
+      voters.size <= others.size && !voters.isDisjointFrom(countVotes(reports, others));
     const obstacleOf = (node: string): string | undefined => {
       if (silent === undefined) return OBSTACLES.inconclusive;
       if (!silent.has(node)) return OBSTACLES.answered;
       if (2 * lost.size > cluster.nodes.length) return OBSTACLES.mostNodesLost;
+      if (isContested) return OBSTACLES.contested;
       return voted.has(node) ? undefined : OBSTACLES.noMajority;
     };
     const down = new Set<string>();
