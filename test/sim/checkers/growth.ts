@@ -95,7 +95,8 @@ export class Growth implements Checker {
     this.applied += 1;
     for (const other of leaders.values()) {
       if (other.leader === node || world.now - other.madeAt < KNOWN_AFTER_MS) continue;
-      const isRemembered = other.leader.hasProcess && other.leader.bootUnixMs === other.boot;
+      // Nobody remembers a claim that was withdrawn.
+      const isRemembered = other.leader.led.has(address) && other.leader.bootUnixMs === other.boot;
       if (!isRemembered && wallOffsetMs < other.wallOffsetMs - SAME_CLOCK_MS) continue;
       if (term <= other.term) {
         const ageMs = (world.now - other.madeAt).toFixed(0);
