@@ -49,24 +49,39 @@ const ORDER: readonly Rule[] = [
     off: [VIEW, "isNew && this.#hasFirstStarted", "isNew"],
   },
   {
-    name: "A preference needs the API server",
-    scenario: "the preference that it remembers",
-    off: [VIEW, "own.info.isSynced && isSynced(other) &&", ""],
+    name: "A leader without the API server ignores its old data",
+    scenario: "the cordon that it remembers",
+    off: [VIEW, "if (!own.info.isSynced) return false", "if (false) return false"],
   },
   {
-    name: "A successor with the API server comes first",
+    name: "A successor that can react comes first",
     scenario: "a node that knows of the pod",
-    off: [VIEW, "ahead.find(isSynced) ??", ""],
+    off: [VIEW, "ahead.find(({ node }) => this.#canReact(node)) ??", ""],
   },
   {
-    name: "A successor stays for a skew time",
+    name: "One with old data must be fitter",
+    scenario: "isn't handed to a preferred node that can't",
+    off: [VIEW, "peers.infoOf(other.node)?.isSynced !== true", "false"],
+  },
+  {
+    name: "A node with the address is the fittest",
+    scenario: "a node keeps its own IP",
+    off: [VIEW, "own: 1e12", "own: 1e6"],
+  },
+  {
+    name: "A successor stays for 3 s",
     scenario: "see different preferences",
-    off: [MACHINE, "? now + SKEW_MS", "? undefined"],
+    off: [MACHINE, "? now + HANDOVER_MS", "? undefined"],
   },
   {
     name: "A change of readiness counts later",
     scenario: "recover one after another",
     off: ["timing.ts", " READINESS_DELAY_MS = 15_000", " READINESS_DELAY_MS = 0"],
+  },
+  {
+    name: "Unless the VIP has no leader",
+    scenario: "a failover prefers a Node that has just become Ready",
+    off: ["vip/readiness.ts", '&& role !== "backup"', ""],
   },
   {
     name: "But after a minute at the latest",
@@ -76,7 +91,7 @@ const ORDER: readonly Rule[] = [
   {
     name: "A fitter node overrules a leader that can't yield",
     scenario: "a leader whose watches hang",
-    off: [VIEW, "canReact === true ||", "true ||"],
+    off: [VIEW, "this.#canReact(node) ||", "true ||"],
   },
   {
     name: "It outbids that leader's term",

@@ -7,6 +7,9 @@
 import type { Instant } from "../../machine.ts";
 import { MAX_READINESS_DELAY_MS, READINESS_DELAY_MS } from "../timing.ts";
 
+/** `successor`: it would take the VIP from a leader. `backup`: the VIP has no leader. */
+export type Role = "leader" | "successor" | "backup";
+
 export class Readiness {
   #notReady: ReadonlySet<string> = new Set();
   /** The Nodes with a recent change: when it counts, and how far more changes can delay that. */
@@ -18,8 +21,8 @@ export class Readiness {
   }
 
   /** Whether the node counts as Ready in the order. */
-  counts(node: string, isLeader: boolean): boolean {
-    return this.#recent.has(node) ? isLeader : !this.#notReady.has(node);
+  counts(node: string, role: Role): boolean {
+    return this.#recent.has(node) && role !== "backup" ? role === "leader" : !this.isNotReady(node);
   }
 
   /** Takes the Nodes that are NotReady now. */

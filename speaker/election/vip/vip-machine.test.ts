@@ -93,7 +93,7 @@ describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state)
         term: 99,
         reason: "HandedOver",
         waitsForDataPlane: true,
-        staysUntil: 2_500,
+        staysUntil: 4_000,
       },
     });
   });

@@ -15,7 +15,6 @@ import {
   NEW_VIP_MS,
   RECHECK_MS,
   REFRESH_MS,
-  SKEW_MS,
   SLOW_PROBE_INTERVAL_MS,
 } from "../timing.ts";
 import type { VipView } from "./vip-view.ts";
@@ -285,8 +284,9 @@ function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: nu
     refreshAt: wholeSecond(now + REFRESH_MS * (1 - view.random() / 2)),
     defendedAt: -Infinity,
     newUntil: isInitial ? now + NEW_VIP_MS : undefined,
-    // Two nodes with different data would pass the VIP back and forth as fast as they can.
-    staysUntil: reason === "HandedOver" ? now + SKEW_MS : undefined,
+    // The old leader may still be answering for it. And two nodes with different data would pass
+    // the VIP back and forth as fast as they can.
+    staysUntil: reason === "HandedOver" ? now + HANDOVER_MS : undefined,
   };
 }
 

@@ -19,13 +19,17 @@ import { isRunning, type Membership } from "../membership/membership.ts";
 import type { Claim, MemberInfo } from "../messages/message.ts";
 import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
 import type { FitCache } from "./fit-cache.ts";
-import type { Readiness } from "./readiness.ts";
+import { hasAddress } from "./interfaces.ts";
+import type { Readiness, Role } from "./readiness.ts";
 import type { Vip } from "./vip-table.ts";
 
 /** A backup waits a whole skew time for this number of better candidates, and less for others. */
 const WHOLE_SKEWS = 3;
-/** Summed over the addresses of a group. One in a subnet of the node outweighs all routed ones. */
-const FIT = { inSubnet: 1e6, routed: 1, none: 0 } as const;
+/**
+ * Summed over the addresses of a group. An address of the node itself outweighs all in its subnets,
+ * and one of those outweighs all routed ones.
+ */
+const FIT = { own: 1e12, inSubnet: 1e6, routed: 1, none: 0 } as const;
 
 /** What the views of all VIPs share. */
 export interface VipContext {
@@ -186,26 +190,34 @@ export class VipView {
   }
 
   /**
-   * For the leader: the first node in the order, if that's another one. A preference is worth a
-   * move only if both nodes know the present one, and a successor with old data may refuse the VIP.
+   * For the leader: the first node in the order, if that's another one. What comes from the API
+   * server is worth a move only if this node's data is current. A successor that is suspect or has
+   * old data may not take the VIP, so it comes last. With old data, it must also be fitter.
    *
    * @param isNew the VIP is in its first minute
    */
   successor(isNew: boolean): string | undefined {
-    const { own, peers } = this.#context;
+    const { membership, own, peers } = this.#context;
     const byRank = isNew && this.#hasFirstStarted;
-    const leader = this.#standingOf(this.#node, true);
-    const isSynced = ({ node }: Standing): boolean => peers.infoOf(node)?.isSynced === true;
+    const leader = this.#standingOf(this.#node, "leader");
     const preempts = (other: Standing): boolean => {
-      if (leader === undefined || compareFitness(other, leader) < 0) return true;
-      return own.info.isSynced && isSynced(other) && this.#compare(other, leader, byRank) < 0;
+      if (leader === undefined || other.fit > leader.fit) return true;
+      if (!own.info.isSynced) return false;
+      if (peers.infoOf(other.node)?.isSynced !== true) return compareFitness(other, leader) < 0;
+      return this.#compare(other, leader, byRank) < 0;
     };
     const ahead = this.#vip.nodes
-      .filter((node) => isRunning(this.#context.membership.get(node)))
+      .filter((node) => isRunning(membership.get(node)))
       .flatMap((node) => this.#standingOf(node) ?? [])
       .filter(preempts)
       .sort((a, b) => this.#compare(a, b, byRank));
-    return (ahead.find(isSynced) ?? ahead[0])?.node;
+    return (ahead.find(({ node }) => this.#canReact(node)) ?? ahead[0])?.node;
+  }
+
+  /** The member's speaker answers, and its table follows the API server. */
+  #canReact(node: string): boolean {
+    const { membership, peers } = this.#context;
+    return membership.get(node)?.state === "alive" && peers.infoOf(node)?.isSynced === true;
   }
 
   /** Until the speaker of the first node in rank has started, a new VIP would move twice. */
@@ -219,12 +231,14 @@ export class VipView {
   /** Whether the node comes before this one when the VIP has no leader. */
   #hasEarlierTurn(node: string): boolean {
     const { own, membership } = this.#context;
-    const self = this.#standingOf(this.#node);
+    const self = this.#standingOf(this.#node, "backup");
     const member = membership.get(node);
     // A speaker that is still starting counts as being in the same networks.
     const isStarting = this.isInitial && member?.state === "left" && this.#isExpected(node);
     if (self === undefined || !(isStarting || isRunning(member))) return false;
-    const other = isStarting ? this.#standingWith(node, own.info, false) : this.#standingOf(node);
+    const other = isStarting
+      ? this.#standingWith(node, own.info, "backup")
+      : this.#standingOf(node, "backup");
     return other !== undefined && this.#compare(other, self) < 0;
   }
 
@@ -239,11 +253,9 @@ export class VipView {
    * server, the fitter node ignores its claim.
    */
   #isOverruled(node: string): boolean {
-    const { membership, own, peers } = this.#context;
-    const canReact = membership.get(node)?.state === "alive" && peers.infoOf(node)?.isSynced;
-    if (canReact === true || !own.info.isSynced) return false;
+    if (this.#canReact(node) || !this.#context.own.info.isSynced) return false;
     const self = this.#standingOf(this.#node);
-    const leader = this.#standingOf(node, true);
+    const leader = this.#standingOf(node, "leader");
     return self !== undefined && (leader === undefined || compareFitness(self, leader) < 0);
   }
 
@@ -263,24 +275,27 @@ export class VipView {
   }
 
   /** Undefined if the node isn't eligible. */
-  #standingOf(node: string, isLeader = false): Standing | undefined {
+  #standingOf(node: string, role: Role = "successor"): Standing | undefined {
     const { own, peers } = this.#context;
     const info = node === this.#node ? own.info : peers.infoOf(node);
-    return info && this.#standingWith(node, info, isLeader);
+    return info && this.#standingWith(node, info, role);
   }
 
-  #standingWith(node: string, info: MemberInfo, isLeader: boolean): Standing | undefined {
+  #standingWith(node: string, info: MemberInfo, role: Role): Standing | undefined {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
     const fit = this.#fitOf(info);
-    const isReady = this.#context.readiness.counts(node, isLeader);
-    return fit === 0 ? undefined : { fit, isReady, isLeader, ...candidate };
+    const isReady = this.#context.readiness.counts(node, role);
+    return fit === 0 ? undefined : { fit, isReady, isLeader: role === "leader", ...candidate };
   }
 
   #fitOf({ interfaces }: MemberInfo): number {
     let sum = 0;
-    for (const row of this.#vip.rows.values()) sum += FIT[this.#context.fits.of(interfaces, row)];
+    for (const row of this.#vip.rows.values()) {
+      const fit = this.#context.fits.of(interfaces, row);
+      sum += FIT[fit !== "none" && hasAddress(interfaces, row.address) ? "own" : fit];
+    }
     return sum;
   }
 }

@@ -221,7 +221,7 @@ describe("a change in the cluster", () => {
     cluster.tell("b", { kind: "interfaces", interfaces }).tell("ab", { kind: "row", row });
     expect(cluster.runUntil(4_000).election("a").leaderOf(VIP)).toBe("b");
     cluster.tell("ab", { kind: "removeRow", address: SECOND_VIP });
-    expect(cluster.runUntil(5_000).election("a").leaderOf(VIP)).toBe("a");
+    expect(cluster.runUntil(6_500).election("a").leaderOf(VIP)).toBe("a");
   });
 
   test("is reported by one node if no node has the interface", () => {

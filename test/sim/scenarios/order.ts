@@ -101,18 +101,76 @@ const differentPreferences: Scenario = {
   },
 };
 
-const stalePreference: Scenario = {
-  name: "a node without the API server doesn't act on the preference that it remembers",
+const staleCordon: Scenario = {
+  name: "a node without the API server doesn't act on the cordon that it remembers",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
+    const cordon = (node: NodeId): void =>
+      stage.setCandidates(
+        stage.everyone().map((each, id) => ({ ...each, isCordoned: id === node })),
+      );
+    stage.cluster.fault("rows", "the order changes");
+    cordon(0);
+    stage.run(4_000);
+    faults.loseApi(stage.cluster, [0], 60_000, "away");
+    const begin = stage.cluster.now;
+    cordon(1);
+    stage.run(20_000);
+    assert.equal(stage.movesSince(begin).length, 1);
+  },
+};
+
+const blindPreferred: Scenario = {
+  name: "a VIP isn't handed to a preferred node that can't know that it's a candidate",
   run(seed, machine) {
     const { stage, leader, second } = oneVip(seed, machine);
-    stage.prefer(leader);
+    stage.setCandidates(stage.everyoneBut(second));
     stage.run(1_000);
     faults.loseApi(stage.cluster, [second], 60_000, "away");
     stage.run(1_000);
-    const begin = stage.cluster.now;
     stage.prefer(second);
+    stage.run(10_000);
+    assert.equal(stage.aLeader(), leader);
+    assert.ok(stage.events.every(({ kind }) => kind !== "handingOver"));
+  },
+};
+
+const suspectSuccessor: Scenario = {
+  name: "a VIP follows its pod to a node whose speaker answers",
+  run(seed, machine) {
+    const { stage, leader, second } = oneVip(seed, machine);
+    faults.killForGood(stage.cluster, second);
+    stage.run(600);
+    const others = stage.everyone().map((each, id) => ({ ...each, score: Number(id === second) }));
+    stage.setCandidates(others.filter((_, id) => id !== leader));
+    stage.expectServed(100);
+  },
+};
+
+const twoHandovers: Scenario = {
+  name: "two handovers in a row leave no gap while the data planes are slow",
+  run(seed, machine) {
+    const { stage, second, third } = oneVip(seed, machine);
+    for (const node of stage.cluster.nodes) node.dataPlaneDelayMs = 2_500;
+    stage.prefer(second);
+    stage.run(500);
+    stage.prefer(third);
+    assert.equal(stage.outageMs(6_000), 0);
+    assert.equal(stage.aLeader(), third);
+  },
+};
+
+const justReady: Scenario = {
+  name: "a failover prefers a Node that has just become Ready to one that is NotReady",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    stage.cluster.fault("rows", "two Nodes are NotReady");
+    stage.setNotReady(1, 2);
     stage.run(20_000);
-    assert.ok(stage.movesSince(begin).length <= 1);
+    stage.cluster.node(2).hasDataPlane = false;
+    stage.setNotReady(2);
+    faults.powerOffForGood(stage.cluster, 0);
+    stage.expectServed(1_400);
   },
 };
 
@@ -233,7 +291,11 @@ export const orderScenarios: readonly Scenario[] = [
   preferredFlaps,
   preferredLinkFlaps,
   differentPreferences,
-  stalePreference,
+  staleCordon,
+  blindPreferred,
+  suspectSuccessor,
+  twoHandovers,
+  justReady,
   syncedSuccessor,
   notReady,
   notReadyWhileOtherFlaps,

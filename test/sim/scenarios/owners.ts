@@ -51,6 +51,20 @@ const blocked = Object.entries(OWNERS).map(([what, arrange]): Scenario => ({
   },
 }));
 
+const ownAddress: Scenario = {
+  name: "a node keeps its own IP as a VIP, although the user prefers another node",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
+    const candidates = stage.everyone().map((each, id) => ({ ...each, score: Number(id === 0) }));
+    addVip(stage, stage.cluster.node(2).address, candidates);
+    stage.run(10_000);
+    assert.deepEqual(
+      stage.moves.map(({ to }) => to),
+      [2],
+    );
+  },
+};
+
 const onAllNodes: Scenario = {
   name: "a VIP that is configured on all nodes is announced by the one with the pod",
   run(seed, machine) {
@@ -145,6 +159,7 @@ const closedBehindCache: Scenario = {
 
 export const ownerScenarios: readonly Scenario[] = [
   ...blocked,
+  ownAddress,
   onAllNodes,
   metalLbBeforeHerald,
   slowMetalLb,
