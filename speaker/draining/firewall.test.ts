@@ -144,13 +144,16 @@ describe("connection draining", () => {
     expect(await scene.nextHops()).toEqual([undefined, undefined]);
   });
 
-  it("without membership, forgets a Node that isn't ready", async () => {
+  it("forgets a Node that isn't ready, unless its speaker is alive", async () => {
     const scene = new Scene();
     await scene.lead("a");
+    await scene.take({ kind: "member", node: "a", state: "alive", before: undefined });
     Object.assign(scene.nodes[0]?.status ?? {}, {
       conditions: [{ type: "Ready", status: "Unknown" }],
     });
     await scene.leadersAre("c");
+    expect(await scene.nextHops()).toEqual([ADDRESSES.a, ADDRESSES.a]);
+    await scene.take({ kind: "member", node: "a", state: "away", before: "alive" });
     expect(await scene.nextHops()).toEqual([undefined, undefined]);
   });
 

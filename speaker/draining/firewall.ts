@@ -203,7 +203,8 @@ export class Firewall {
     const node = this.#options.nodes.get(name);
     if (node === undefined) return false;
     const state = this.#members.get(name);
-    return state === undefined ? !isNotReady(node) : state !== "down";
+    // Nobody probes a node whose speaker has no pod any more, so only Kubernetes knows its state.
+    return state === "alive" || (state !== "down" && !isNotReady(node));
   }
 
   #scriptFor(feature: FirewallFeature, family: IpFamily): string {
