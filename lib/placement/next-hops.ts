@@ -33,7 +33,10 @@ export function nextHopsOf(
 ): Map<string, TableChange[1]> {
   const entries = new Map<string, Announcement>();
   for (const advertisement of l2Advertisements.toReversed()) {
-    const eligible = coverage.candidates([advertisement]);
+    // Connection draining doesn't cover next hops, so a cordon must not move them.
+    const eligible = coverage
+      .candidates([advertisement])
+      .map(({ node, score }) => ({ node, score }));
     if (eligible.length === 0) continue;
     const interfaces = coverage.interfaces([advertisement]);
     const [movedAddress, movedTo] = advertisement.movedNextHop?.split("=") ?? [];

@@ -18,6 +18,7 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
       endpoints: (slice.endpoints ?? []).filter(({ nodeName }) => nodeName !== node),
     })),
   });
+  const { connectionDraining = false } = now.cluster.parts.speakers.settings;
   const led = groupsOf(now, node);
   const early: Move[] = [];
   const late: Move[] = [];
@@ -29,8 +30,12 @@ export function simulateDrain(snapshot: Snapshot, node: string): Simulation {
       row === undefined
         ? undefined
         : electedNode({ group, candidates: row.candidates }, now.cluster, node);
-    const message = messageFor({ node, to, leaves, hasRow: row !== undefined });
-    const moves = leaves ? early : late;
+    const successor = row?.candidates.find((candidate) => candidate.node === to);
+    const atCordon = connectionDraining && successor !== undefined && successor.isCordoned !== true;
+    const message = atCordon
+      ? `${to} takes over when ${node} is cordoned.`
+      : messageFor({ node, to, leaves, hasRow: row !== undefined });
+    const moves = leaves || atCordon ? early : late;
     for (const entry of entries) {
       moves.push({ ...subjectOf(entry), from: node, ...(to === undefined ? {} : { to }), message });
     }
