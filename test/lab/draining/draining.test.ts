@@ -82,6 +82,12 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     });
   }
 
+  const untilLeaves = (node: string): Promise<void> =>
+    until(`another leader than ${node}`, async () => {
+      const leaders = (await l2StatusesOf(lab())).map(({ status }) => status?.node);
+      assert.ok(leaders.length === 2 && !leaders.includes(node), leaders.join());
+    });
+
   /** Afterwards, the other nodes are backups. */
   async function moveTo(node: string): Promise<void> {
     await lab().apply(advertisement("all", { nodeSelectors: [nodeNamed(node)] }));
@@ -125,6 +131,8 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     ];
     await lab().apply(manifests.join("---\n"));
     await lab().kubectl(["rollout", "status", "deployment/web"]);
+    // The first leader of a new VIP can yield to another node by itself.
+    await moveTo("node2");
   });
 
   beforeEach(() => moveTo("node1"));
@@ -189,10 +197,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     const conversations = await talk(LOCAL);
     onTestFinished(() => lab().restore("node1"));
     await lab().stopSpeaker("node1");
-    await until("another leader", async () => {
-      const leaders = (await l2StatusesOf(lab())).map(({ status }) => status?.node);
-      assert.ok(leaders.length === 2 && !leaders.includes("node1"));
-    });
+    await untilLeaves("node1");
     await conversations.expectToContinue();
     await lab().powerOff("node1");
     await conversations.expectReset();
