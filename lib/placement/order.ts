@@ -19,7 +19,7 @@ export interface Ranking {
   placeOf(node: string): number;
 }
 
-/** Next hops always stay: a new node changes their whole order, and each move breaks connections. */
+/** Next hops always stay, because a new node changes their whole order. */
 export function isSticky(failback: "sticky" | "rank", isNextHop: boolean): boolean {
   return failback === "sticky" || isNextHop;
 }
