@@ -57,7 +57,7 @@ demo: ## install Herald with Helm on kind, and show a failover; KEEP=1 keeps the
 
 recording: ## record a failover on the live map of `npm start`, for the README
 	@scripts/setup playground recording
-	@$(BIN)/node test/lab/playground/record.ts docs/images/map.webp
+	@$(BIN)/node lab/playground/record.ts docs/images/map.webp
 
 lab: ## start a small cluster on this machine to experiment with
 	@scripts/setup rights light

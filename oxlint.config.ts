@@ -11,7 +11,10 @@ function ban(directories: string[], message: string): Ban {
   return { group: directories.map((directory) => `**/${directory}/**`), message };
 }
 
-const DEVELOPMENT = ban(["test", "bench", "scripts"], "The product doesn't import its tools.");
+const DEVELOPMENT = ban(
+  ["lab", "test", "bench", "scripts"],
+  "The product doesn't import its tools.",
+);
 const CONTROLLER = ban(["controller"], "Move code that programs share to lib/.");
 const SPEAKER = ban(["speaker"], "Move code that programs share to lib/.");
 const CLI = ban(["cli"], "Move code that programs share to lib/.");

@@ -76,7 +76,7 @@ const config = defineConfig({
     coverage: {
       // Also the files that no test loads.
       include: ["**/*.{ts,tsx}"],
-      exclude: ["{test,bench,scripts,dist}/**", "**/*.d.ts", "**/*-{fake,compliance}.ts"],
+      exclude: ["{lab,test,bench,scripts,dist}/**", "**/*.d.ts", "**/*-{fake,compliance}.ts"],
       reporter: ["text", "html"],
       reportOnFailure: true,
     },

@@ -4,6 +4,7 @@
  * milliseconds between them. Prints one JSON line.
  */
 
+import { inNetworkNamespace } from "../lab/network-namespace.ts";
 import { formatIpAddress, parseIpAddress } from "../lib/net/ip-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../speaker/layer2/arp-packet.ts";
 import { decodeNeighborMessage, encodeNeighborMessage } from "../speaker/layer2/ndp-packet.ts";
@@ -11,7 +12,6 @@ import { PollSet } from "../speaker/linux/libc.ts";
 import { openNdpSocket } from "../speaker/linux/sockets/packet-socket.ts";
 import { multicastMac, solicitedNodeGroup } from "../speaker/wire/ipv6-multicast.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../speaker/wire/mac-address.ts";
-import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
 import { openClient } from "../test/netns/veth-pair.ts";
 
 const [namespace, address, count, intervalMs] = process.argv.slice(2);

@@ -8,8 +8,8 @@
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import { inNetworkNamespace } from "../lab/network-namespace.ts";
 import { startPacketThread } from "../speaker/io/packet/thread-handle.ts";
-import { inNetworkNamespace } from "../test/netns/network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "../test/netns/veth-pair.ts";
 import { printFigure } from "./figure.ts";
 

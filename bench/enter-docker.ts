@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { CHECKOUT } from "../test/lab/programs.ts";
+import { CHECKOUT } from "../lab/programs.ts";
 
 /** Runs this program again with `scripts/with-docker`, and exits. In that run, it returns. */
 export function enterDocker(): void {

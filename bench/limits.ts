@@ -5,11 +5,11 @@
  * `--services=3000` for the second.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cgroup, whyNoCgroups } from "../test/lab/cluster/cgroups.ts";
-import type { HeraldOptions } from "../test/lab/cluster/herald-workloads.ts";
+import { Cgroup, whyNoCgroups } from "../lab/cluster/cgroups.ts";
+import type { HeraldOptions } from "../lab/cluster/herald-workloads.ts";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { Lab, poll } from "../lab/lab.ts";
 import { Fleet } from "../test/lab/fleet/fleet.ts";
-import { HERALD_NAMESPACE } from "../test/lab/kubelet/pods.ts";
-import { Lab, poll } from "../test/lab/lab.ts";
 import { type Figure, printFigure } from "./figure.ts";
 import { listOption, numberOption } from "./options.ts";
 import { IMAGE_ENVIRONMENT, memoryOf } from "./process-memory.ts";

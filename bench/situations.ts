@@ -6,7 +6,7 @@
  * each situation, and reports the median. `--only=bgp` selects all situations with BGP.
  */
 import { join } from "node:path";
-import { PROGRAM_ANNOTATION } from "../test/lab/kubelet/pods.ts";
+import { PROGRAM_ANNOTATION } from "../lab/kubelet/pods.ts";
 import { BGP_SITUATIONS } from "../test/lab/situations/bgp/bgp-situations.ts";
 import { HERALD, type LoadBalancer, Testbed } from "../test/lab/situations/scene/testbed.ts";
 import { type Outcome, type Situation, runSituation } from "../test/lab/situations/situation.ts";

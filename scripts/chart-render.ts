@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { kubernetesVersion, programPath } from "../test/lab/programs.ts";
+import { kubernetesVersion, programPath } from "../lab/programs.ts";
 
 const root = resolve(import.meta.dirname, "..");
 export const CHART = join(root, "charts/herald");

@@ -9,8 +9,8 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
+import { programPath } from "../lab/programs.ts";
 import { heraldVersion } from "../lib/runtime/version.ts";
-import { programPath } from "../test/lab/programs.ts";
 
 const root = resolve(import.meta.dirname, "..");
 

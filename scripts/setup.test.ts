@@ -10,7 +10,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ARCHITECTURE, kubernetesVersion } from "../test/lab/programs.ts";
+import { ARCHITECTURE, kubernetesVersion } from "../lab/programs.ts";
 
 const PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-proxy", "kubectl"];
 

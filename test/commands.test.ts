@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { CHECKOUT } from "./lab/programs.ts";
+import { CHECKOUT } from "../lab/programs.ts";
 
 const REAL_FILES = [
   ".ci/run",

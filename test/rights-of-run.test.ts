@@ -6,10 +6,10 @@
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { renderedObjects } from "./chart/objects.ts";
 import { compareRights, distinct, type Exemption, rightsOf } from "./chart/rights.ts";
 import { type AuditedRequest, TRAIL_FOLDER, type TrailLine } from "./kind/audit-trail.ts";
-import { HERALD_NAMESPACE } from "./lab/kubelet/pods.ts";
 
 /** Permissions that no test needs, with the reason to have them. */
 const EXEMPTIONS: readonly Exemption[] = [];

@@ -3,12 +3,13 @@
  * next hops, and with BGP to FRR. Then the outage of an ordinary Service, with pods on the nodes.
  */
 import assert from "node:assert/strict";
+import { checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST } from "../../lab/cluster/hosts.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT, Lab } from "../../lab/lab.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
 import type { NextHop } from "../../lib/diagnosis/reachability/next-hops.ts";
 import { fileOfGuide, Frr, nextHops } from "../../test/lab/bgp/routers.ts";
-import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { BACKEND_HOST } from "../../test/lab/cluster/hosts.ts";
-import { eventually } from "../../test/lab/eventually.ts";
-import { CLIENT, Lab } from "../../test/lab/lab.ts";
 import {
   addOutside,
   addressOf,
@@ -20,7 +21,6 @@ import {
   sumOf,
 } from "../../test/lab/leadership/outside.ts";
 import { expectMembers } from "../../test/lab/leadership/scene.ts";
-import { advertisement, pool } from "../../test/lab/resources.ts";
 import { deployment, service } from "../../test/lab/walkthrough/manifests.ts";
 import { cutPower, printOutages, valuesOf } from "../failover/outage.ts";
 import { untilReady } from "../failover/scene.ts";

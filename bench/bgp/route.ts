@@ -4,10 +4,10 @@
  */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
+import { checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST, CONTROL_HOST } from "../../lab/cluster/hosts.ts";
+import { CLIENT, Lab } from "../../lab/lab.ts";
 import { Bird, fileOfGuide, Frr } from "../../test/lab/bgp/routers.ts";
-import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { BACKEND_HOST, CONTROL_HOST } from "../../test/lab/cluster/hosts.ts";
-import { CLIENT, Lab } from "../../test/lab/lab.ts";
 import { app } from "../../test/lab/walkthrough/manifests.ts";
 
 /** The routers accept a larger range than in the guide, because 10,000 addresses are announced. */

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { UPSTREAM_HOST, hostsOf } from "../../test/lab/cluster/hosts.ts";
-import type { Lab } from "../../test/lab/lab.ts";
-import { ClientProgram } from "../../test/lab/observers/client-program.ts";
+import { UPSTREAM_HOST, hostsOf } from "../../lab/cluster/hosts.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { ClientProgram } from "../../lab/observers/client-program.ts";
 
 /** The output of `arp-program.ts`: the start in Unix ms, and the time and MAC of each answer. */
 export type ArpLine = readonly [begun: number] | readonly [answered: number, mac: string];

@@ -3,8 +3,8 @@
  * failed connections, and closed connections out of 50 open ones.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CONNECTIONS, Connections } from "../../test/lab/observers/connections.ts";
-import { Prober } from "../../test/lab/prober.ts";
+import { CONNECTIONS, Connections } from "../../lab/observers/connections.ts";
+import { Prober } from "../../lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { type Scene, onScene } from "./scene.ts";
 

@@ -6,13 +6,13 @@
  * three, and `--comparisons=N` to the others, which take much longer.
  */
 import assert from "node:assert/strict";
+import { leadingController } from "../../lab/cluster/herald-processes.ts";
+import { eventually } from "../../lab/eventually.ts";
 import { BUDGET, expectMembers } from "../../test/kind/clients.ts";
 import { activeControllerManager, moveEtcdLeader } from "../../test/kind/cluster/control-plane.ts";
 import { HttpClient } from "../../test/kind/http-client.ts";
 import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
-import { leadingController } from "../../test/lab/cluster/herald-processes.ts";
-import { eventually } from "../../test/lab/eventually.ts";
 import { installMetalLb } from "../../test/peers/metallb/installation.ts";
 import { enterDocker } from "../enter-docker.ts";
 import { listOption, numberOption } from "../options.ts";

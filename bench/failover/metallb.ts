@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { PROGRAM_ANNOTATION } from "../../test/lab/kubelet/pods.ts";
+import { PROGRAM_ANNOTATION } from "../../lab/kubelet/pods.ts";
 import { type Scene, untilReady } from "./scene.ts";
 
 const NAMESPACE = "metallb-system";

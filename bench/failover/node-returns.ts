@@ -3,9 +3,9 @@
  * close.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CLIENT } from "../../test/lab/lab.ts";
-import { CONNECTIONS, Connections } from "../../test/lab/observers/connections.ts";
-import { Prober } from "../../test/lab/prober.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { CONNECTIONS, Connections } from "../../lab/observers/connections.ts";
+import { Prober } from "../../lab/prober.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { announcementsIn, movesIn } from "./announcements.ts";
 import { type Scene, onScene } from "./scene.ts";

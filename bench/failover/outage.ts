@@ -1,6 +1,6 @@
 /** What a client of an ordinary Service sees when a node loses power. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Attempts, Prober, type ProberOptions } from "../../test/lab/prober.ts";
+import { type Attempts, Prober, type ProberOptions } from "../../lab/prober.ts";
 import type { Samples } from "../samples.ts";
 
 /** A random delay, so that the power failures don't follow the rhythm of the probes. */

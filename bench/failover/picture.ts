@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CHECKOUT } from "../../test/lab/programs.ts";
+import { CHECKOUT } from "../../lab/programs.ts";
 import { switchToMetalLb } from "./metallb.ts";
 import { cutPower, type Outage } from "./outage.ts";
 import { type Scene, onScene } from "./scene.ts";

@@ -4,14 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { eventually } from "../../test/lab/eventually.ts";
+import { checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT, Lab, whyNoLab } from "../../lab/lab.ts";
+import { metricOf } from "../../lab/observers/metrics.ts";
+import { WITHIN, leaderOf } from "../../lab/observers/observe.ts";
+import { Prober } from "../../lab/prober.ts";
+import { advertisement, nodeNamed, pool } from "../../lab/resources.ts";
 import { type BondMode, GUEST, Guest, heraldWithGuest } from "../../test/lab/guest/guest.ts";
-import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
-import { metricOf } from "../../test/lab/observers/metrics.ts";
-import { WITHIN, leaderOf } from "../../test/lab/observers/observe.ts";
-import { Prober } from "../../test/lab/prober.ts";
-import { advertisement, nodeNamed, pool } from "../../test/lab/resources.ts";
 import { BUSY, app } from "../../test/lab/walkthrough/manifests.ts";
 import { Samples, quantile, wantedRuns } from "../samples.ts";
 

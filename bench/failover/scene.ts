@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { type HeraldOptions, checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { eventually } from "../../test/lab/eventually.ts";
-import { CLIENT, Lab, whyNoLab } from "../../test/lab/lab.ts";
-import { metricOf } from "../../test/lab/observers/metrics.ts";
+import { type HeraldOptions, checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT, Lab, whyNoLab } from "../../lab/lab.ts";
+import { metricOf } from "../../lab/observers/metrics.ts";
 
 /** Fixture of the failover benchmarks: an ordinary Service with a pod on each of four nodes. */
 export interface Scene {

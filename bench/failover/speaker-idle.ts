@@ -3,9 +3,9 @@
  * the same nodes. The other programs on the machine disturb both.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ProcessTable } from "../../test/lab/cluster/processes.ts";
-import { labFolder } from "../../test/lab/cluster/state.ts";
-import type { Lab } from "../../test/lab/lab.ts";
+import { ProcessTable } from "../../lab/cluster/processes.ts";
+import { labFolder } from "../../lab/cluster/state.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { cpuSecondsOf } from "../cpu-time.ts";
 import { IMAGE_ENVIRONMENT, memoryOf } from "../process-memory.ts";
 import { Samples, wantedRuns } from "../samples.ts";

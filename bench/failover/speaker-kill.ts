@@ -4,7 +4,7 @@
  * close?
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Connections } from "../../test/lab/observers/connections.ts";
+import { Connections } from "../../lab/observers/connections.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { startArpWatch } from "./arp-watch.ts";
 import { type Scene, onScene } from "./scene.ts";

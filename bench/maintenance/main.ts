@@ -7,13 +7,13 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { ClientProgram } from "../../lab/observers/client-program.ts";
 import { docker } from "../../test/kind/cluster/docker.ts";
 import { INGRESS_VIP, installIngress } from "../../test/kind/ingress.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
 import { onEveryNode, rolledOut } from "../../test/kind/workloads.ts";
-import { eventually } from "../../test/lab/eventually.ts";
-import { CLIENT } from "../../test/lab/lab.ts";
-import { ClientProgram } from "../../test/lab/observers/client-program.ts";
 import { installMetalLb } from "../../test/peers/metallb/installation.ts";
 import { enterDocker } from "../enter-docker.ts";
 import { printFigure } from "../figure.ts";

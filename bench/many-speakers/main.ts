@@ -6,8 +6,8 @@
  * rolling update replaces, and `--only=real` or `--only=simulated`.
  */
 import { readFileSync } from "node:fs";
+import { Lab } from "../../lab/lab.ts";
 import { Fleet } from "../../test/lab/fleet/fleet.ts";
-import { Lab } from "../../test/lab/lab.ts";
 import { type Figure, printFigure } from "../figure.ts";
 import { listOption, numberOption } from "../options.ts";
 import { IMAGE_ENVIRONMENT } from "../process-memory.ts";

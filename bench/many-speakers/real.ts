@@ -1,8 +1,8 @@
 /** The steps with real speakers. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { poll } from "../../lab/poll.ts";
 import type { Fleet } from "../../test/lab/fleet/fleet.ts";
-import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
-import { poll } from "../../test/lab/poll.ts";
 import { METRICS, type Plan, type Report, type Step, deathsOf } from "./plan.ts";
 import { rate, usageOf } from "./usage.ts";
 

@@ -1,12 +1,12 @@
 /** A client outside of the cluster that asks for VIPs until each has answered. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Host, UPSTREAM_HOST } from "../../lab/cluster/hosts.ts";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { formatIpAddress, parseIpAddress } from "../../lib/net/ip-address.ts";
 import { ArpOperation, decodeArpPacket, encodeArpPacket } from "../../speaker/layer2/arp-packet.ts";
 import { JUMP_IF_EQUAL, LOAD_HALF, RETURN } from "../../speaker/linux/sockets/bpf.ts";
 import { openArpSocket, type PacketSocket } from "../../speaker/linux/sockets/packet-socket.ts";
 import { BROADCAST_MAC, parseMacAddress, ZERO_MAC } from "../../speaker/wire/mac-address.ts";
-import { type Host, UPSTREAM_HOST } from "../../test/lab/cluster/hosts.ts";
-import { inNetworkNamespace } from "../../test/netns/network-namespace.ts";
 import { openClient } from "../../test/netns/veth-pair.ts";
 import type { Testbed } from "./testbed.ts";
 

@@ -1,5 +1,5 @@
 /** The part of `main.ts` that runs on the control host. Its first argument is the lab's name. */
-import { labFolder, readState } from "../../test/lab/cluster/state.ts";
+import { labFolder, readState } from "../../lab/cluster/state.ts";
 import { type Figure, printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";
 import { figureOf, type Key, type Product, PRODUCTS } from "./figures.ts";

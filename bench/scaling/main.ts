@@ -15,13 +15,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { Cluster } from "../../test/lab/cluster/cluster.ts";
-import { checkHeraldBuilt } from "../../test/lab/cluster/herald-workloads.ts";
-import { CONTROL_HOST, hostsOf, namespaceOf } from "../../test/lab/cluster/hosts.ts";
-import { nsenterArgv, ownIdentity } from "../../test/lab/cluster/processes.ts";
-import { labFolder, writeState } from "../../test/lab/cluster/state.ts";
-import { buildNetwork } from "../../test/lab/cluster/topology.ts";
-import { checkLabPossible, searchPath } from "../../test/lab/programs.ts";
+import { Cluster } from "../../lab/cluster/cluster.ts";
+import { checkHeraldBuilt } from "../../lab/cluster/herald-workloads.ts";
+import { CONTROL_HOST, hostsOf, namespaceOf } from "../../lab/cluster/hosts.ts";
+import { nsenterArgv, ownIdentity } from "../../lab/cluster/processes.ts";
+import { labFolder, writeState } from "../../lab/cluster/state.ts";
+import { buildNetwork } from "../../lab/cluster/topology.ts";
+import { checkLabPossible, searchPath } from "../../lab/programs.ts";
 import { numberOption } from "../options.ts";
 
 checkLabPossible();

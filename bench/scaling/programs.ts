@@ -5,12 +5,12 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeKubeconfig } from "../../test/lab/cluster/control-plane.ts";
-import { writeExcludedInterfaces } from "../../test/lab/cluster/herald-workloads.ts";
-import { API_SERVER_ADDRESS, type Host } from "../../test/lab/cluster/hosts.ts";
-import { grantCpuRequest } from "../../test/lab/kubelet/pod-program.ts";
-import { HERALD_NAMESPACE, type Pod, runningStatus } from "../../test/lab/kubelet/pods.ts";
-import { CHECKOUT } from "../../test/lab/programs.ts";
+import { writeKubeconfig } from "../../lab/cluster/control-plane.ts";
+import { writeExcludedInterfaces } from "../../lab/cluster/herald-workloads.ts";
+import { API_SERVER_ADDRESS, type Host } from "../../lab/cluster/hosts.ts";
+import { grantCpuRequest } from "../../lab/kubelet/pod-program.ts";
+import { HERALD_NAMESPACE, type Pod, runningStatus } from "../../lab/kubelet/pods.ts";
+import { CHECKOUT } from "../../lab/programs.ts";
 import { metalLbImages } from "../../test/peers/metallb/images.ts";
 import { listOption } from "../options.ts";
 import { IMAGE_ENVIRONMENT } from "../process-memory.ts";

@@ -6,21 +6,17 @@ import { execFileSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import {
-  startApiServer,
-  startControlPlane,
-  startEtcd,
-} from "../../test/lab/cluster/control-plane.ts";
-import { CRD_FOLDER } from "../../test/lab/cluster/herald-workloads.ts";
-import { BACKEND_HOST, type Host, hostsOf, namespaceOf } from "../../test/lab/cluster/hosts.ts";
-import { nsenterArgv, ProcessTable } from "../../test/lab/cluster/processes.ts";
-import { type LabFolder, type LabState, labFolder } from "../../test/lab/cluster/state.ts";
-import { Api } from "../../test/lab/kubelet/api.ts";
-import { NodeStatusReporter } from "../../test/lab/kubelet/node-status.ts";
-import { grantCpuRequest } from "../../test/lab/kubelet/pod-program.ts";
-import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
-import { kubernetesVersion, programPath } from "../../test/lab/programs.ts";
-import { inNetworkNamespace } from "../../test/netns/network-namespace.ts";
+import { startApiServer, startControlPlane, startEtcd } from "../../lab/cluster/control-plane.ts";
+import { CRD_FOLDER } from "../../lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST, type Host, hostsOf, namespaceOf } from "../../lab/cluster/hosts.ts";
+import { nsenterArgv, ProcessTable } from "../../lab/cluster/processes.ts";
+import { type LabFolder, type LabState, labFolder } from "../../lab/cluster/state.ts";
+import { Api } from "../../lab/kubelet/api.ts";
+import { NodeStatusReporter } from "../../lab/kubelet/node-status.ts";
+import { grantCpuRequest } from "../../lab/kubelet/pod-program.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
+import { kubernetesVersion, programPath } from "../../lab/programs.ts";
 import { AuditLog } from "./audit-log.ts";
 
 /** The nodes forward this port of all VIPs in this range. */

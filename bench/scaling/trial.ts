@@ -3,9 +3,9 @@
  * are the mean of all nodes.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { BACKEND_HOST, CONTROL_HOST } from "../../test/lab/cluster/hosts.ts";
-import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
-import { poll } from "../../test/lab/poll.ts";
+import { BACKEND_HOST, CONTROL_HOST } from "../../lab/cluster/hosts.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { poll } from "../../lab/poll.ts";
 import { cpuSecondsOf } from "../cpu-time.ts";
 import { memoryOf } from "../process-memory.ts";
 import { untilAllAnswer } from "./arp-client.ts";

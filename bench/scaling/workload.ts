@@ -4,9 +4,9 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { ApiObject } from "../../lab/kubelet/api.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import { RequestLimiter } from "../../lib/kube/request-limiter.ts";
-import type { ApiObject } from "../../test/lab/kubelet/api.ts";
-import { HERALD_NAMESPACE } from "../../test/lab/kubelet/pods.ts";
 import { PORT, type Testbed } from "./testbed.ts";
 
 const NAMESPACES = 20;

@@ -5,10 +5,10 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { ClientProgram } from "../../lab/observers/client-program.ts";
 import { KindLab } from "../../test/kind/kind-lab.ts";
 import { heraldImage } from "../../test/kind/release.ts";
 import { OPEN_CONNECTIONS, VIPS, serveWithMetalLb, whileServing } from "../../test/kind/switch.ts";
-import { ClientProgram } from "../../test/lab/observers/client-program.ts";
 import { enterDocker } from "../enter-docker.ts";
 import { printFigure } from "../figure.ts";
 import { listOption } from "../options.ts";

@@ -61,7 +61,7 @@ get_traefik() {
 # Directory of the cache for the program of one of our own Go modules.
 folder_of() { printf '%s-%s' "${1##*/}" "$(go_sources_sum "$1")"; }
 
-build_backend() { go_build "$1" test/lab/images/backend "" .; }
+build_backend() { go_build "$1" lab/images/backend "" .; }
 
 build_metallb() {
   local sources
@@ -74,9 +74,9 @@ build_metallb() {
     "$sources/config/manifests/metallb-native.yaml" "$1/install/"
 }
 
-need_pods() { [[ -x $cache/bin/$(folder_of test/lab/images/backend)/backend ]] || need_go; }
+need_pods() { [[ -x $cache/bin/$(folder_of lab/images/backend)/backend ]] || need_go; }
 need_peers() { [[ -x $cache/bin/metallb-$metallb_version/install ]] || need_go; }
 
-setup_pods() { provide "$(folder_of test/lab/images/backend)" build_backend backend; }
+setup_pods() { provide "$(folder_of lab/images/backend)" build_backend backend; }
 
 setup_peers() { provide "metallb-$metallb_version" build_metallb controller speaker install; }

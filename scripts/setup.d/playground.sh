@@ -14,7 +14,7 @@ need_namespaces() {
 
 # --- Debian's programs, unpacked in the cache -------------------------------------------------
 
-# test/lab/playground/main.ts adds its directory `bin` to PATH.
+# lab/playground/main.ts adds its directory `bin` to PATH.
 tools=$cache/tools
 tool_needs=(
   ip:iproute2 nft:nftables conntrack:conntrack sysctl:procps etcd:etcd-server curl:curl bird:bird2

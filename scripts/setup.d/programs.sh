@@ -119,7 +119,7 @@ go_build() {
 required() { sed -n "s|^require $2 ||p" "$root/$1/go.mod"; }
 
 # Names what is built from a Go module of ours, so that other sources have another name.
-# test/lab/programs.ts makes the same sum.
+# lab/programs.ts makes the same sum.
 go_sources_sum() {
   (cd "$root/$1" && export LC_ALL=C && cat go.mod $(ls go.sum 2>/dev/null) *.go | sha256 |
     cut -c1-16)

@@ -2,7 +2,7 @@
  * Finds the programs of a test control plane. If one is missing, it returns the reason for skipping
  * the test.
  */
-import { findProgram, searchedFolders } from "../lab/programs.ts";
+import { findProgram, searchedFolders } from "../../lab/programs.ts";
 
 /** Absolute paths of the programs. */
 export interface ApiServerBinaries {

@@ -12,6 +12,7 @@ import {
   unmarkPod,
 } from "../../controller/down-nodes/pod-marks.ts";
 import type { PodOnNode } from "../../controller/down-nodes/pods-to-mark.ts";
+import { eventually } from "../../lab/eventually.ts";
 import { type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
 import {
@@ -28,7 +29,6 @@ import { systemClock as clock } from "../../lib/runtime/clock.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 import { renderedObjects } from "../chart/objects.ts";
-import { eventually } from "../lab/eventually.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { whyNoApiServerOrHelm } from "./binaries.ts";
 

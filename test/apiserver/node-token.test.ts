@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { eventually } from "../../lab/eventually.ts";
 import type { KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { ConfigurationStateWriter } from "../../lib/kube/configuration-state.ts";
 import { createKubeClient } from "../../lib/kube/http-client.ts";
@@ -24,7 +25,6 @@ import { CHART, helm } from "../../scripts/chart-render.ts";
 import { nodeLabelValue } from "../../speaker/status/node-label.ts";
 import { SpeakerStatusWriter } from "../../speaker/status/speaker-status-writer.ts";
 import { objectName, StatusObjects } from "../../speaker/status/status-objects.ts";
-import { eventually } from "../lab/eventually.ts";
 import { withSkipReason } from "../skip-reason.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { whyNoApiServerOrHelm } from "./binaries.ts";

@@ -8,11 +8,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadAll } from "js-yaml";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { CHECKOUT } from "../../lab/programs.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { renderChart } from "../../scripts/chart-render.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
-import { CHECKOUT } from "../lab/programs.ts";
 import { type ApiServer, startApiServer } from "./api-server.ts";
 import { whyNoApiServerOrHelm } from "./binaries.ts";
 

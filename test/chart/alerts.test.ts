@@ -8,7 +8,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, it } from "vitest";
-import { findProgram } from "../lab/programs.ts";
+import { findProgram } from "../../lab/programs.ts";
 import { find, renderedObjects } from "./objects.ts";
 
 type Series = Readonly<Record<string, string>>;

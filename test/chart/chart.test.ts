@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { load, loadAll } from "js-yaml";
 import { describe, expect, it } from "vitest";
 import { parseControllerFlags } from "../../controller/flags.ts";
+import { findProgram, kubernetesVersion } from "../../lab/programs.ts";
 import { CHART, helm, packageVersion, renderChart } from "../../scripts/chart-render.ts";
 import { manifests } from "../../scripts/manifests.ts";
 import { parseExcludeInterfaces } from "../../speaker/exclude-interfaces.ts";
 import { parseSpeakerFlags } from "../../speaker/flags.ts";
 import { compileInterfacePattern } from "../../speaker/interface-pattern.ts";
-import { findProgram, kubernetesVersion } from "../lab/programs.ts";
 import { MATRIX } from "./matrix.ts";
 import { containerOf, find, renderedObjects, type Rendered } from "./objects.ts";
 

@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { findProgram } from "../../lab/programs.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import {
   controllerMetrics,
   sharedMetrics,
   speakerMetrics,
 } from "../../scripts/reference/programs.ts";
-import { findProgram } from "../lab/programs.ts";
 import { find, renderedObjects } from "./objects.ts";
 
 const text = readFileSync(join(CHART, "dashboards/herald.json"), "utf8");

@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { dump, loadAll } from "js-yaml";
+import { kubernetesVersion } from "../../lab/programs.ts";
 import { CHART, packageVersion } from "../../scripts/chart-render.ts";
-import { kubernetesVersion } from "../lab/programs.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import type { LocalTerminal } from "./terminal.ts";
 

@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { CHECKOUT, helm4Path } from "../../lab/programs.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
-import { CHECKOUT, helm4Path } from "../lab/programs.ts";
 import { NAMESPACE } from "./fixtures.ts";
 import { type Repository, syncWithArgoCd, syncWithFlux } from "./gitops-tools.ts";
 import { LocalTerminal } from "./terminal.ts";

@@ -6,6 +6,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { eventually } from "../../lab/eventually.ts";
+import { kubernetesVersion } from "../../lab/programs.ts";
 import {
   CHART,
   helm,
@@ -16,8 +18,6 @@ import {
 import { manifests } from "../../scripts/manifests.ts";
 import { startApiServer, type ApiServer, type KubectlResult } from "../apiserver/api-server.ts";
 import { whyNoApiServerOrHelm } from "../apiserver/binaries.ts";
-import { eventually } from "../lab/eventually.ts";
-import { kubernetesVersion } from "../lab/programs.ts";
 import { metalLb, monitoringDefinition, NAMESPACE } from "./fixtures.ts";
 import { MATRIX } from "./matrix.ts";
 import { renderedObjects } from "./objects.ts";

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { findProgram } from "../lab/programs.ts";
+import { findProgram } from "../../lab/programs.ts";
 import { withSkipReason } from "../skip-reason.ts";
 import { MATRIX } from "./matrix.ts";
 import { renderedObjects, type Rule } from "./objects.ts";

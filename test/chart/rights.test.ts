@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "vitest";
+import { findProgram } from "../../lab/programs.ts";
 import type { AuditedRequest } from "../kind/audit-trail.ts";
-import { findProgram } from "../lab/programs.ts";
 import { renderedObjects, type Rendered, type Rule } from "./objects.ts";
 import { compareRights, describeRight, distinct, type Right, rightsOf } from "./rights.ts";
 

@@ -1,10 +1,10 @@
 /** The default values on small clusters, with the real scheduler and controller manager. */
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { programPath } from "../../lab/programs.ts";
 import { manifests } from "../../scripts/manifests.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
-import { programPath } from "../lab/programs.ts";
 import { NAMESPACE } from "./fixtures.ts";
 import { LocalTerminal } from "./terminal.ts";
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { dirname } from "node:path";
+import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import type { ApiServer, KubectlResult } from "../apiserver/api-server.ts";
 import type { Terminal } from "../lab/page-commands.ts";
-import { CHECKOUT, programPath } from "../lab/programs.ts";
 
 /** A migration with failures runs about a hundred commands, also on a busy machine. */
 export const TIMEOUT_MS = 900_000;

@@ -3,9 +3,9 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { findProgram, kubernetesVersion } from "../../lab/programs.ts";
 import { CHART, helm, packageVersion, renderChart } from "../../scripts/chart-render.ts";
 import { defaults } from "../../scripts/reference/values.ts";
-import { findProgram, kubernetesVersion } from "../lab/programs.ts";
 import { containerOf, find, renderedObjects } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;

@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { load, loadAll } from "js-yaml";
 import { describe, expect, it } from "vitest";
+import { findProgram } from "../../lab/programs.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import type { CustomResource } from "../../lib/kube/objects.ts";
 import { renderChart } from "../../scripts/chart-render.ts";
 import { manifests } from "../../scripts/manifests.ts";
 import { renderedObjects } from "../chart/objects.ts";
-import { findProgram } from "../lab/programs.ts";
 
 const missing = (["helm", "kubectl"] as const).find(
   (program) => findProgram(program) === undefined,

@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { findProgram } from "../../lab/programs.ts";
 import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
 import { buildPlugin } from "../../scripts/build-plugin.ts";
-import { findProgram } from "../lab/programs.ts";
 
 /** Only the proxies resolve this name (RFC 6761 §6.4). */
 const PRIVATE_HOST = "api.cluster.invalid";

@@ -15,12 +15,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, test } from "vitest";
+import { expectNeighbor } from "../../lab/observers/neighbors.ts";
+import { expectAddress, untilAnswerFrom } from "../../lab/observers/observe.ts";
+import { ARCHITECTURE, CHECKOUT } from "../../lab/programs.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
 import { describeOnLab } from "../lab/describe-on-lab.ts";
-import { expectNeighbor } from "../lab/observers/neighbors.ts";
-import { expectAddress, untilAnswerFrom } from "../lab/observers/observe.ts";
-import { ARCHITECTURE, CHECKOUT } from "../lab/programs.ts";
-import { advertisement, pool } from "../lab/resources.ts";
 import { app } from "../lab/walkthrough/manifests.ts";
 
 const BUILD_TIMEOUT_MS = 600_000;

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { afterAll, test } from "vitest";
+import { CHECKOUT, findProgram } from "../../lab/programs.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { CHECKOUT, findProgram } from "../lab/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "herald-package-test-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,5 +1,5 @@
 /** What RBAC must allow and deny for Herald's programs, checked by SubjectAccessReviews. */
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
 import type { KindLab } from "./kind-lab.ts";
 
 export const CONTROLLER = "herald-controller";

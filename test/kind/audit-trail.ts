@@ -5,8 +5,8 @@
 import { createReadStream, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { CHECKOUT } from "../lab/programs.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { CHECKOUT } from "../../lab/programs.ts";
 
 /**
  * Directory of the trails, one file per group of tests: `NAME.jsonl`, one TrailLine per line.

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
-import { CHECKOUT } from "../lab/programs.ts";
+import { CHECKOUT } from "../../lab/programs.ts";
 import { addToSummary } from "../summary.ts";
 import { KindLab } from "./kind-lab.ts";
 

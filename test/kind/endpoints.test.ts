@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "vitest";
-import { eventually } from "../lab/eventually.ts";
-import { CLIENT } from "../lab/lab.ts";
-import type { Leadership } from "../lab/observers/leaders.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import type { Leadership } from "../../lab/observers/leaders.ts";
 import {
   addressOf,
   answeringLeader,
   expectAddress,
   expectLeader,
   expectSilence,
-} from "../lab/observers/observe.ts";
-import { advertisement, pool } from "../lab/resources.ts";
-import type { Heartbeats } from "../lab/stalls.ts";
+} from "../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
+import type { Heartbeats } from "../../lab/stalls.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { Clients, type ServiceUse, expectNothingLost } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";

@@ -1,7 +1,7 @@
 /** A client outside the cluster that uses web applications all the time. */
 import { join } from "node:path";
-import { CLIENT, type Lab } from "../lab/lab.ts";
-import { ClientProgram } from "../lab/observers/client-program.ts";
+import { CLIENT, type Lab } from "../../lab/lab.ts";
+import { ClientProgram } from "../../lab/observers/client-program.ts";
 import { NEWCOMER } from "./cluster/hosts.ts";
 
 /** What the client does. All requests go to port 80. */

@@ -1,7 +1,7 @@
 /** An application behind Traefik, as most clusters run it. */
-import { eventually } from "../lab/eventually.ts";
-import { CLIENT } from "../lab/lab.ts";
-import { advertisement, pool } from "../lab/resources.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
 import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 import { BUDGET } from "./clients.ts";
 import { TRAEFIK_FOLDER } from "./cluster/create.ts";

@@ -1,11 +1,11 @@
 /** Services with IPv6 addresses, with kube-proxy in nftables mode. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "vitest";
-import { eventually } from "../lab/eventually.ts";
-import { CLIENT } from "../lab/lab.ts";
-import { expectNeighbor } from "../lab/observers/neighbors.ts";
-import { expectLeader, serviceOf, settledLeader } from "../lab/observers/observe.ts";
-import { advertisement, pool } from "../lab/resources.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { expectNeighbor } from "../../lab/observers/neighbors.ts";
+import { expectLeader, serviceOf, settledLeader } from "../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
 import { app, deployment, service } from "../lab/walkthrough/manifests.ts";
 import { BUDGET } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";

@@ -1,9 +1,9 @@
 /** A new installation with default values, with an ingress controller and the API server's VIP. */
 import assert from "node:assert/strict";
 import { afterAll, beforeEach, onTestFailed, onTestFinished, test } from "vitest";
-import { eventually } from "../lab/eventually.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { Heartbeats } from "../../lab/stalls.ts";
 import { PageCommands } from "../lab/page-commands.ts";
-import { Heartbeats } from "../lab/stalls.ts";
 import { BUDGET, expectMembers } from "./clients.ts";
 import { activeControllerManager } from "./cluster/control-plane.ts";
 import { API_SERVER_VIP } from "./cluster/create.ts";

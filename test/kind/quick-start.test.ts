@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { WITHIN } from "../../lab/observers/observe.ts";
 import { CHART } from "../../scripts/chart-render.ts";
-import { eventually } from "../lab/eventually.ts";
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { WITHIN } from "../lab/observers/observe.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 

@@ -1,9 +1,9 @@
 /** Herald's image, and the state of its pods. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { poll } from "../lab/poll.ts";
-import { ARCHITECTURE, CHECKOUT, LabUnavailable } from "../lab/programs.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { poll } from "../../lab/poll.ts";
+import { ARCHITECTURE, CHECKOUT, LabUnavailable } from "../../lab/programs.ts";
 
 const READY_BUDGET_MS = 180_000;
 

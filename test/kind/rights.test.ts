@@ -3,15 +3,20 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "vitest";
+import { readToken } from "../../lab/cluster/control-plane.ts";
+import { labFolder } from "../../lab/cluster/state.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { metricsOf } from "../../lab/observers/metrics.ts";
+import {
+  addressOf,
+  expectAddress,
+  expectLeader,
+  l2StatusesOf,
+} from "../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../lab/resources.ts";
 import { fileOfGuide, Frr, whyNoRouters } from "../lab/bgp/routers.ts";
-import { readToken } from "../lab/cluster/control-plane.ts";
-import { labFolder } from "../lab/cluster/state.ts";
-import { eventually } from "../lab/eventually.ts";
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { CLIENT } from "../lab/lab.ts";
-import { metricsOf } from "../lab/observers/metrics.ts";
-import { addressOf, expectAddress, expectLeader, l2StatusesOf } from "../lab/observers/observe.ts";
-import { advertisement, pool } from "../lab/resources.ts";
 import { app } from "../lab/walkthrough/manifests.ts";
 import {
   answered,

@@ -1,11 +1,11 @@
 /** From MetalLB to Herald and back, in each way that the migration guide describes. */
 import assert from "node:assert/strict";
 import { afterAll, describe, onTestFinished, test } from "vitest";
-import { eventually } from "../lab/eventually.ts";
-import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { AddressHistory } from "../lab/observers/address-history.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { COMPONENT_LABEL, HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { AddressHistory } from "../../lab/observers/address-history.ts";
+import { Heartbeats } from "../../lab/stalls.ts";
 import { PageCommands } from "../lab/page-commands.ts";
-import { Heartbeats } from "../lab/stalls.ts";
 import { BUDGET, expectMembers } from "./clients.ts";
 import { describeOnKind } from "./describe-on-kind.ts";
 import type { HttpResults } from "./http-client.ts";

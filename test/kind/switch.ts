@@ -1,9 +1,9 @@
 /** The switch from MetalLB to Herald and back, while clients use 20 VIPs. */
 import assert from "node:assert/strict";
-import { eventually } from "../lab/eventually.ts";
-import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
-import { CLIENT } from "../lab/lab.ts";
-import { addressesOfAll } from "../lab/observers/observe.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { CLIENT } from "../../lab/lab.ts";
+import { addressesOfAll } from "../../lab/observers/observe.ts";
 import { service } from "../lab/walkthrough/manifests.ts";
 import { loadMetalLb, metalLbValues } from "../peers/metallb/installation.ts";
 import { Release, type Tool } from "../peers/metallb/release.ts";

@@ -1,6 +1,6 @@
 /** Pods that answer with a `BackendAnswer`, over HTTP on port 8080 and UDP on port 8081. */
-import { BACKEND_IMAGE } from "../lab/images.ts";
-import type { Lab } from "../lab/lab.ts";
+import { BACKEND_IMAGE } from "../../lab/images.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { RESOURCES } from "../lab/walkthrough/manifests.ts";
 
 /** Number and place of the pods. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
+import type { HeraldOptions } from "../../lab/cluster/herald-workloads.ts";
+import type { PodNetwork } from "../../lab/cluster/state.ts";
+import { Lab, whyNoLab } from "../../lab/lab.ts";
 import { addToSummary } from "../summary.ts";
-import type { HeraldOptions } from "./cluster/herald-workloads.ts";
-import type { PodNetwork } from "./cluster/state.ts";
-import { Lab, whyNoLab } from "./lab.ts";
 
 /** The lab for a group of tests. */
 export interface OnLabOptions {

@@ -1,12 +1,12 @@
 import { spawn } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
-import { Cluster } from "./cluster/cluster.ts";
-import { isSameProcess } from "./cluster/processes.ts";
-import { listNamespaces } from "./cluster/topology.ts";
-import { eventually } from "./eventually.ts";
-import { CLIENT, Lab, whyNoLab } from "./lab.ts";
-import { WITHIN } from "./observers/observe.ts";
-import { NODE } from "./programs.ts";
+import { Cluster } from "../../lab/cluster/cluster.ts";
+import { isSameProcess } from "../../lab/cluster/processes.ts";
+import { listNamespaces } from "../../lab/cluster/topology.ts";
+import { eventually } from "../../lab/eventually.ts";
+import { CLIENT, Lab, whyNoLab } from "../../lab/lab.ts";
+import { WITHIN } from "../../lab/observers/observe.ts";
+import { NODE } from "../../lab/programs.ts";
 
 const reason = whyNoLab();
 
@@ -39,7 +39,7 @@ describe.skipIf(reason !== undefined)("a lab whose starter was killed", () => {
 
   it("is cleaned up by the next up, and nothing else is touched", async () => {
     const script =
-      `import { Lab } from ${JSON.stringify(`${import.meta.dirname}/lab.ts`)}; await ` +
+      `import { Lab } from ${JSON.stringify(`${import.meta.dirname}/../../lab/lab.ts`)}; await ` +
       `Lab.up({ name: "${name}", nodes: 1 }); console.log("up"); setInterval(() => 0, 1000);`;
     const starter = spawn(NODE, ["--input-type=module", "-e", script], {
       stdio: ["ignore", "pipe", "inherit"],

@@ -22,8 +22,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import type { KindLab } from "../kind/kind-lab.ts";
-import { CHECKOUT, programPath } from "./programs.ts";
 
 /** A fenced block of a Markdown page. */
 export interface PageBlock {

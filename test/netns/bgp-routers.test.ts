@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { parseIpAddress } from "../../lib/net/ip-address.ts";
 import { formatPrefix, type Route } from "../../lib/placement/route.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
@@ -21,7 +22,6 @@ import { encodeNotification } from "../../speaker/bgp/notification-message.ts";
 import { BgpSessions, type SessionPlan } from "../../speaker/io/bgp/bgp-sessions.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
 import { withSkipReason } from "../skip-reason.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
 import { GREETING, OddRouter } from "./odd-router.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
 

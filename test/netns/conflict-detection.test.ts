@@ -1,6 +1,7 @@
 /** Probes and host checks on real sockets, against a leader, a host, and a router. */
 import { execFileSync } from "node:child_process";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 import { cryptoRandom } from "../../lib/runtime/random.ts";
 import type { ElectionInput, ElectionOutput } from "../../speaker/election/election-protocol.ts";
@@ -17,7 +18,6 @@ import {
   openNdpSocket,
 } from "../../speaker/linux/sockets/packet-socket.ts";
 import { closeWakeFd } from "../../speaker/linux/wake.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const HOST_MAC = "02:00:00:00:00:0b";

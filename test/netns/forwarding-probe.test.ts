@@ -1,8 +1,8 @@
 /** The forwarding probe, with netfilter rules like those of kube-proxy and of a NetworkPolicy. */
 import { execFileSync } from "node:child_process";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { isForwarded } from "../../speaker/linux/probes/forwarding-probe.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const FAMILIES = [

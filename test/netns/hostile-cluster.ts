@@ -8,9 +8,9 @@ import { fork } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { pause, poll } from "../../lab/poll.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
-import { pause, poll } from "../lab/poll.ts";
 import { ATTACKS, HOSTILE, SHARED_ADDRESS, type Target } from "./hostile-requests.ts";
 import { type Assignment, EVERYDAY, ASSIGN_TIMEOUT_MS } from "./ordinary-user.ts";
 

@@ -5,7 +5,7 @@
  */
 import { Agent, request } from "node:https";
 import { connect } from "node:tls";
-import { pause } from "../lab/poll.ts";
+import { pause } from "../../lab/poll.ts";
 
 /** The namespace of the hostile user. */
 export const HOSTILE = "hostile";

@@ -1,3 +1,4 @@
+import { pause } from "../../lab/poll.ts";
 /**
  * An ordinary user, for `hostile-cluster.ts`: creates a Service again and again, waits for its
  * address, and deletes it. Sends the parent one message for each Service. A process of its own, so
@@ -6,7 +7,6 @@
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/http-client.ts";
 import { type Service, services } from "../../lib/kube/objects.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
-import { pause } from "../lab/poll.ts";
 
 /** The namespace of the ordinary user. */
 export const EVERYDAY = "everyday";

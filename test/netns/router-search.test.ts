@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { connectToRouter } from "../../speaker/linux/sockets/router-connection.ts";
 import { withSkipReason } from "../skip-reason.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "./veth-pair.ts";
 
 const reason = whyNoNamespaces();

@@ -4,13 +4,13 @@
  */
 
 import { execFileSync } from "node:child_process";
+import { inNetworkNamespace } from "../../lab/network-namespace.ts";
 import { watchInterfaces } from "../../speaker/linux/network/interfaces.ts";
 import {
   acceptAllFilter,
   openArpSocket,
   type PacketSocket,
 } from "../../speaker/linux/sockets/packet-socket.ts";
-import { inNetworkNamespace } from "./network-namespace.ts";
 
 export interface VethPair {
   /** Names of the namespaces. */

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { makeVethPair, type VethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
 import { FakeInterfaceMonitor } from "./interfaces-fake.ts";

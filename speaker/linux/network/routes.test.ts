@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { defaultGateways, parseIpv4Gateways, parseIpv6Gateways } from "./routes.ts";
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { makeVethPair, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { createPoller } from "../poll.ts";
 import { FakeIcmpNetwork } from "./icmp-socket-fake.ts";

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
 import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { multicastMac } from "../../wire/ipv6-multicast.ts";
 import { FakeMulticastGroups } from "./multicast-groups-fake.ts";

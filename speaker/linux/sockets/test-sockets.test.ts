@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
-import { inNetworkNamespace } from "../../../test/netns/network-namespace.ts";
 import { makeVethPair, openClient, whyNoNamespaces } from "../../../test/netns/veth-pair.ts";
 import { encodeIpFrame } from "../../probes/connection-test/tcp-frame.ts";
 import { parseMacAddress } from "../../wire/mac-address.ts";

@@ -1,6 +1,6 @@
 /** Finds the nodes that have a special role in the control plane. */
 import assert from "node:assert/strict";
-import { eventually } from "../../lab/eventually.ts";
+import { eventually } from "../../../lab/eventually.ts";
 import type { KindLab } from "../kind-lab.ts";
 
 /** Timeout for an election on a busy machine. */

@@ -8,9 +8,9 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { LabFolder } from "../../lab/cluster/state.ts";
-import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
-import { traefikFolder } from "../../lab/programs.ts";
+import type { LabFolder } from "../../../lab/cluster/state.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import { traefikFolder } from "../../../lab/programs.ts";
 import { NODES, addressOf, docker, kind } from "./docker.ts";
 
 /** An unused address that the certificates of the API servers include. */

@@ -1,10 +1,10 @@
 /** The hosts in the network of the reference cluster. */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Cluster } from "../../lab/cluster/cluster.ts";
-import type { LabFolder } from "../../lab/cluster/state.ts";
-import { CLIENT } from "../../lab/lab.ts";
-import { LabUnavailable } from "../../lab/programs.ts";
+import { Cluster } from "../../../lab/cluster/cluster.ts";
+import type { LabFolder } from "../../../lab/cluster/state.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { LabUnavailable } from "../../../lab/programs.ts";
 import { NAME, NODES, addressOf, docker, run } from "./docker.ts";
 
 /** A second client. `HttpClient` makes it forget its neighbors, as if it had just arrived. */

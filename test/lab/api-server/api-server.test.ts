@@ -2,11 +2,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, test } from "vitest";
-import { AnswerWatch, type AnswersSeen } from "../answer-watch.ts";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { expectAnswersMatchStatus } from "../observers/leaders.ts";
+import { AnswerWatch, type AnswersSeen } from "../../../lab/answer-watch.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
 import {
   WITHIN,
   addressesOfAll,
@@ -15,10 +14,11 @@ import {
   expectLeader,
   expectSilence,
   l2StatusesOf,
-} from "../observers/observe.ts";
-import { pause } from "../poll.ts";
-import { advertisement, pool } from "../resources.ts";
-import { Heartbeats, longestOf } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { pause } from "../../../lab/poll.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
+import { Heartbeats, longestOf } from "../../../lab/stalls.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { app, deployment, service } from "../walkthrough/manifests.ts";
 
 const CONFIGURATION =

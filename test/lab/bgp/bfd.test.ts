@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, test } from "vitest";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { WITHIN } from "../observers/observe.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
 

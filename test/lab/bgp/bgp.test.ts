@@ -5,21 +5,21 @@
 
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, describe, test } from "vitest";
-import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
-import { withSkipReason } from "../../skip-reason.ts";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
-import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
-import { expectAddress } from "../observers/observe.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { LivePage, whyNoBrowser } from "../../../lab/observers/live-page.ts";
+import { expectAddress } from "../../../lab/observers/observe.ts";
 import {
   dashboardQueries,
   Prometheus,
   type Sample,
   whyNoPrometheus,
-} from "../observers/prometheus.ts";
-import { Prober } from "../prober.ts";
+} from "../../../lab/observers/prometheus.ts";
+import { Prober } from "../../../lab/prober.ts";
+import { rfc3339Seconds } from "../../../lib/runtime/clock.ts";
+import { withSkipReason } from "../../skip-reason.ts";
+import { describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Bird, fileOfGuide, Frr, nextHops, whyNoRouters } from "./routers.ts";
 

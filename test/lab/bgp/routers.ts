@@ -2,10 +2,10 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Lab } from "../lab.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { poll } from "../../../lab/poll.ts";
+import { CHECKOUT } from "../../../lab/programs.ts";
 import { pageBlocks } from "../page-commands.ts";
-import { poll } from "../poll.ts";
-import { CHECKOUT } from "../programs.ts";
 
 const FRR_PROGRAMS = "/usr/lib/frr";
 const FRR_DAEMONS = ["zebra", "bfdd", "bgpd"] as const;

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { nodeNamed, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT } from "../lab.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { nodeNamed, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Frr, whyNoRouters } from "./routers.ts";
 

@@ -1,12 +1,12 @@
 /** A node with one router in a VRF, and one outside of it. */
 import assert from "node:assert/strict";
 import { afterAll, beforeAll, test } from "vitest";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
 import { describeWithGuest } from "../guest/describe-with-guest.ts";
 import { SECOND_MAC } from "../guest/guest.ts";
-import { CLIENT } from "../lab.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 import { Frr, nextHops } from "./routers.ts";
 

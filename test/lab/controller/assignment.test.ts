@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../../../lab/eventually.ts";
 import {
   WITHIN,
   addressOf,
@@ -11,8 +10,9 @@ import {
   expectAddress,
   expectRefusal,
   serviceOf,
-} from "../observers/observe.ts";
-import { pool } from "../resources.ts";
+} from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const POOL_ANNOTATION = "metallb.io/ip-allocated-from-pool";

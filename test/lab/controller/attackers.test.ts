@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { WITHIN, assignmentOf, eventsOf, expectAddress } from "../../../lab/observers/observe.ts";
+import { NODE } from "../../../lab/programs.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import type { Service } from "../../../lib/kube/objects.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { WITHIN, assignmentOf, eventsOf, expectAddress } from "../observers/observe.ts";
-import { NODE } from "../programs.ts";
-import { advertisement, pool } from "../resources.ts";
 import { app, service } from "../walkthrough/manifests.ts";
 
 const TENANT = "tenant";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { WITHIN, assignmentOf, eventsOf, serviceOf } from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { WITHIN, assignmentOf, eventsOf, serviceOf } from "../observers/observe.ts";
-import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const PREFER = ["ipFamilyPolicy: PreferDualStack"];

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
 
 describeOnLab(
   "a node's default gateway in a pool",

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
-import { signalProgram } from "../cluster/herald-processes.ts";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { AddressHistory } from "../observers/address-history.ts";
-import { metricOf } from "../observers/metrics.ts";
+import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { AddressHistory } from "../../../lab/observers/address-history.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   type ConditionView,
   WITHIN,
@@ -13,8 +12,9 @@ import {
   assignmentOf,
   eventsOf,
   expectAddress,
-} from "../observers/observe.ts";
-import { pool } from "../resources.ts";
+} from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;

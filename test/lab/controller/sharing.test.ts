@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { afterEach, expect, test } from "vitest";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { AddressHistory } from "../observers/address-history.ts";
-import { metricOf } from "../observers/metrics.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { AddressHistory } from "../../../lab/observers/address-history.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   WITHIN,
   addressOf,
@@ -12,8 +11,9 @@ import {
   eventsOf,
   expectAddress,
   expectRefusal,
-} from "../observers/observe.ts";
-import { pool } from "../resources.ts";
+} from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;

@@ -6,13 +6,13 @@ import {
   type LeadingController,
   leadingController,
   signalProgram,
-} from "../cluster/herald-processes.ts";
+} from "../../../lab/cluster/herald-processes.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { AddressHistory } from "../../../lab/observers/address-history.ts";
+import { WITHIN, addressesOfAll, expectAddress } from "../../../lab/observers/observe.ts";
+import { pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { AddressHistory } from "../observers/address-history.ts";
-import { WITHIN, addressesOfAll, expectAddress } from "../observers/observe.ts";
-import { pool } from "../resources.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const SERVICES = 50;

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { labFolder } from "../cluster/state.ts";
+import { labFolder } from "../../../lab/cluster/state.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { LivePage } from "../../../lab/observers/live-page.ts";
+import { WITHIN, eventsOf, expectAddress, serviceOf } from "../../../lab/observers/observe.ts";
+import { CHECKOUT, NODE, programPath, searchPath } from "../../../lab/programs.ts";
+import { advertisement } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { LivePage } from "../observers/live-page.ts";
-import { WITHIN, eventsOf, expectAddress, serviceOf } from "../observers/observe.ts";
-import { CHECKOUT, NODE, programPath, searchPath } from "../programs.ts";
-import { advertisement } from "../resources.ts";
 import { CLIENTS_FAIL, FAULTS, GOOD, LATE, SPREAD } from "./faults.ts";
 
 interface Finding {

@@ -2,8 +2,8 @@
  * The faults that `kubectl herald doctor` has to find, and how to cause each one. They are
  * independent, so that one lab has them all at once.
  */
-import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
-import { advertisement, nodeNamed, pool } from "../resources.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { app, deployment, service, type AppOptions } from "../walkthrough/manifests.ts";
 
 export interface Fault {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import type { Lab } from "../lab.ts";
-import { ClientProgram } from "../observers/client-program.ts";
-import { WITHIN } from "../observers/observe.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { ClientProgram } from "../../../lab/observers/client-program.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
 
 /** An answer, or with `end`, why the connection has ended. */
 export interface ConversationEvent {

@@ -6,17 +6,17 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { beforeAll, beforeEach, onTestFinished, test } from "vitest";
+import { kubeProxyArgv } from "../../../lab/cluster/control-plane.ts";
+import { nsenterArgv, ProcessTable } from "../../../lab/cluster/processes.ts";
+import { labFolder } from "../../../lab/cluster/state.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab, whyNoLab } from "../../../lab/lab.ts";
+import { metricsOf } from "../../../lab/observers/metrics.ts";
+import { l2StatusesOf, untilCaptured, WITHIN } from "../../../lab/observers/observe.ts";
+import { searchPath } from "../../../lab/programs.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { drainingRules, pingRules } from "../../../speaker/draining/rules.ts";
-import { kubeProxyArgv } from "../cluster/control-plane.ts";
-import { nsenterArgv, ProcessTable } from "../cluster/processes.ts";
-import { labFolder } from "../cluster/state.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab, whyNoLab } from "../lab.ts";
-import { metricsOf } from "../observers/metrics.ts";
-import { l2StatusesOf, untilCaptured, WITHIN } from "../observers/observe.ts";
-import { searchPath } from "../programs.ts";
-import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 import { Conversations } from "./conversations.ts";
 

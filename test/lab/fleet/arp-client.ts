@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { type Host, hostsOf } from "../../../lab/cluster/hosts.ts";
+import { nsenterArgv } from "../../../lab/cluster/processes.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { inNetworkNamespace } from "../../../lab/network-namespace.ts";
+import { pause, poll } from "../../../lab/poll.ts";
+import { programPath } from "../../../lab/programs.ts";
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { encodeNeighborRequest, subnetOf } from "../../../speaker/layer2/neighbor-frames.ts";
 import { openArpSocket, type PacketSocket } from "../../../speaker/linux/sockets/packet-socket.ts";
 import { parseMacAddress } from "../../../speaker/wire/mac-address.ts";
-import { inNetworkNamespace } from "../../netns/network-namespace.ts";
-import { type Host, hostsOf } from "../cluster/hosts.ts";
-import { nsenterArgv } from "../cluster/processes.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { pause, poll } from "../poll.ts";
-import { programPath } from "../programs.ts";
 import { outputOf } from "../situations/client/wire.ts";
 
 /** Every speaker reads every request, so a faster client would be the largest load of the lab. */

@@ -1,6 +1,6 @@
 import { describe } from "vitest";
+import type { Lab } from "../../../lab/lab.ts";
 import { type OnLabOptions, describeOnLab } from "../describe-on-lab.ts";
-import type { Lab } from "../lab.ts";
 import { Guest, canBoot, heraldWithGuest } from "./guest.ts";
 
 /**

@@ -15,17 +15,17 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { kubeProxyArgv } from "../cluster/control-plane.ts";
-import type { HeraldOptions } from "../cluster/herald-workloads.ts";
-import { type Host, type HostLinks, hostsOf } from "../cluster/hosts.ts";
-import { ProcessTable } from "../cluster/processes.ts";
-import { labFolder } from "../cluster/state.ts";
-import { addressCommands } from "../cluster/topology.ts";
-import { eventually } from "../eventually.ts";
-import { grantCpuRequest } from "../kubelet/pod-program.ts";
-import type { Lab } from "../lab.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { CHECKOUT, NODE } from "../programs.ts";
+import { kubeProxyArgv } from "../../../lab/cluster/control-plane.ts";
+import type { HeraldOptions } from "../../../lab/cluster/herald-workloads.ts";
+import { type Host, type HostLinks, hostsOf } from "../../../lab/cluster/hosts.ts";
+import { ProcessTable } from "../../../lab/cluster/processes.ts";
+import { labFolder } from "../../../lab/cluster/state.ts";
+import { addressCommands } from "../../../lab/cluster/topology.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { grantCpuRequest } from "../../../lab/kubelet/pod-program.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { CHECKOUT, NODE } from "../../../lab/programs.ts";
 
 /** The node that runs in the guest. */
 export const GUEST = "node1";

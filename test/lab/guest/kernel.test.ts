@@ -3,14 +3,20 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, onTestFinished, test } from "vitest";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { answererOtherThan } from "../../../lab/observers/leaders.ts";
+import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import {
+  WITHIN,
+  eventsOf,
+  expectLeader,
+  leaderOf,
+  untilAnswerFrom,
+} from "../../../lab/observers/observe.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { Conversations } from "../draining/conversations.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT } from "../lab.ts";
-import { answererOtherThan } from "../observers/leaders.ts";
-import { expectNeighbor } from "../observers/neighbors.ts";
-import { WITHIN, eventsOf, expectLeader, leaderOf, untilAnswerFrom } from "../observers/observe.ts";
-import { advertisement, nodeNamed, pool } from "../resources.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
 import { describeWithGuest } from "./describe-with-guest.ts";
 import { GUEST, SECOND_MAC } from "./guest.ts";

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { beforeEach, expect, test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { Connections } from "../../../lab/observers/connections.ts";
+import { expectAnswersMatchStatus, expectStays } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
+import { WITHIN, eventsOf, serviceOf } from "../../../lab/observers/observe.ts";
 import { keyOf, type Service } from "../../../lib/kube/objects.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { Connections } from "../observers/connections.ts";
-import { expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
-import { metricOf } from "../observers/metrics.ts";
-import { WITHIN, eventsOf, serviceOf } from "../observers/observe.ts";
 import {
   BUDGET,
   type Leaders,

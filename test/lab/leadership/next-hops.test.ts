@@ -1,13 +1,13 @@
 /** A router sends the traffic of a pool over next hops, and the nodes answer for these. */
 import assert from "node:assert/strict";
 import { test } from "vitest";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import type { NextHop } from "../../../lib/diagnosis/reachability/next-hops.ts";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 import {
   addOutside,

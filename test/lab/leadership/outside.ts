@@ -3,8 +3,8 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { promisify } from "node:util";
-import { CLIENT, type Lab } from "../lab.ts";
-import { ClientProgram } from "../observers/client-program.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { ClientProgram } from "../../../lab/observers/client-program.ts";
 import type { ConnectionsSeen } from "./connections-program.ts";
 import { expectMembers } from "./scene.ts";
 

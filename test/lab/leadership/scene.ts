@@ -3,14 +3,19 @@
  * node, and checks of their leaders.
  */
 import assert from "node:assert/strict";
-import { AnswerWatch, type AnswersSeen, longestContestMs, turnsOf } from "../answer-watch.ts";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
-import { eventually } from "../eventually.ts";
-import type { Lab } from "../lab.ts";
-import { type Leadership, expectAnswersMatchStatus } from "../observers/leaders.ts";
-import { metricOf } from "../observers/metrics.ts";
-import { expectAnswerFrom } from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
+import {
+  AnswerWatch,
+  type AnswersSeen,
+  longestContestMs,
+  turnsOf,
+} from "../../../lab/answer-watch.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { type Leadership, expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
+import { expectAnswerFrom } from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import { deployment, service } from "../walkthrough/manifests.ts";
 
 /** Names of the Services. */

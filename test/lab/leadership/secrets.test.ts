@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "vitest";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import type { ProgramOverride } from "../../../lab/kubelet/pods.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import { expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
+import { WITHIN, expectAnswerFrom } from "../../../lab/observers/observe.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import type { ProgramOverride } from "../kubelet/pods.ts";
-import type { Lab } from "../lab.ts";
-import { expectAnswersMatchStatus } from "../observers/leaders.ts";
-import { metricOf } from "../observers/metrics.ts";
-import { WITHIN, expectAnswerFrom } from "../observers/observe.ts";
 import {
   BUDGET,
   type Leaders,

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { type FakeCluster, fakeCluster } from "../../../cli/page/cluster-fake.ts";
 import type { Playground } from "../../../cli/page/playground.ts";
+import { LivePage, whyNoBrowser } from "../../../lab/observers/live-page.ts";
 import { service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
-import { LivePage, whyNoBrowser } from "../observers/live-page.ts";
 import { FakePage } from "./fake-page.ts";
 
 const SMALL = { nodes: 3, services: 5 };

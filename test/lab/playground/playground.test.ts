@@ -4,13 +4,13 @@ import { randomUUID } from "node:crypto";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { eventually } from "../eventually.ts";
-import { whyNoLab } from "../lab.ts";
-import { Browser, whyNoBrowser } from "../observers/browser.ts";
-import { WITHIN } from "../observers/observe.ts";
-import { cacheFolder } from "../programs.ts";
-import { MapPage } from "./map-page.ts";
-import { NpmStart } from "./npm-start.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { whyNoLab } from "../../../lab/lab.ts";
+import { Browser, whyNoBrowser } from "../../../lab/observers/browser.ts";
+import { WITHIN } from "../../../lab/observers/observe.ts";
+import { MapPage } from "../../../lab/playground/map-page.ts";
+import { NpmStart } from "../../../lab/playground/npm-start.ts";
+import { cacheFolder } from "../../../lab/programs.ts";
 
 /** Runs a command with another user ID and without capabilities, but with access to our files. */
 const AS_USER = ["unshare", "--user", "--map-user=1000", "--map-group=1000"] as const;

@@ -1,7 +1,7 @@
 /** Situations in which the network differs from a plain switch. */
-import { CLIENT } from "../lab.ts";
-import { pause } from "../poll.ts";
-import { nodeNamed } from "../resources.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { pause } from "../../../lab/poll.ts";
+import { nodeNamed } from "../../../lab/resources.ts";
 import { cachedHosts } from "./client/wire.ts";
 import { breakUpgrade, powerOff } from "./scene/faults.ts";
 import {

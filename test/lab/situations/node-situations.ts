@@ -1,8 +1,8 @@
 /** Situations in which a node or its link fails. */
 import assert from "node:assert/strict";
-import { BACKEND_HOST } from "../cluster/hosts.ts";
-import { CLIENT } from "../lab.ts";
-import { pause, poll } from "../poll.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { pause, poll } from "../../../lab/poll.ts";
 import { cachedHosts, leadersOf, recordAnnouncements } from "./client/wire.ts";
 import { dropFrom, dropTo, powerOff, replayDatagrams, split, throttle } from "./scene/faults.ts";
 import { addAddresses } from "./scene/networks.ts";

@@ -2,9 +2,9 @@
  * Situations in which the application runs on the nodes, so that Herald marks its pods. The kubelet
  * takes 10 seconds to revert a mark, and a mark that outlasts its cause shows as an outage.
  */
-import { silenceSwitch } from "../cluster/link-faults.ts";
-import { HOSTNAME_LABEL } from "../kubelet/pods.ts";
-import { pause } from "../poll.ts";
+import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
+import { HOSTNAME_LABEL } from "../../../lab/kubelet/pods.ts";
+import { pause } from "../../../lab/poll.ts";
 import { powerOff } from "./scene/faults.ts";
 import type { Scene } from "./scene/scene.ts";
 import type { Situation } from "./situation.ts";

@@ -1,11 +1,11 @@
 /** Situations with one to three random faults at once. The same seed gives the same faults. */
 import assert from "node:assert/strict";
+import { MEMBERSHIP_PORT } from "../../../lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST, CONTROL_HOST, nodeNames } from "../../../lab/cluster/hosts.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { pause } from "../../../lab/poll.ts";
+import { nodeNamed } from "../../../lab/resources.ts";
 import { type Random, seededRandom } from "../../../lib/runtime/random.ts";
-import { MEMBERSHIP_PORT } from "../cluster/herald-workloads.ts";
-import { BACKEND_HOST, CONTROL_HOST, nodeNames } from "../cluster/hosts.ts";
-import { CLIENT } from "../lab.ts";
-import { pause } from "../poll.ts";
-import { nodeNamed } from "../resources.ts";
 import { cachedHosts, leadersOf } from "./client/wire.ts";
 import { closeMembershipPort, nftSet, powerOff, split, throttle } from "./scene/faults.ts";
 import type { Scene } from "./scene/scene.ts";

@@ -1,7 +1,7 @@
 /** Runs one situation against a load balancer, and checks what a client sees on the wire. */
 import assert from "node:assert/strict";
-import { eventually } from "../eventually.ts";
-import { pause } from "../poll.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { pause } from "../../../lab/poll.ts";
 import { Client, type NeighborCache } from "./client/client.ts";
 import { SETUP_MS, Scene, type ServiceOptions } from "./scene/scene.ts";
 import type { Testbed } from "./scene/testbed.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "vitest";
-import { serviceOf } from "../observers/observe.ts";
+import { serviceOf } from "../../../lab/observers/observe.ts";
 import { describeOnTestbed } from "./scene/describe-on-testbed.ts";
 import type { Scene } from "./scene/scene.ts";
 import { expectRecovered, runSituation } from "./situation.ts";

@@ -1,8 +1,8 @@
 /** Situations in which speakers fail or are misled, while their nodes work. */
 import assert from "node:assert/strict";
-import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
-import { Connections } from "../observers/connections.ts";
-import { pause } from "../poll.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import { Connections } from "../../../lab/observers/connections.ts";
+import { pause } from "../../../lab/poll.ts";
 import { type CapturedAnnouncement, leadersOf, recordAnnouncements } from "./client/wire.ts";
 import { leadsNothing } from "./node-situations.ts";
 import { breakUpgrade, closeMembershipPort, throttle } from "./scene/faults.ts";

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { afterEach, onTestFailed, onTestFinished, test } from "vitest";
-import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
-import { expectSpeakersReady, signalProgram } from "../cluster/herald-processes.ts";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { type Lab } from "../lab.ts";
-import { answererOtherThan, expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
+import { expectSpeakersReady, signalProgram } from "../../../lab/cluster/herald-processes.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { type Lab } from "../../../lab/lab.ts";
+import {
+  answererOtherThan,
+  expectAnswersMatchStatus,
+  expectStays,
+} from "../../../lab/observers/leaders.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -15,10 +17,12 @@ import {
   expectSilence,
   l2StatusesOf,
   setNetworkUnavailable,
-} from "../observers/observe.ts";
-import { Prober } from "../prober.ts";
-import { advertisement, nodeNamed, pool } from "../resources.ts";
-import { Heartbeats } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { Prober } from "../../../lab/prober.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
+import { Heartbeats } from "../../../lab/stalls.ts";
+import { CONTROL_PLANE_LABEL, EXCLUDE_LABEL } from "../../../lib/placement/exclusion-label.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { app, BUSY, deployment, service } from "../walkthrough/manifests.ts";
 
 const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);

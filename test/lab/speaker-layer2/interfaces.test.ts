@@ -5,11 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterEach, expect, onTestFailed, test } from "vitest";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { expectStays } from "../observers/leaders.ts";
-import { metricOf } from "../observers/metrics.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { expectStays } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -20,9 +19,10 @@ import {
   l2StatusesOf,
   leaderOf,
   untilAnswerFrom,
-} from "../observers/observe.ts";
-import { advertisement, nodeNamed, pool } from "../resources.ts";
-import { Heartbeats } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
+import { Heartbeats } from "../../../lab/stalls.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const run = promisify(execFile);

@@ -1,12 +1,12 @@
 /** A cluster in which no node, pod, or Service has an IPv4 address. */
 import assert from "node:assert/strict";
 import { onTestFinished, test } from "vitest";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT } from "../../../lab/lab.ts";
+import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
+import { expectAddress, leaderOf, WITHIN } from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT } from "../lab.ts";
-import { expectNeighbor } from "../observers/neighbors.ts";
-import { expectAddress, leaderOf, WITHIN } from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const POOL = pool("main", ["fd00:20::1000-fd00:20::10ff"]);

@@ -4,12 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { afterEach, beforeAll, onTestFailed, test } from "vitest";
-import { signalProgram } from "../cluster/herald-processes.ts";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { answererOtherThan } from "../observers/leaders.ts";
-import { askNeighbors, expectNeighbor } from "../observers/neighbors.ts";
+import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { answererOtherThan } from "../../../lab/observers/leaders.ts";
+import { askNeighbors, expectNeighbor } from "../../../lab/observers/neighbors.ts";
 import {
   WITHIN,
   answeringLeader,
@@ -17,9 +16,10 @@ import {
   serviceOf,
   settledLeader,
   untilCaptured,
-} from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
-import { Heartbeats } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
+import { Heartbeats } from "../../../lab/stalls.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const CONFIGURATION =

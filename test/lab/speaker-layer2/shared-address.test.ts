@@ -4,10 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { afterEach, test } from "vitest";
-import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { expectNeighbor } from "../observers/neighbors.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { expectNeighbor } from "../../../lab/observers/neighbors.ts";
 import {
   WITHIN,
   expectAddress,
@@ -16,9 +15,10 @@ import {
   l2StatusesOf,
   serviceOf,
   untilAnswerFrom,
-} from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
-import { Heartbeats } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
+import { Heartbeats } from "../../../lab/stalls.ts";
+import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { type AppOptions, deployment, service } from "../walkthrough/manifests.ts";
 
 const SHARED = "172.20.250.15";

@@ -3,11 +3,15 @@
  * leaders by ARP probes alone. All other tests use membership.
  */
 import { afterEach, test } from "vitest";
-import { signalProgram } from "../cluster/herald-processes.ts";
+import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
+import {
+  answererOtherThan,
+  expectAnswersMatchStatus,
+  expectStays,
+} from "../../../lab/observers/leaders.ts";
+import { answeringLeader, expectAddress } from "../../../lab/observers/observe.ts";
+import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
-import { answererOtherThan, expectAnswersMatchStatus, expectStays } from "../observers/leaders.ts";
-import { answeringLeader, expectAddress } from "../observers/observe.ts";
-import { advertisement, pool } from "../resources.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);

@@ -1,6 +1,6 @@
 /** The manifests of the walkthrough, as YAML that users can copy. */
-import { BACKEND_HOST } from "../cluster/hosts.ts";
-import { BACKEND_IMAGE } from "../images.ts";
+import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
+import { BACKEND_IMAGE } from "../../../lab/images.ts";
 
 /** The pool and the advertisement from the documentation, also in pool.yaml. */
 export const POOL_FILE = new URL("./pool.yaml", import.meta.url);

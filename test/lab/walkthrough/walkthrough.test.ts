@@ -6,13 +6,11 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { onTestFailed, test } from "vitest";
-import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
-import { describeOnLab } from "../describe-on-lab.ts";
-import { eventually } from "../eventually.ts";
-import { HERALD_NAMESPACE } from "../kubelet/pods.ts";
-import { CLIENT, type Lab } from "../lab.ts";
-import { answererOtherThan, expectStays } from "../observers/leaders.ts";
-import { metricOf } from "../observers/metrics.ts";
+import { eventually } from "../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
+import { CLIENT, type Lab } from "../../../lab/lab.ts";
+import { answererOtherThan, expectStays } from "../../../lab/observers/leaders.ts";
+import { metricOf } from "../../../lab/observers/metrics.ts";
 import {
   WITHIN,
   addressOf,
@@ -24,9 +22,11 @@ import {
   settledLeader,
   untilAnswerFrom,
   untilCaptured,
-} from "../observers/observe.ts";
-import { Prober } from "../prober.ts";
-import { Heartbeats, longestOf } from "../stalls.ts";
+} from "../../../lab/observers/observe.ts";
+import { Prober } from "../../../lab/prober.ts";
+import { Heartbeats, longestOf } from "../../../lab/stalls.ts";
+import { Bird, fileOfGuide, nextHops } from "../bgp/routers.ts";
+import { describeOnLab } from "../describe-on-lab.ts";
 import { BUSY, POOL_FILE, app, deployment, service } from "./manifests.ts";
 
 const NODE_ASSIGNED =

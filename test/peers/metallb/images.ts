@@ -1,7 +1,7 @@
 /** Images of the real MetalLB, which `scripts/setup peers` builds from its published Go module. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { cacheFolder, LabUnavailable } from "../../lab/programs.ts";
+import { cacheFolder, LabUnavailable } from "../../../lab/programs.ts";
 
 /** An image of one of MetalLB's programs. */
 export interface MetalLbImage {

@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { cacheFolder, LabUnavailable } from "../../../lab/programs.ts";
 import type { KindLab } from "../../kind/kind-lab.ts";
-import { cacheFolder, LabUnavailable } from "../../lab/programs.ts";
 import { metalLbImages, metalLbVersion } from "./images.ts";
 
 /** Namespace of MetalLB's manifests, and Herald's default. */

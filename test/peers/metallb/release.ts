@@ -1,8 +1,8 @@
 /** The release `metallb`, whose chart changes between MetalLB's and Herald's. */
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
+import { CHECKOUT, programPath } from "../../../lab/programs.ts";
 import type { Terminal } from "../../lab/page-commands.ts";
-import { CHECKOUT, programPath } from "../../lab/programs.ts";
 import { METALLB_NAMESPACE, metalLbChart } from "./installation.ts";
 
 /**

@@ -1,10 +1,10 @@
 /** Situations in which the nodes advertise the VIPs over BGP to the client's router. */
 import assert from "node:assert/strict";
+import { setCable } from "../../../../lab/cluster/topology.ts";
+import { eventually } from "../../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
+import { pause } from "../../../../lab/poll.ts";
 import { fileOfGuide } from "../../bgp/routers.ts";
-import { setCable } from "../../cluster/topology.ts";
-import { eventually } from "../../eventually.ts";
-import { HERALD_NAMESPACE } from "../../kubelet/pods.ts";
-import { pause } from "../../poll.ts";
 import { type Scene, SETUP_MS } from "../scene/scene.ts";
 import type { Situation } from "../situation.ts";
 import {

@@ -1,11 +1,11 @@
 /** A router between the nodes and the client. Each change lasts until the scene is undone. */
 import assert from "node:assert/strict";
+import { namespaceOf } from "../../../../lab/cluster/hosts.ts";
+import { batch } from "../../../../lab/cluster/topology.ts";
+import { eventually } from "../../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
+import { CLIENT } from "../../../../lab/lab.ts";
 import { Bird, fileOfGuide, Frr, nextHops } from "../../bgp/routers.ts";
-import { namespaceOf } from "../../cluster/hosts.ts";
-import { batch } from "../../cluster/topology.ts";
-import { eventually } from "../../eventually.ts";
-import { HERALD_NAMESPACE } from "../../kubelet/pods.ts";
-import { CLIENT } from "../../lab.ts";
 import { type Scene, SETUP_MS } from "../scene/scene.ts";
 
 /** The nodes' default gateway. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { namespaceOf } from "../../cluster/hosts.ts";
-import { eventually } from "../../eventually.ts";
-import { CLIENT, type Lab } from "../../lab.ts";
-import { ClientProgram } from "../../observers/client-program.ts";
+import { namespaceOf } from "../../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../../lab/eventually.ts";
+import { CLIENT, type Lab } from "../../../../lab/lab.ts";
+import { ClientProgram } from "../../../../lab/observers/client-program.ts";
 import type { Round } from "./connect-program.ts";
 
 /** `keep`: for hours, as a router does. `flush`: never, as if each client were new. */

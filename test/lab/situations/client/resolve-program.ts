@@ -6,6 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { BACKEND_HOST, hostsOf } from "../../../../lab/cluster/hosts.ts";
 import { formatIpAddress, parseIpAddress } from "../../../../lib/net/ip-address.ts";
 import {
   decodeNeighborReply,
@@ -14,7 +15,6 @@ import {
 } from "../../../../speaker/layer2/neighbor-frames.ts";
 import { openArpSocket, openNdpSocket } from "../../../../speaker/linux/sockets/packet-socket.ts";
 import { parseMacAddress } from "../../../../speaker/wire/mac-address.ts";
-import { BACKEND_HOST, hostsOf } from "../../cluster/hosts.ts";
 
 /** The pause between two requests keeps the sockets' buffers from overflowing. */
 const REQUEST_INTERVAL_MS = 3;

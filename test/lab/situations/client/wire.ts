@@ -1,11 +1,11 @@
 /** What the hosts outside of the cluster see of ARP and NDP. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { BACKEND_HOST, hostsOf } from "../../cluster/hosts.ts";
-import { labFolder } from "../../cluster/state.ts";
-import { CLIENT, type Lab } from "../../lab.ts";
-import { startCapture } from "../../observers/capture.ts";
-import { NODE } from "../../programs.ts";
+import { BACKEND_HOST, hostsOf } from "../../../../lab/cluster/hosts.ts";
+import { labFolder } from "../../../../lab/cluster/state.ts";
+import { CLIENT, type Lab } from "../../../../lab/lab.ts";
+import { startCapture } from "../../../../lab/observers/capture.ts";
+import { NODE } from "../../../../lab/programs.ts";
 
 /** A gratuitous ARP or an unsolicited neighbor advertisement. */
 export interface CapturedAnnouncement {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeEach, describe } from "vitest";
-import { whyNoLab } from "../../lab.ts";
+import { whyNoLab } from "../../../../lab/lab.ts";
 import { HERALD, Testbed, type TestbedOptions } from "./testbed.ts";
 
 /** As `describeOnLab`, for tests that share a testbed with Herald. */

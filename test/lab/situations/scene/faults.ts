@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { MEMBERSHIP_PORT } from "../../cluster/herald-workloads.ts";
-import { BACKEND_HOST } from "../../cluster/hosts.ts";
-import { ClientProgram } from "../../observers/client-program.ts";
-import { pause, poll } from "../../poll.ts";
+import { MEMBERSHIP_PORT } from "../../../../lab/cluster/herald-workloads.ts";
+import { BACKEND_HOST } from "../../../../lab/cluster/hosts.ts";
+import { ClientProgram } from "../../../../lab/observers/client-program.ts";
+import { pause, poll } from "../../../../lab/poll.ts";
 import { SETUP_MS, type Scene } from "./scene.ts";
 
 /** Ends a fault early. */

@@ -1,5 +1,5 @@
 /** Networks that differ from a plain switch. Each change lasts until the scene is undone. */
-import { CLIENT } from "../../lab.ts";
+import { CLIENT } from "../../../../lab/lab.ts";
 import type { Scene } from "./scene.ts";
 
 /** The switch learns IPv4 addresses from ARP frames, and answers the nodes' requests itself. */

@@ -1,8 +1,8 @@
-import { BACKEND_HOST, CONTROL_HOST } from "../../cluster/hosts.ts";
-import { eventually } from "../../eventually.ts";
-import { HERALD_NAMESPACE } from "../../kubelet/pods.ts";
-import { CLIENT, type Lab } from "../../lab.ts";
-import { advertisement, pool } from "../../resources.ts";
+import { BACKEND_HOST, CONTROL_HOST } from "../../../../lab/cluster/hosts.ts";
+import { eventually } from "../../../../lab/eventually.ts";
+import { HERALD_NAMESPACE } from "../../../../lab/kubelet/pods.ts";
+import { CLIENT, type Lab } from "../../../../lab/lab.ts";
+import { advertisement, pool } from "../../../../lab/resources.ts";
 import { leadersOf, outputOf } from "../client/wire.ts";
 import { type Testbed, WEB } from "./testbed.ts";
 

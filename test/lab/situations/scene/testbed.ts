@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { BACKEND_HOST, hostsOf } from "../../cluster/hosts.ts";
-import { ProcessTable, signalProcess } from "../../cluster/processes.ts";
-import { labFolder } from "../../cluster/state.ts";
-import { eventually } from "../../eventually.ts";
-import { HERALD_NAMESPACE, HOSTNAME_LABEL } from "../../kubelet/pods.ts";
-import { CLIENT, Lab } from "../../lab.ts";
+import { BACKEND_HOST, hostsOf } from "../../../../lab/cluster/hosts.ts";
+import { ProcessTable, signalProcess } from "../../../../lab/cluster/processes.ts";
+import { labFolder } from "../../../../lab/cluster/state.ts";
+import { eventually } from "../../../../lab/eventually.ts";
+import { HERALD_NAMESPACE, HOSTNAME_LABEL } from "../../../../lab/kubelet/pods.ts";
+import { CLIENT, Lab } from "../../../../lab/lab.ts";
 import { outputOf } from "../client/wire.ts";
 
 /** The speaker under test. Herald's controller assigns the IP addresses for each of them. */

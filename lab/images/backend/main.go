@@ -1,6 +1,6 @@
 // The pod behind a Service on kind. It serves HTTP on port 8080 and UDP on port 8081.
 // An answer is one line of JSON with the names of the pod and its node, and the client's address.
-// In the lab, test/lab/kubelet/backend-server.ts gives the same answers.
+// In the lab, lab/kubelet/backend-server.ts gives the same answers.
 //
 // Environment: POD_NAME, NODE_NAME, and DRAIN_SECONDS (time to serve after SIGTERM, default 0).
 //

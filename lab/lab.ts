@@ -32,7 +32,7 @@ const COMMAND_BUDGET_MS = 300_000;
 const ARPING_GRACE_SECONDS = 10;
 
 /** The plugin of the user's machine, as `scripts/build.ts` makes it. */
-const PLUGIN = join(import.meta.dirname, "../../dist/kubectl-herald");
+const PLUGIN = join(import.meta.dirname, "../dist/kubectl-herald");
 
 /** The result of a command in the lab. */
 export interface CommandResult {

@@ -13,7 +13,7 @@ export function backendProgram(): string {
   return join(
     cacheFolder(),
     "bin",
-    `backend-${goSourcesSum(join(CHECKOUT, "test/lab/images/backend"))}`,
+    `backend-${goSourcesSum(join(CHECKOUT, "lab/images/backend"))}`,
     "backend",
   );
 }

@@ -1,8 +1,8 @@
 import { closeSync } from "node:fs";
 import { get } from "node:http";
 import { Socket } from "node:net";
-import { connectIp, openIpDescriptor } from "../../../speaker/linux/libc-inet.ts";
-import { inNetworkNamespace } from "../../netns/network-namespace.ts";
+import { connectIp, openIpDescriptor } from "../../speaker/linux/libc-inet.ts";
+import { inNetworkNamespace } from "../network-namespace.ts";
 
 const TIMEOUT_MS = 2000;
 

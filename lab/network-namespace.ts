@@ -1,7 +1,7 @@
 /** Network namespaces, which isolate the traffic of tests and benchmarks. Needs root. */
 
 import { closeSync, openSync } from "node:fs";
-import { enterNetworkNamespace } from "../../speaker/linux/libc.ts";
+import { enterNetworkNamespace } from "../speaker/linux/libc.ts";
 
 /**
  * Runs `action` with the calling thread inside the namespace /run/netns/`name`, and then returns to

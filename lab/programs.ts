@@ -4,7 +4,7 @@ import { accessSync, constants, readdirSync, readFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 
 /** The checkout that this file is part of. */
-export const CHECKOUT = resolve(import.meta.dirname, "../..");
+export const CHECKOUT = resolve(import.meta.dirname, "..");
 
 /** The Node.js that runs the lab's own programs and Herald's. */
 export const NODE = join(CHECKOUT, "node_modules/.bin/node");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CHART } from "../../../scripts/chart-render.ts";
+import { CHART } from "../../scripts/chart-render.ts";
 import { readToken } from "../cluster/control-plane.ts";
 import { hostsOf } from "../cluster/hosts.ts";
 import { ProcessTable } from "../cluster/processes.ts";

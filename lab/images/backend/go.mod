@@ -1,0 +1,3 @@
+module herald/lab/images/backend
+
+go 1.24

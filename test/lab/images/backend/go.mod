@@ -1,3 +1,0 @@
-module herald/test/lab/images/backend
-
-go 1.24
