@@ -112,7 +112,10 @@ describe("kubectl herald bundle", () => {
     const shared = shareableSnapshot(snapshot);
     expect(JSON.stringify(snapshot).split(SECRET).length).toBeGreaterThan(50);
     expect(JSON.stringify(shared)).not.toContain(SECRET);
-    expect(explainCluster(shared)).toEqual(explainCluster(snapshot));
+    const report = explainCluster(snapshot);
+    // The archive doesn't even name the Services without a VIP.
+    const singleNodeServices = report.singleNodeServices.filter(({ hasVip }) => hasVip);
+    expect(explainCluster(shared)).toEqual({ ...report, singleNodeServices });
     expect(shared.bgpPeers.map(({ spec }) => spec)).toMatchObject([
       { password: "(removed)" },
       { passwordSecret: { name: "router-password" } },

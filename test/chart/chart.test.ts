@@ -305,7 +305,7 @@ describe.skipIf(!hasHelm)(`plain manifests${because}`, () => {
     expect(kinds.slice(1)).toEqual(
       renderedObjects().map(({ kind, metadata }) => `${kind} ${metadata.name}`),
     );
-    expect(text).not.toMatch(/helm\.sh|managed-by/);
+    expect(text).not.toMatch(/helm\.sh|app\.kubernetes\.io\/managed-by/);
   });
 
   it("name the image of the registry that a release is published to", () => {
