@@ -57,7 +57,7 @@ const WITHOUT_CLUSTER = {
 };
 // These tests have their own, shorter timeouts.
 const ON_CLUSTER = { testTimeout: 900_000, hookTimeout: 600_000 };
-// Lab tests mostly wait. Two labs and the kind cluster use two cores well.
+// Lab tests mostly wait. Two labs and the project `situations` use two cores well.
 const ON_LAB = { ...ON_CLUSTER, maxWorkers: 2 };
 // All files share one cluster.
 const ON_KIND = { ...ON_CLUSTER, maxWorkers: 1, globalSetup: "test/kind/global-setup.ts" };
