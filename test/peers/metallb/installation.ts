@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheFolder, LabUnavailable } from "../../../lab/programs.ts";
 import type { KindLab } from "../../kind/kind-lab.ts";
+import { RESOURCES } from "../../lab/walkthrough/manifests.ts";
 import { metalLbImages, metalLbVersion } from "./images.ts";
 
 /** Namespace of MetalLB's manifests, and Herald's default. */
@@ -34,6 +35,8 @@ export function metalLbValues(): object {
     speaker: {
       image: image(speaker.reference),
       readinessProbe,
+      // Without a request, the speakers get no CPU time on a busy node, and the kubelet kills them.
+      resources: RESOURCES,
       frr: { enabled: false },
       ignoreExcludeLB: true,
     },
