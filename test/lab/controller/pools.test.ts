@@ -218,19 +218,16 @@ describeOnLab(
       await expectCounters(lab(), [1, 0, 9, 0]);
     });
 
-    test("the memberlist Secret is created once, and owned by the Deployment", async () => {
+    test("the memberlist Secret is created once, and outlives the Deployment", async () => {
       const read = async (): Promise<{
-        metadata: { uid: string; ownerReferences: { kind: string; name: string }[] };
+        metadata: { uid: string; ownerReferences?: unknown[] };
         data: { secretkey: string };
       }> =>
         (await lab().get("secret", "metallb-system", "memberlist")) as Awaited<
           ReturnType<typeof read>
         >;
       const before = await read();
-      assert.deepEqual(
-        before.metadata.ownerReferences.map(({ kind, name }) => `${kind}/${name}`),
-        ["Deployment/controller"],
-      );
+      assert.equal(before.metadata.ownerReferences, undefined);
       // The Secret's text is itself base64 without its padding: 16 bytes.
       assert.match(Buffer.from(before.data.secretkey, "base64").toString(), /^[A-Za-z0-9+/]{22}$/);
       signalProgram(lab(), "controller", "node1", "SIGTERM");
