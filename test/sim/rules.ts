@@ -274,6 +274,11 @@ const REPLIES: readonly Rule[] = [
     off: [MACHINE, "hasReplied ?", "false ?"],
   },
   {
+    name: "A new leader without a quorum probes once more",
+    scenario: "if no speaker reaches another",
+    off: [MACHINE, "probeAt = now + ARP_PROBE_INTERVAL_MS", "probeAt = undefined"],
+  },
+  {
     name: "A late reply is reported",
     scenario: "misses the probes is reported",
     off: ["vip/vips.ts", 'responder.by === "host" &&', "false &&"],

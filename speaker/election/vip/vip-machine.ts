@@ -197,7 +197,11 @@ function probe(state: Probing, event: VipEvent, view: VipView, now: Instant): Tr
   if (event.kind === "cached") return { state: { ...state, suspectMac: event.mac } };
   if (now < state.deadline) return { state };
   // 9. No live speaker or live host has replied.
-  if (state.sent === PROBES) return { state: becomeLeader(view, now, view.vacancyReason) };
+  if (state.sent === PROBES) {
+    // A speaker that this one can't talk to may have taken the VIP since the last probe.
+    const probeAt = now + ARP_PROBE_INTERVAL_MS;
+    return { state: { ...becomeLeader(view, now, view.vacancyReason), probeAt } };
+  }
   const hasReplied = state.hosts !== undefined || state.mac !== undefined;
   const deadline = now + (hasReplied ? SLOW_PROBE_INTERVAL_MS : ARP_PROBE_INTERVAL_MS);
   return { state: { ...state, sent: state.sent + 1, deadline }, action: "probe" };

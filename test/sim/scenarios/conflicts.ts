@@ -5,6 +5,7 @@
 import { strict as assert } from "node:assert";
 import type { ElectionOutput, Elector } from "../../../speaker/election/election-protocol.ts";
 import { Election } from "../../../speaker/election/election.ts";
+import { SLOW_PROBE_INTERVAL_MS } from "../../../speaker/election/timing.ts";
 import type { MachineFactory } from "../cluster.ts";
 import { groupRows } from "../draw.ts";
 import { macOf, type NodeId, nodeName } from "../events.ts";
@@ -15,9 +16,11 @@ import { type Scenario, Stage } from "./stage.ts";
 
 /** Time for which two nodes may answer, because a claim and an announcement travel. */
 const BOTH_MS = 60;
+/** Speakers that can't talk and probe at the same time both announce. The next probe settles it. */
+const RACE_MS = SLOW_PROBE_INTERVAL_MS + BOTH_MS;
 
-/** Time passes. At no moment do clients get two nodes for an address for longer than BOTH_MS. */
-function withOneAnswer(stage: Stage, ms: number, stepMs = 20): void {
+/** Time passes. At no moment do clients get two nodes for an address for longer than `bothMs`. */
+function withOneAnswer(stage: Stage, ms: number, stepMs = 20, bothMs = BOTH_MS): void {
   const since = new Map<string, number>();
   for (let at = 0; at < ms; at += stepMs) {
     stage.run(stepMs);
@@ -26,7 +29,7 @@ function withOneAnswer(stage: Stage, ms: number, stepMs = 20): void {
       if (answers.size < 2 || isHandedOver(stage, address)) since.delete(address);
       else since.set(address, since.get(address) ?? at);
       assert.ok(
-        at - (since.get(address) ?? at) <= BOTH_MS,
+        at - (since.get(address) ?? at) <= bothMs,
         `clients get nodes ${[...answers].join(" and ")} for ${address}`,
       );
     }
@@ -276,7 +279,7 @@ const speakersCutOff: Scenario = {
     withOneAnswer(stage, 60_000, 100);
     stage.expectNoMoves(begin);
     stage.cluster.node(stage.aLeader()).powerOff(stage.cluster.now);
-    withOneAnswer(stage, 8_000);
+    withOneAnswer(stage, 8_000, 20, RACE_MS);
     stage.untilLed(1);
   },
 };
@@ -293,9 +296,7 @@ const coldAndClosed: Scenario = {
     });
     for (const { id } of stage.cluster.nodes) stage.cluster.network.firewalled.add(id);
     stage.cluster.fault("partition", "all ports are closed");
-    // Speakers that probe at the same moment both announce, and then find each other.
-    stage.run(2_000);
-    withOneAnswer(stage, 18_000);
+    withOneAnswer(stage, 20_000, 20, RACE_MS);
     stage.untilLed(1);
   },
 };
