@@ -115,7 +115,11 @@ export class Scene {
   /** Deletes the Services, the pool, and the L2Advertisement. */
   async deleteServices(): Promise<void> {
     const collection = `/api/v1/namespaces/default/services?labelSelector=${NAME}`;
-    await this.lab.kubectl(["delete", "--raw", collection]);
+    // The API server ends the request after 34 s, which a busy machine needs for 100 Services.
+    await eventually(() => this.lab.kubectl(["delete", "--raw", collection]), {
+      timeoutMs: 120_000,
+      what: "the Services to be deleted",
+    });
     const kinds = "l2advertisements,ipaddresspools";
     await this.lab.kubectl(["delete", kinds, "--all", "-n", HERALD_NAMESPACE]);
     await this.shell(CLIENT, "ip neigh flush all");
