@@ -274,6 +274,11 @@ const REPLIES: readonly Rule[] = [
     off: [MACHINE, "hasReplied ?", "false ?"],
   },
   {
+    name: "A stall after the last probe causes another",
+    scenario: "slow speakers that start with a closed port",
+    off: [MACHINE, "isStalled = state.sent === PROBES", "isStalled = false"],
+  },
+  {
     name: "A new leader without a quorum probes once more",
     scenario: "if no speaker reaches another",
     off: [MACHINE, "probeAt = now + ARP_PROBE_INTERVAL_MS", "probeAt = undefined"],

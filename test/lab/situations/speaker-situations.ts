@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { HERALD_NAMESPACE } from "../../../lab/kubelet/pods.ts";
 import { Connections } from "../../../lab/observers/connections.ts";
 import { pause } from "../../../lab/poll.ts";
-import { type CapturedAnnouncement, leadersOf, recordAnnouncements } from "./client/wire.ts";
+import { type CapturedAnnouncement, recordAnnouncements } from "./client/wire.ts";
 import { leadsNothing } from "./node-situations.ts";
 import { breakUpgrade, closeMembershipPort, throttle } from "./scene/faults.ts";
 import type { Scene } from "./scene/scene.ts";
@@ -65,15 +65,18 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
       throttle(scene, lab.nodes, { pauseMs: 80, runMs: 20 });
       await testbed.untilSpeakersReady();
       await pause(6000);
-      const stopRecording = await recordAnnouncements(lab);
-      scene.onUndo(stopRecording);
       await openPort();
       scene.startClock();
       return async () => {
-        await leadersOf(lab, vips);
+        // Until they meet, starved speakers miss each other's probes, and several can announce.
+        await scene.leaders();
+        const stopRecording = await recordAnnouncements(lab);
+        scene.onUndo(stopRecording);
+        await pause(5000);
         const announcements = await stopRecording();
         const moves = vips.reduce((sum, vip) => sum + countMoves(vip, announcements), 0);
-        assert.ok(moves <= 2 * vips.length, `${vips.length} VIPs moved ${moves} times`);
+        // A new VIP may still go to its first node.
+        assert.ok(moves <= vips.length, `${vips.length} VIPs moved ${moves} times`);
       };
     },
   },
