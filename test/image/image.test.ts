@@ -95,7 +95,7 @@ test(
   },
 );
 
-test("both programs and koffi start without root, and there is no other program", (context) => {
+test("both programs and koffi start without root, and the only other program is nft", (context) => {
   if (process.getuid?.() !== 0) return context.skip("needs root, for chroot");
   const inside = (...args: string[]): string =>
     execFileSync("chroot", ["--userspec=65534:65534", root, "/usr/local/bin/node", ...args], {
@@ -120,8 +120,11 @@ test("both programs and koffi start without root, and there is no other program"
       "find",
       [root, "-type", "f", "-perm", "/111", "-not", "-name", "*.so*", "-printf", "%P\n"],
       { encoding: "utf8" },
-    ),
-    "usr/local/bin/node\n",
+    )
+      .trim()
+      .split("\n")
+      .toSorted(),
+    ["usr/local/bin/node", "usr/sbin/nft"],
   );
 });
 
