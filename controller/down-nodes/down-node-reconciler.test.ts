@@ -30,18 +30,24 @@ class Cluster {
   /** By node: the process that answers. The SpeakerStatus always names "first". */
   readonly processes = new Map<string, string | undefined>();
   readonly warnings: unknown[] = [];
+  /** How often the controller has asked a speaker for its process. */
+  questions = 0;
 
   constructor() {
     for (const name of ["a", "b", "c"]) {
       this.setNode(name, "True");
       this.processes.set(name, "first");
-      const labels = { "app.kubernetes.io/component": "speaker" };
-      this.client.put(pods, {
-        metadata: { namespace: NAMESPACE, name, labels },
-        spec: { nodeName: name, containers: [] },
-        status: { phase: "Running" },
-      });
+      this.setSpeaker(name, "True");
     }
+  }
+
+  setSpeaker(name: string, ready: string): void {
+    const labels = { "app.kubernetes.io/component": "speaker" };
+    this.client.put(pods, {
+      metadata: { namespace: NAMESPACE, name, labels },
+      spec: { nodeName: name, containers: [] },
+      status: { phase: "Running", conditions: [{ type: "Ready", status: ready }] },
+    });
   }
 
   setNode(name: string, ready: string): void {
@@ -99,7 +105,10 @@ class Cluster {
       recorder: { event() {} },
       registry: new Registry(),
       tcpProbe: ({ host }, _, onAnswer) => (this.silent.has(host) ? undefined : onAnswer()),
-      askSpeaker: async (host) => (this.silent.has(host) ? undefined : this.processes.get(host)),
+      askSpeaker: async (host) => {
+        this.questions += 1;
+        return this.silent.has(host) ? undefined : this.processes.get(host);
+      },
       namespace: NAMESPACE,
       podName: "",
       marksPods: "true",
@@ -235,6 +244,31 @@ describe("the pods of a node that is down", () => {
     await cluster.report("b: c:");
     expect(await cluster.marked()).toEqual([]);
     await cluster.takeDownA();
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+
+  it("are marked if its kubelet has reported the Node as not ready before", async () => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.setNode("a", "False");
+    await cluster.takeDownA();
+    expect(await cluster.serving()).toEqual(["b1"]);
+
+    // A node can stay down for weeks.
+    await cluster.clock.advance(60_000);
+    const requests = cluster.client.calls.length;
+    await cluster.clock.advance(60_000);
+    expect(cluster.client.calls.length - requests).toBeLessThan(20);
+    expect(cluster.questions).toBe(0);
+  });
+
+  it("are marked when the speakers that report it become ready", async () => {
+    const cluster = clusterWith("a1", "b1");
+    for (const node of "bc") cluster.setSpeaker(node, "False");
+    await cluster.takeDownA();
+    expect(await cluster.marked()).toEqual([]);
+
+    for (const node of "bc") cluster.setSpeaker(node, "True");
+    await cluster.clock.advance(3_000);
     expect(await cluster.marked()).toEqual(["a1"]);
   });
 

@@ -2,8 +2,8 @@
  * Takes the pods of a node that is down out of their Services, so that kube-proxy and ingress
  * controllers stop sending requests to them. docs/concepts/node-failure.md has the rules.
  *
- * It's level-triggered: while any speaker reports a node that is still Ready, each pass reads the
- * cluster anew. It runs in every replica, because that node may have run the active one.
+ * It's level-triggered: while any speaker reports a node, each pass reads the cluster anew. It runs
+ * in every replica, because that node may have run the active one.
  */
 import type { Counter, Registry } from "prom-client";
 import { podsOf, speakersOf } from "../../lib/diagnosis/cluster/speaker-settings.ts";
@@ -48,7 +48,7 @@ const KEY = "cluster";
 /** Number of nodes that are probed for comparison. */
 const CONTROL_NODES = 3;
 /**
- * Time between two passes (milliseconds): while a node is down, while the reported nodes answer,
+ * Time between two passes (milliseconds): while a Ready node is down, while one is only reported,
  * and while Kubernetes knows all of them as not ready. A new report starts a pass at once.
  */
 const INTERVAL_MS = { down: 200, reported: 2_000, notReady: 30_000 } as const;
@@ -113,7 +113,7 @@ export class DownNodeReconciler {
   readonly #obstacles = new Map<string, string>();
   /** The nodes with a ready speaker, in the last pass. */
   #speakers: ReadonlySet<string> = new Set();
-  /** The Ready nodes that were down by the vote and by the probe, in the last pass. */
+  /** The nodes that were down by the vote and by the probe, in the last pass. */
   #down: ReadonlySet<string> = new Set();
 
   constructor(options: DownNodeReconcilerOptions) {
@@ -178,30 +178,30 @@ export class DownNodeReconciler {
     if (this.#reported().size === 0) return "done";
     const startedAt = clock.now();
     const cluster = await this.#readCluster();
-    // A pause is longer than the pass, so a large cluster or a slow API server gets fewer requests.
-    const again = (ms: number): WorkResult => ({
-      kind: "retryAfter",
-      ms: ms + clock.now() - startedAt,
-    });
     this.#speakers = speakersOf(cluster.pods).ready;
     const reports = reportsOf(this.#statuses.list(), this.#speakers);
     this.#forgetAllBut(new Set(reports.keys()));
-    // Kubernetes itself marks the pods of a Node that isn't ready.
-    const suspects = cluster.nodes.filter((node) => reports.has(nameOf(node)) && !isNotReady(node));
-    if (suspects.length === 0 || marksPods === "false") {
-      this.#down = new Set();
-      return again(INTERVAL_MS.notReady);
-    }
+    if (marksPods === "false") return { kind: "retryAfter", ms: INTERVAL_MS.notReady };
+    // Also those that aren't Ready. Kubernetes marks no pods if the kubelet has reported that.
+    const suspects = cluster.nodes.filter((node) => reports.has(nameOf(node)));
     const lost = await this.#judge(suspects, cluster);
-    if (this.#down.size === 0) return again(INTERVAL_MS.reported);
     try {
-      await this.#markAll(cluster, lost);
+      if (this.#down.size > 0) await this.#markAll(cluster, lost);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       for (const node of this.#down) this.#explain(node, `a request failed: ${reason}`);
       throw error;
     }
-    return again(INTERVAL_MS.down);
+    // A pause is longer than the pass, so a large cluster or a slow API server gets fewer requests.
+    return { kind: "retryAfter", ms: this.#intervalMs(cluster) + clock.now() - startedAt };
+  }
+
+  #intervalMs(cluster: Cluster): number {
+    const ready = new Set(cluster.nodes.filter((node) => !isNotReady(node)).map(nameOf));
+    if (!ready.isDisjointFrom(this.#down)) return INTERVAL_MS.down;
+    // A speaker that isn't ready has no vote, but can get one without writing a new report.
+    const reports = reportsOf(this.#statuses.list(), ready);
+    return ready.isDisjointFrom(reports) ? INTERVAL_MS.notReady : INTERVAL_MS.reported;
   }
 
   async #readCluster(): Promise<Cluster> {
@@ -318,7 +318,8 @@ export class DownNodeReconciler {
       await this.#slices.follow(marked, false);
     } finally {
       // This comes last, so that the remover sees all of this pass.
-      this.#remover.follow({ name: node, addresses: addressesOf(object), speaker });
+      const addresses = addressesOf(object);
+      if (!isNotReady(object)) this.#remover.follow({ name: node, addresses, speaker });
     }
     if (errors.length > 0) throw errors[0];
   }
