@@ -1,5 +1,5 @@
 import { Registry } from "prom-client";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
 import {
@@ -11,6 +11,7 @@ import {
   speakerStatuses,
 } from "../../lib/kube/objects.ts";
 import { FakeClock, settle } from "../../lib/runtime/clock-fake.ts";
+import { sleep } from "../../lib/runtime/clock.ts";
 import { silentLogger } from "../../lib/runtime/log.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import { DownNodeReconciler } from "./down-node-reconciler.ts";
@@ -269,6 +270,35 @@ describe("the pods of a node that is down", () => {
 
     for (const node of "bc") cluster.setSpeaker(node, "True");
     await cluster.clock.advance(3_000);
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+
+  it("are marked in a second outage, although the first one ended during a pass", async () => {
+    const cluster = clusterWith("a1", "b1");
+    await cluster.takeDownA();
+    const list = cluster.client.list.bind(cluster.client);
+    const slow = vi.spyOn(cluster.client, "list").mockImplementation(async (type, options) => {
+      const result = await list(type, options);
+      if (type.plural === "endpointslices") await sleep(cluster.clock, 3_000);
+      return result;
+    });
+    await cluster.clock.advance(1_000);
+    slow.mockRestore();
+    cluster.silent.clear();
+    await cluster.report("b: c:", 10_000);
+    expect(await cluster.marked()).toEqual([]);
+
+    await cluster.takeDownA();
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
+
+  it("are marked in a second outage, although it never answered the probe", async () => {
+    const cluster = clusterWith("a1", "b1");
+    cluster.silent.add("a");
+    await cluster.report("b:a c:ab");
+    cluster.setService("web", ["a1", "b1"]);
+    await cluster.report("b:");
+    await cluster.report("b:a");
     expect(await cluster.marked()).toEqual(["a1"]);
   });
 

@@ -105,7 +105,7 @@ export class DownNodeReconciler {
   readonly #remover: MarkRemover;
   readonly #markedTotal: Counter;
   /**
-   * By node, since it last answered: the UIDs of the pods that weren't ready at some time. If one
+   * By node, in its present outage: the UIDs of the pods that weren't ready at some time. If one
    * of them is ready again, a live kubelet has said so.
    */
   readonly #unready = new Map<string, Set<string>>();
@@ -243,7 +243,7 @@ export class DownNodeReconciler {
       const obstacle = obstacleOf(node);
       if (obstacle === undefined) down.add(node);
       else this.#explain(node, obstacle);
-      if (obstacle === OBSTACLES.answered) this.#unready.delete(node);
+      if (obstacle === OBSTACLES.answered || !voted.has(node)) this.#unready.delete(node);
     }
     this.#down = down;
     return lost;
@@ -287,6 +287,8 @@ export class DownNodeReconciler {
   async #markNode(object: Node, situation: Situation): Promise<void> {
     const { client, namespace, log } = this.#options;
     const node = nameOf(object);
+    // The outage can have ended during this pass, and nothing of it may stay for the next one.
+    if (!this.#down.has(node)) return;
     const status = this.#statuses.get(`${namespace}/${node}`);
     const speaker = status && speakerStatusOf(status).process;
     const unready = this.#unready.get(node) ?? new Set();
