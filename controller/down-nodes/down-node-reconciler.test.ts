@@ -330,6 +330,20 @@ describe("the pods of a node that is down", () => {
     await cluster.takeDownA();
     expect(await cluster.marked()).toEqual([]);
   });
+
+  it("are marked although a slice in another namespace calls them not ready", async () => {
+    const cluster = clusterWith("a1", "b1!");
+    const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });
+    cluster.client.put(endpointSlices, {
+      metadata: { namespace: "tenant", name: "forged" },
+      addressType: "IPv4",
+      endpoints: [{ addresses: [], ...slice.endpoints?.[0], conditions: { ready: false } }],
+    });
+    await cluster.takeDownA();
+    cluster.setService("web", ["a1", "b1"]);
+    await cluster.clock.advance(2_000);
+    expect(await cluster.marked()).toEqual(["a1"]);
+  });
 });
 
 describe("a mark", () => {

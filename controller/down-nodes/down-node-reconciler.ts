@@ -14,6 +14,7 @@ import {
   type CustomResource,
   type Node,
   nodes,
+  type ObjectMeta,
   type Pod,
   pods,
   speakerStatuses,
@@ -105,7 +106,7 @@ export class DownNodeReconciler {
   readonly #remover: MarkRemover;
   readonly #markedTotal: Counter;
   /**
-   * By node, in its present outage: the UIDs of the pods that weren't ready at some time. If one
+   * By node, in its present outage: the pods that weren't ready at some time, as `idOf`. If one
    * of them is ready again, a live kubelet has said so.
    */
   readonly #unready = new Map<string, Set<string>>();
@@ -299,7 +300,7 @@ export class DownNodeReconciler {
     const errors = await forEachPod(selected, async (claim) => {
       const pod = await readPod(client, claim);
       if (pod === undefined || !this.#down.has(node)) return;
-      if (isReady(pod) && unready.has(claim.uid)) {
+      if (isReady(pod) && unready.has(idOf(claim))) {
         count.reverted += 1;
       } else if (isReady(pod) && (await this.#mark(pod, markMessage(node, speaker?.id)))) {
         count.marked += 1;
@@ -308,8 +309,8 @@ export class DownNodeReconciler {
         marked.push(pod);
       }
     });
-    for (const { metadata } of marked) unready.add(metadata.uid ?? "");
-    for (const { uid } of unreadyPods(node, situation)) unready.add(uid);
+    for (const { metadata } of marked) unready.add(idOf(metadata));
+    for (const claim of unreadyPods(node, situation)) unready.add(idOf(claim));
     if (count.marked > 0) {
       const msg = `Node ${node} is down. Marked ${count.marked} of its pods as not ready`;
       log.info("downNodePodsMarked", { msg, node, marked: count.marked });
@@ -354,6 +355,11 @@ function noSurvivor(services: readonly string[]): string {
 
 function reportedBy(status: CustomResource | undefined): ReadonlySet<string> {
   return new Set(status && speakerStatusOf(status).deadNodes?.map(({ node }) => node));
+}
+
+/** A forged slice can name any UID, but it speaks only for its own namespace. */
+function idOf({ namespace = "", uid = "" }: Pick<ObjectMeta, "namespace" | "uid">): string {
+  return `${namespace}/${uid}`;
 }
 
 function nameOf({ metadata }: Node): string {
