@@ -32,14 +32,19 @@ export function monitoringDefinition(kind: string, plural: string): unknown {
 }
 
 /** One of MetalLB's workloads, with what the chart looks at. */
-export function metalLb(kind: "Deployment" | "DaemonSet", spec: object, image: string): unknown {
+export function metalLb(
+  kind: "Deployment" | "DaemonSet",
+  spec: object,
+  image: string,
+  namespace = NAMESPACE,
+): unknown {
   const labels = { x: "y" };
   const livenessProbe = { httpGet: { port: 17472 } };
   const container = { name: "lb", image, ports: [{ containerPort: 7946 }], livenessProbe };
   return {
     apiVersion: "apps/v1",
     kind,
-    metadata: { name: "lb", namespace: NAMESPACE },
+    metadata: { name: "lb", namespace },
     spec: {
       ...spec,
       selector: { matchLabels: labels },

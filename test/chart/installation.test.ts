@@ -336,6 +336,18 @@ describe.skipIf(missing !== undefined)(
       await run(["delete", "deployments,daemonsets", "lb", "-n", NAMESPACE]);
     });
 
+    it("is upgraded although a tenant's workloads look like MetalLB's", async () => {
+      const values = "crds.enabled=false,speaker.memberlist.mlBindPort=7946";
+      const args = ["herald", CHART, "-n", NAMESPACE, "--set", values];
+      mustHelm("install", ...args);
+      await apply(metalLb("Deployment", { replicas: 1 }, "metallb/controller", "network"));
+      await apply(metalLb("DaemonSet", {}, "metallb/speaker", "network"));
+      const { code, stderr } = helmHere("upgrade", ...args);
+      await run(["delete", "deployments,daemonsets", "lb", "-n", "network"]);
+      mustHelm("uninstall", "herald", "-n", NAMESPACE);
+      expect(code, stderr).toBe(0);
+    });
+
     describe("what MetalLB leaves when only its workloads are deleted is taken over", () => {
       const service = { name: "metallb-webhook-service", namespace: NAMESPACE };
       const crd = "crd/bgppeers.metallb.io";

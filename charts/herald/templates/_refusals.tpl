@@ -26,9 +26,17 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 {{- if not (and $isOwn $release.IsUpgrade) -}}true{{- end -}}
 {{- end -}}
 
+{{/*
+Where to look for MetalLB. An installation searches all namespaces, because it may have chosen the wrong one.
+An upgrade doesn't, or else any tenant could block it with the name of an image.
+*/}}
+{{- define "herald.searchedNamespace" -}}
+{{- if .Release.IsUpgrade -}}{{ .Release.Namespace }}{{- end -}}
+{{- end -}}
+
 {{/* Two controllers would overwrite each other's assignments. "helm template" has no cluster to query, so it can't detect this. */}}
 {{- define "herald.refuseMetalLbController" -}}
-{{- range (lookup "apps/v1" "Deployment" "" "").items -}}
+{{- range (lookup "apps/v1" "Deployment" (include "herald.searchedNamespace" .) "").items -}}
 {{- if and .spec.replicas (regexMatch "metallb.controller" (first .spec.template.spec.containers).image) (include "herald.outlivesUpgrade" (list $ .)) -}}
 {{- $advice := "To replace MetalLB, follow" -}}
 {{- with get (.metadata.annotations | default dict) "meta.helm.sh/release-name" -}}
@@ -46,7 +54,7 @@ Rejects an installation that can't work, and says what to do instead. Values tha
   "speaker.livenessProbe.port" (.Values.speaker.livenessProbe.port | default 17472)
   "speaker.memberlist.mlBindPort" .Values.speaker.memberlist.mlBindPort
 -}}
-{{- range $speakers := (lookup "apps/v1" "DaemonSet" "" "").items -}}
+{{- range $speakers := (lookup "apps/v1" "DaemonSet" (include "herald.searchedNamespace" .) "").items -}}
 {{- $containers := .spec.template.spec.containers -}}
 {{- if and (regexMatch "metallb.speaker" (first $containers).image) (include "herald.outlivesUpgrade" (list $ .)) -}}
 {{- $theirs := list -}}
