@@ -7,8 +7,8 @@ import type { BgpView } from "../peering/bgp-announcer.ts";
 
 const MESSAGE =
   `Herald ignores the empty label ${EXCLUDE_LABEL}, because the cluster has only control plane ` +
-  "nodes. When the first worker joins, it takes all VIPs. Set the label to false to keep this " +
-  "node in use, or to true to exclude it.";
+  "nodes. When the first worker joins, it takes all VIPs, and they are unreachable until its " +
+  "speaker runs. Before you add any node, set the label to false to keep this one in use.";
 
 export class ExclusionNotice {
   readonly #recorder: Pick<EventRecorder, "event">;
