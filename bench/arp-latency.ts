@@ -77,7 +77,6 @@ try {
       ({
         address,
         group: address,
-        interfaces: "all",
         candidates: [{ node: "node1", score: 0 }],
       }) as const,
   );

@@ -159,7 +159,6 @@ function rowsWith(names: readonly string[]): AddressRow[] {
   return Array.from({ length: ADDRESSES }, (_, index) => ({
     address: addressOf(index),
     group: addressOf(index),
-    interfaces: "all",
     candidates,
   }));
 }

@@ -93,8 +93,9 @@ export class FakePacketThread {
   #elect(address: string): void {
     const row = this.rows.get(address);
     const mine = row !== undefined && rank(row.group, row.candidates)[0] === this.#node;
-    if (mine && row.interfaces !== "all" && !row.interfaces.includes("eth0")) {
-      this.#onMessage({ kind: "blocked", address, wanted: row.interfaces });
+    const wanted = row?.candidates.find(({ node }) => node === this.#node)?.interfaces;
+    if (mine && wanted?.includes("eth0") === false) {
+      this.#onMessage({ kind: "blocked", address, wanted });
     } else if (mine && !this.led.has(address)) {
       this.led.add(address);
       const interfaces = [{ name: "eth0", index: 2, mac: "02:00:00:00:00:01", usable: true }];

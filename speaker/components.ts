@@ -245,6 +245,7 @@ function createReporters(context: Context): Reporters {
     statuses,
     leaderStatuses,
     announced: new AnnouncedServices({
+      node,
       clock,
       log,
       table,

@@ -6,12 +6,14 @@ import type { Announcement } from "./eligibility.ts";
 function announcement(
   addresses: string[],
   nodes: string[] | [string, number][] = ["node1", "node2"],
-  interfaces: string[] | "all" = "all",
+  interfaces?: string[],
 ): Announcement {
   const candidates = nodes.map((each) =>
-    typeof each === "string" ? { node: each, score: 0 } : { node: each[0], score: each[1] },
+    typeof each === "string"
+      ? { node: each, score: 0, interfaces }
+      : { node: each[0], score: each[1], interfaces },
   );
-  return { kind: "announce", addresses, candidates, interfaces };
+  return { kind: "announce", addresses, candidates };
 }
 
 function rowsOf(table: AddressTable): AddressRow[] {
@@ -91,8 +93,7 @@ describe("AddressTable", () => {
       {
         address: "10.0.0.1",
         group: "10.0.0.1",
-        candidates: [{ node: "node2", score: 3 }],
-        interfaces: ["eth0", "eth1"],
+        candidates: [{ node: "node2", score: 3, interfaces: ["eth0", "eth1"] }],
       },
     ]);
   });
@@ -133,7 +134,7 @@ const arbitraryAnnouncement = fc
     addresses: fc.subarray(addresses, { minLength: 1, maxLength: 2 }),
     nodes: fc.subarray(["node1", "node2", "node3"], { minLength: 1 }),
     score: fc.integer({ min: 0, max: 2 }),
-    interfaces: fc.oneof(fc.constant("all" as const), fc.subarray(["eth0", "eth1"])),
+    interfaces: fc.option(fc.subarray(["eth0", "eth1"], { minLength: 1 }), { nil: undefined }),
   })
   .map(({ addresses: held, nodes, score, interfaces }) =>
     announcement(

@@ -6,17 +6,21 @@
  * share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows have
  * the same candidates:
  *
- * - the nodes that may announce all Services of the group, each with its highest score;
+ * - the nodes that may announce all Services of the group, each with its highest score and the
+ *   interfaces of all;
  * - otherwise, the candidates of the Service whose key comes first.
  *
  * The second case occurs if Services share an address but have their endpoints on different nodes.
  * Some of the traffic still arrives, and every node decides the same.
- *
- * An address is announced on the interfaces of all the Services that have it.
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
-import type { Announcement, Candidate, ClientSample } from "./eligibility.ts";
+import {
+  type Announcement,
+  type Candidate,
+  type ClientSample,
+  joinInterfaces,
+} from "./eligibility.ts";
 
 /** A VIP, and the nodes that may announce it. */
 export interface AddressRow {
@@ -27,8 +31,6 @@ export interface AddressRow {
    * text. The rank depends on it.
    */
   readonly group: string;
-  /** Names of the interfaces that may announce the address. "all" means every usable one. */
-  readonly interfaces: readonly string[] | "all";
   /**
    * Nodes that may announce the address. Doesn't have to contain this node. The same on every node
    * that sees the same state of the cluster.
@@ -163,7 +165,6 @@ export class AddressTable {
       address,
       group,
       candidates,
-      interfaces: this.#interfacesOf(address),
       sample: this.#sampleOf(address),
       ...(order === undefined ? {} : { order }),
       ...(metalLbNode === undefined ? {} : { metalLbNode }),
@@ -174,16 +175,6 @@ export class AddressTable {
     return this.servicesOf(address)
       .map((key) => this.#services.get(key)?.sample)
       .find((sample) => sample !== undefined);
-  }
-
-  #interfacesOf(address: string): readonly string[] | "all" {
-    const names = new Set<string>();
-    for (const key of this.#holders.get(address) ?? []) {
-      const interfaces = this.#services.get(key)?.interfaces ?? [];
-      if (interfaces === "all") return "all";
-      for (const name of interfaces) names.add(name);
-    }
-    return [...names].sort(compareText);
   }
 }
 
@@ -199,14 +190,19 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
   if (others.every((other) => other.candidates === first.candidates)) return first.candidates;
   const common = new Map(first.candidates.map((candidate) => [candidate.node, candidate]));
   for (const other of others) {
-    const theirs = new Map(other.candidates.map((candidate) => [candidate.node, candidate.score]));
+    const theirs = new Map(other.candidates.map((candidate) => [candidate.node, candidate]));
     for (const [node, candidate] of common) {
       const their = theirs.get(node);
       if (their === undefined) common.delete(node);
-      else common.set(node, { ...candidate, score: Math.max(candidate.score, their) });
+      else common.set(node, mergeCandidate(candidate, their));
     }
   }
   return common.size === 0 ? first.candidates : [...common.values()];
+}
+
+function mergeCandidate(a: Candidate, b: Candidate): Candidate {
+  const interfaces = joinInterfaces(a.interfaces, b.interfaces);
+  return { ...a, score: Math.max(a.score, b.score), interfaces };
 }
 
 function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
@@ -223,16 +219,11 @@ type Placement = Omit<AddressRow, "address" | "group">;
 
 function samePlacement(a: Placement, b: Placement): boolean {
   return (
-    sameInterfaces(a.interfaces, b.interfaces) &&
     sameCandidates(a.candidates, b.candidates) &&
     sameSample(a.sample, b.sample) &&
     sameTexts(a.order ?? [], b.order ?? []) &&
     a.metalLbNode === b.metalLbNode
   );
-}
-
-function sameInterfaces(a: readonly string[] | "all", b: readonly string[] | "all"): boolean {
-  return a === "all" || b === "all" ? a === b : sameTexts(a, b);
 }
 
 function sameSample(a: ClientSample | undefined, b: ClientSample | undefined): boolean {
@@ -251,5 +242,9 @@ function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boole
   if (a === b) return true;
   if (a.length !== b.length) return false;
   const keys = ["node", "score", "isCordoned", "isOutdated"] as const;
-  return a.every((candidate, index) => keys.every((key) => candidate[key] === b[index]?.[key]));
+  return a.every(
+    (candidate, index) =>
+      keys.every((key) => candidate[key] === b[index]?.[key]) &&
+      sameTexts(candidate.interfaces ?? [], b[index]?.interfaces ?? []),
+  );
 }

@@ -203,7 +203,6 @@ describe("who may announce", () => {
         { node: "node2", score: 0 },
         { node: "node3", score: 0 },
       ],
-      interfaces: "all",
     });
   });
 
@@ -365,7 +364,7 @@ describe("who may announce", () => {
 describe("interfaces", () => {
   const rackA = [label("rack", "a")];
   const nodes = [node("node1", { labels: { rack: "a" } }), node("node2")];
-  const cases: [title: string, ads: L2Advertisement[], interfaces: readonly string[] | "all"][] = [
+  const cases: [title: string, ads: L2Advertisement[], interfaces: string[] | undefined][] = [
     [
       "those of the advertisement",
       [advertisement({ interfaces: ["eth1", "eth0"] })],
@@ -382,7 +381,7 @@ describe("interfaces", () => {
     [
       "all as soon as one names none",
       [advertisement({ name: "a", interfaces: ["eth1"] }), advertisement({ name: "b" })],
-      "all",
+      undefined,
     ],
     [
       "an advertisement for other nodes only does not count",
@@ -393,7 +392,7 @@ describe("interfaces", () => {
       ["eth1"],
     ],
     [
-      "an advertisement for this node counts",
+      "an advertisement for the node counts",
       [
         advertisement({ name: "a", interfaces: ["eth1"] }),
         advertisement({ name: "b", nodeSelectors: rackA, interfaces: ["eth2"] }),
@@ -402,22 +401,9 @@ describe("interfaces", () => {
     ],
   ];
   it.each(cases)("%s", (_title, ads, interfaces) => {
-    expect(evaluate({ config: config(...ads), nodes })).toMatchObject({
-      kind: "announce",
-      interfaces,
-    });
-  });
-
-  it("are none on a node that no advertisement covers, which still knows the candidates", () => {
-    const eligibility = evaluate({
-      config: config(advertisement({ nodeSelectors: rackA })),
-      nodes,
-      options: { node: "node2" },
-    });
-    expect(eligibility).toMatchObject({
-      kind: "announce",
-      candidates: [{ node: "node1", score: 0 }],
-      interfaces: [],
-    });
+    // Each speaker must know the interfaces of the others, to know who is eligible.
+    const eligibility = evaluate({ config: config(...ads), nodes, options: { node: "node2" } });
+    const [first] = eligibility.kind === "announce" ? eligibility.candidates : [];
+    expect(first).toEqual({ node: "node1", score: 0, interfaces });
   });
 });

@@ -36,9 +36,8 @@ export function nextHopsOf(
     // Connection draining doesn't cover next hops, so a cordon must not move them.
     const eligible = coverage
       .candidates([advertisement])
-      .map(({ node, score }) => ({ node, score }));
+      .map(({ isCordoned: _, ...candidate }) => candidate);
     if (eligible.length === 0) continue;
-    const interfaces = coverage.interfaces([advertisement]);
     const [movedAddress, movedTo] = advertisement.movedNextHop?.split("=") ?? [];
     for (const [index, address] of (advertisement.nextHops ?? []).entries()) {
       const candidates = address === movedAddress ? prefer(eligible, movedTo) : eligible;
@@ -46,7 +45,6 @@ export function nextHopsOf(
         kind: "announce",
         addresses: [address],
         candidates,
-        interfaces,
         order: roundRobinOrder(candidates, index),
       });
     }

@@ -44,9 +44,7 @@ class Scene {
   constructor(nftables = new FakeNftables()) {
     this.nftables = nftables;
     const candidates = [{ node: "c", score: 0 }];
-    this.table.apply([
-      ["default/web", { kind: "announce", addresses: [VIP], candidates, interfaces: "all" }],
-    ]);
+    this.table.apply([["default/web", { kind: "announce", addresses: [VIP], candidates }]]);
     this.firewall = new Firewall({
       node: "c",
       connectionDraining: true,

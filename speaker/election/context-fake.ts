@@ -1,6 +1,7 @@
 /** What one speaker knows about a small cluster, for tests of the parts of the election. */
 
 import type { AddressRow } from "../../lib/placement/address-table.ts";
+import type { Candidate } from "../../lib/placement/eligibility.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
@@ -56,10 +57,16 @@ export function routedInfoOf(node: string): MemberInfo {
   return infoOf(node, [linkOf(node, "192.0.2.1")]);
 }
 
-/** @param nodes the candidates, one letter each */
-export function rowOf(nodes = "abcde", change: Partial<AddressRow> = {}): AddressRow {
-  const candidates = nodes.split("").map((node) => ({ node, score: 0 }));
-  return { address: VIP, group: VIP, interfaces: "all", candidates, ...change };
+/**
+ * @param nodes the candidates, one letter each
+ * @param change its `interfaces` are those of all candidates
+ */
+export function rowOf(
+  nodes = "abcde",
+  { interfaces, ...change }: Partial<AddressRow> & Pick<Candidate, "interfaces"> = {},
+): AddressRow {
+  const candidates = nodes.split("").map((node) => ({ node, score: 0, interfaces }));
+  return { address: VIP, group: VIP, candidates, ...change };
 }
 
 export function claimOf(state: Claim["state"], change: Partial<Claim> = {}): Claim {

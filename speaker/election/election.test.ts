@@ -214,8 +214,8 @@ describe("an interface", () => {
   test("that stays down costs the VIP 900 ms after the first report", () => {
     const cluster = FakeCluster.settled("ab").runUntil(3_050).tell("a", down).runUntil(3_500);
     expect(cluster.tell("a", down).runUntil(6_000).moves()).toEqual([
-      "3950 a lost NoUsableInterface",
-      "4055 b leads LeaderDead",
+      "3950 b leads HandedOver",
+      "3950 a lost HandedOver",
     ]);
   });
 

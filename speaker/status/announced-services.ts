@@ -24,6 +24,8 @@ export interface AnnouncedService {
 }
 
 export interface AnnouncedServicesOptions {
+  /** Name of this node. */
+  readonly node: string;
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: AddressTable;
@@ -120,10 +122,10 @@ export class AnnouncedServices {
         statuses.review(key, undefined);
         continue;
       }
-      statuses.review(key, {
-        address,
-        isRestricted: table.announcementOf(key)?.interfaces !== "all",
-      });
+      const own = table
+        .announcementOf(key)
+        ?.candidates.find((each) => each.node === this.#options.node);
+      statuses.review(key, { address, isRestricted: own?.interfaces !== undefined });
       if (this.#services.has(key)) continue;
       this.#services.add(key);
       log.info("serviceAnnounced", {

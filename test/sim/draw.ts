@@ -33,7 +33,7 @@ export function groupRows(
   const group = `192.0.${2 + (index >> 8)}.${index & 255}`;
   const addresses = isDual ? [group, `2001:db8::${(index + 1).toString(16)}`] : [group];
   const sample = { protocol: "TCP", port: 80, clients: [] } as const;
-  return addresses.map((address) => ({ address, group, interfaces: "all", candidates, sample }));
+  return addresses.map((address) => ({ address, group, candidates, sample }));
 }
 
 /** Some of the running nodes. */

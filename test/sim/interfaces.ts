@@ -23,6 +23,10 @@ export function interfaceTo(address: string): number {
 export class Interfaces {
   /** They have an IPv6 link-local address. */
   carriesIpv6 = true;
+  /** They have their IPv4 addresses. */
+  carriesIpv4 = true;
+  /** Their names are this text and their index. */
+  prefix = "eth";
   readonly #node: NodeId;
   readonly #address: string;
   /** By interface: whether it has a carrier. */
@@ -65,8 +69,9 @@ export class Interfaces {
         ? [{ address: this.#address, prefixLength: 16 }, ...this.#moreAddresses]
         : [{ address: `${SECOND.prefix}${host}`, prefixLength: 24 }];
     const ipv6 = this.carriesIpv6 ? [{ address: `fe80::${host}`, prefixLength: 64 }] : [];
-    const link = linkOf(`eth${index}`, index, macOf(this.#node));
-    return { ...link, carrier: this.hasCarrier(index), addresses: [...ipv4, ...ipv6] };
+    const link = linkOf(`${this.prefix}${index}`, index, macOf(this.#node));
+    const addresses = [...(this.carriesIpv4 ? ipv4 : []), ...ipv6];
+    return { ...link, carrier: this.hasCarrier(index), addresses };
   }
 }
 

@@ -5,6 +5,7 @@ import type { Cluster } from "./cluster.ts";
 import { between, groupRows, pick, shuffled, someNodes } from "./draw.ts";
 import { nodeName } from "./events.ts";
 import * as faults from "./faults.ts";
+import { FIRST_INTERFACE } from "./interfaces.ts";
 import type { FaultKind } from "./world.ts";
 
 export interface Phase {
@@ -320,7 +321,13 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
     const draw = random.next();
     const candidates = cluster.nodes
       .filter(() => random.next() < 0.6)
-      .map(({ id }) => ({ node: nodeName(id), score: random.next() < 0.2 ? 1 : 0 }));
+      .map(({ name }) => ({
+        node: name,
+        score: random.next() < 0.2 ? 1 : 0,
+        isCordoned: random.next() < 0.2,
+        isOutdated: random.next() < 0.2,
+        interfaces: random.next() < 0.3 ? [`eth${FIRST_INTERFACE}`] : undefined,
+      }));
     cluster.at(at, (now) => {
       for (const row of cluster.rows().filter((row) => row.group === group)) {
         if (draw < 0.3) cluster.api.remove(row.address, now);

@@ -38,6 +38,8 @@ export type FaultKind =
   | "apiHung"
   | "apiLag"
   | "clockStep"
+  /** Preferences or readiness change. VIPs may move, but clients must reach them. */
+  | "order"
   | "rows";
 
 export interface World {

@@ -26,7 +26,7 @@ const announce = { kind: "announce", address };
 class Node {
   readonly own = contextOf().own;
   readonly outputs: VipOutput[] = [];
-  readonly announcements = new Announcements(this.own, (output) => this.outputs.push(output));
+  readonly announcements = new Announcements("c", this.own, (output) => this.outputs.push(output));
 
   constructor(first: VipState = BACKUP) {
     this.announcements.interfaces = [eth0, eth1];

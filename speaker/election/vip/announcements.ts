@@ -20,13 +20,15 @@ interface Answered extends Answer {
 export class Announcements {
   /** The usable interfaces of this node. */
   interfaces: readonly NetworkInterface[] = [];
+  readonly #node: string;
   readonly #own: OwnClaims;
   readonly #emit: (output: VipOutput) => void;
   readonly #answered = new Map<string, Answered>();
   /** The addresses that were reported as blocked, and the interfaces that each wants. */
   readonly #blocked = new Map<string, string>();
 
-  constructor(own: OwnClaims, emit: (output: VipOutput) => void) {
+  constructor(node: string, own: OwnClaims, emit: (output: VipOutput) => void) {
+    this.#node = node;
     this.#own = own;
     this.#emit = emit;
   }
@@ -35,9 +37,10 @@ export class Announcements {
     return this.#answered;
   }
 
-  /** The interfaces on which this node can announce the row's address. */
-  interfacesFor(row: AddressRow): NetworkInterface[] {
-    const selected = selectInterfaces(this.#own.info.interfaces, row).interfaces;
+  /** The interfaces on which this node can announce an address of the VIP. */
+  interfacesFor(vip: Vip, address: string): NetworkInterface[] {
+    const named = vip.interfacesOf(this.#node);
+    const selected = selectInterfaces(this.#own.info.interfaces, address, named).interfaces;
     return this.interfaces.filter(({ name }) => selected.some((each) => each.name === name));
   }
 
@@ -51,11 +54,11 @@ export class Announcements {
       const { address } = row;
       if (state.kind === "leader") {
         const joins = { reason: "GroupMerged", waitsForDataPlane: true } as const;
-        this.#answer(row, wasLed ? joins : state, previous);
+        this.#answer(vip, row, wasLed ? joins : state, previous);
       } else if (state.kind === "releasing") {
         this.#handOver(address, state.successor);
       } else if (isBlocked) {
-        this.#block(row);
+        this.#block(vip, address);
       } else {
         this.#end(address, lostReasonOf(state));
       }
@@ -87,14 +90,14 @@ export class Announcements {
   }
 
   #answer(
-    row: AddressRow,
+    vip: Vip,
+    { address, sample }: AddressRow,
     { reason, waitsForDataPlane }: Pick<Leads, "reason" | "waitsForDataPlane">,
     previous: string | undefined,
   ): void {
-    const { address, sample } = row;
-    const interfaces = this.interfacesFor(row);
+    const interfaces = this.interfacesFor(vip, address);
     if (interfaces.length === 0) {
-      this.#block(row);
+      this.#block(vip, address);
       return;
     }
     this.#blocked.delete(address);
@@ -122,7 +125,8 @@ export class Announcements {
     this.#emit({ kind: "handingOver", address, to });
   }
 
-  #block({ address, interfaces: wanted }: AddressRow): void {
+  #block(vip: Vip, address: string): void {
+    const wanted = vip.interfacesOf(this.#node);
     if (this.#blocked.get(address) === String(wanted)) return;
     if (this.#answered.has(address)) this.#end(address, "NoUsableInterface");
     this.#blocked.set(address, String(wanted));

@@ -5,7 +5,7 @@
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { type Fit, networkOf, selectInterfaces } from "./interfaces.ts";
+import { type Fit, type Named, networkOf, selectInterfaces } from "./interfaces.ts";
 
 /** Most combinations of networks that are remembered. */
 const MAX_COMBINATIONS = 1000;
@@ -16,9 +16,11 @@ export class FitCache {
   readonly #byNetworks = new Map<string, Fits>();
   readonly #byInterfaces = new WeakMap<readonly PeerInterface[], Fits>();
 
-  of(interfaces: readonly PeerInterface[], row: AddressRow): Fit {
+  of(interfaces: readonly PeerInterface[], row: AddressRow, named: Named): Fit {
+    // Names differ from node to node, and are cheap to compare.
+    if (named !== "all") return selectInterfaces(interfaces, row.address, named).fit;
     const fits = this.prepare(interfaces);
-    const fit = fits.get(row) ?? selectInterfaces(interfaces, row).fit;
+    const fit = fits.get(row) ?? selectInterfaces(interfaces, row.address, named).fit;
     fits.set(row, fit);
     return fit;
   }

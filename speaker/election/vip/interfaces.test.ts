@@ -22,8 +22,7 @@ const secondary = { ...peerInterface("eth2", ["10.0.0.6/24"]), isSecondary: true
 
 describe("a VIP", () => {
   function select(all: PeerInterface[], address: string, named?: string[]): string {
-    const row = { address, group: address, interfaces: named ?? "all", candidates: [] } as const;
-    const { interfaces, fit } = selectInterfaces(all, row);
+    const { interfaces, fit } = selectInterfaces(all, address, named ?? "all");
     return [fit, ...interfaces.map(({ name }) => name)].join(" ");
   }
 

@@ -3,7 +3,6 @@
  * those in the VIP's subnet do. If the node has none there, all usable ones do.
  */
 import { parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { ownAddressFor, type Subnet, subnetOf } from "../../layer2/neighbor-frames.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
@@ -16,6 +15,9 @@ import {
 
 /** `inSubnet`: also if the user names the interface. `routed`: a router must send the traffic. */
 export type Fit = "inSubnet" | "routed" | "none";
+
+/** The interfaces that the user names for a node. */
+export type Named = readonly string[] | "all";
 
 export interface Selection {
   readonly interfaces: readonly PeerInterface[];
@@ -60,9 +62,12 @@ function describeInterface(own: NetworkInterface): PeerInterface {
   };
 }
 
-/** The interfaces that announce the row's address, and how well they fit it. */
-export function selectInterfaces(all: readonly PeerInterface[], row: AddressRow): Selection {
-  const { address, interfaces: named } = row;
+/** The interfaces that announce the address, and how well they fit it. */
+export function selectInterfaces(
+  all: readonly PeerInterface[],
+  address: string,
+  named: Named,
+): Selection {
   const capable = address.includes(":") ? all.filter(({ hasIpv6 }) => hasIpv6) : all;
   if (named !== "all") {
     const interfaces = capable.filter(({ name }) => named.includes(name));

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { routedInfoOf, rowOf, type Situation, contextOf } from "../context-fake.ts";
+import { routedInfoOf, type Situation, contextOf, VIP } from "../context-fake.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 
-const request = { row: rowOf(), leader: "a", interfaceName: "eth0" };
+const request = { address: VIP, leader: "a", named: "all", interfaceName: "eth0" } as const;
 const a = { state: "left" } as const;
 
 // On the ring, "b" follows the leader "a". This node, "c", is the last.
@@ -21,7 +21,6 @@ test.each<[string | undefined, string, Situation]>([
 
 test("a speaker answers only where the leader would", () => {
   const context = contextOf({ peers: { a } });
-  const row = rowOf("a", { interfaces: ["eth1"] });
-  expect(proxyMacFor({ ...request, row }, context)).toBeUndefined();
+  expect(proxyMacFor({ ...request, named: ["eth1"] }, context)).toBeUndefined();
   expect(proxyMacFor({ ...request, interfaceName: "eth1" }, context)).toBeUndefined();
 });

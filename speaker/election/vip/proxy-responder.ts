@@ -5,28 +5,30 @@
  * It's the first live speaker in the leader's network, in the order of the leader's observers. Two
  * speakers that both think they are first give the same answer.
  */
-import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { PeerInterface } from "../messages/message.ts";
-import { neighborOf, selectInterfaces } from "./interfaces.ts";
+import { type Named, neighborOf, selectInterfaces } from "./interfaces.ts";
 import type { VipContext } from "./vip-view.ts";
 
 export interface Request {
-  readonly row: AddressRow;
+  readonly address: string;
   /** The node whose claim holds. */
   readonly leader: string;
+  /** The interfaces that the user names for the leader. */
+  readonly named: Named;
   /** The interface of this node that has received the request. */
   readonly interfaceName: string | undefined;
 }
 
 /** The MAC address to answer with. Undefined if the leader or another speaker answers. */
 export function proxyMacFor(
-  { row, leader, interfaceName }: Request,
+  { address, leader, named, interfaceName }: Request,
   context: VipContext,
 ): string | undefined {
   const { membership, own, peers } = context;
   if (membership.get(leader)?.state === "alive") return undefined;
   const receiver = own.info.interfaces.find(({ name }) => name === interfaceName);
-  const { interfaces } = selectInterfaces(peers.infoOf(leader)?.interfaces ?? [], row);
+  const all = peers.infoOf(leader)?.interfaces ?? [];
+  const { interfaces } = selectInterfaces(all, address, named);
   const absent = receiver === undefined ? undefined : neighborOf(receiver, interfaces);
   return absent !== undefined && isFirst(leader, absent, context) ? absent.mac : undefined;
 }

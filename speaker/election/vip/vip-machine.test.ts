@@ -16,9 +16,8 @@ type View = Pick<VipView, keyof VipView>;
 const HEALTHY: View = {
   rival: undefined,
   hasQuorum: true,
-  isStopping: false,
-  hasInterface: true,
   isEligible: true,
+  whyIneligible: "NotEligible",
   isCutOff: false,
   inheritedTerm: undefined,
   isSuccessor: false,
@@ -228,19 +227,11 @@ describe("a leader", () => {
     });
   });
 
-  test.each<[string, Partial<View>]>([
-    ["NoUsableInterface", { hasInterface: false, successor }],
-    ["NotEligible", { isEligible: false }],
-    ["Stopping", { isEligible: false, isStopping: true }],
-  ])("12. steps down without a handover: %s", (lost, view) => {
-    expect(evaluate(leader, view)).toEqual({ state: { kind: "backup", lost } });
-  });
-
-  test.each([true, false])("13. hands over within 3 s (eligible: %s)", (isEligible) => {
+  test.each([true, false])("12. hands over within 3 s (eligible: %s)", (isEligible) => {
     expect(evaluate(leader, { successor, isEligible })).toEqual({ state: releasing });
   });
 
-  test("13. lets a better candidate preempt it for 60 s after the initial election", () => {
+  test("12. lets a better candidate preempt it for 60 s after the initial election", () => {
     const view: Partial<View> = {
       needsProbe: false,
       vacancyReason: "FirstInRank",
@@ -253,11 +244,17 @@ describe("a leader", () => {
     expect(evaluate(later, view).state.kind).toBe("leader");
   });
 
-  test("13. keeps a VIP that was just handed over, unless it isn't eligible", () => {
+  test("12. keeps a VIP that was just handed over, unless it isn't eligible", () => {
     const state = { ...leader, staysUntil: 2_500 };
     expect(deadlineOf(evaluate(state, { successor }).state)).toBe(2_500);
     expect(evaluate(state, { successor, isEligible: false }).state.kind).toBe("releasing");
     expect(evaluate(state, { successor }, 2_500).state.kind).toBe("releasing");
+  });
+
+  test("13. steps down if no node is eligible", () => {
+    expect(evaluate(leader, { isEligible: false, whyIneligible: "Stopping" })).toEqual({
+      state: { kind: "backup", lost: "Stopping" },
+    });
   });
 
   test("14. confirms a provisional claim when it's no longer cut off", () => {
@@ -357,12 +354,9 @@ describe("a releasing node", () => {
     expect(evaluate(releasing, {}, 4_000).state).toMatchObject({ kind: "leader", term: 7 });
   });
 
-  test.each([
-    ["NotEligible", false],
-    ["Stopping", true],
-  ])("19. gives up at its deadline if it isn't eligible: %s", (lost, isStopping) => {
-    expect(evaluate(releasing, { isEligible: false, isStopping }, 4_000)).toEqual({
-      state: { kind: "backup", lost },
+  test("19. gives up at its deadline if it isn't eligible", () => {
+    expect(evaluate(releasing, { isEligible: false }, 4_000)).toEqual({
+      state: { kind: "backup", lost: "NotEligible" },
     });
   });
 });

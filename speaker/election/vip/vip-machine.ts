@@ -224,17 +224,15 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   const state = { ...before, staysUntil, term: view.termAboveOverruled(before.term) };
   // 11. Another member's claim wins.
   if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
-  // 12. It can't answer, so there is nothing to hand over.
-  if (!view.hasInterface) return stepDown("NoUsableInterface");
-  // 13. It isn't first in the order.
+  // 12. It isn't first in the order.
   const { newUntil = -Infinity, term } = state;
   const stays = staysUntil !== undefined && view.isEligible;
   const successor = stays ? undefined : view.successor(now < newUntil);
   if (successor !== undefined) {
     return { state: { kind: "releasing", term, successor, deadline: now + HANDOVER_MS } };
   }
-  // 12. It isn't eligible, and no other node is.
-  if (!view.isEligible) return stepDown(view.isStopping ? "Stopping" : "NotEligible");
+  // 13. It isn't eligible, and no other node is.
+  if (!view.isEligible) return stepDown(view.whyIneligible);
   // 14. Stale ARP caches heal, whatever caused them. A provisional claim may have reached nobody.
   if (state.term === PROVISIONAL_TERM && !view.isCutOff) {
     return { state: { ...state, term: view.newTerm() }, action: "announce" };
@@ -272,9 +270,7 @@ function release(state: Releasing, view: VipView, now: Instant): VipState {
   }
   if (!isOverdue && view.isCandidate(state.successor)) return state;
   // 19. The successor has failed, or doesn't take the VIP.
-  if (isOverdue && !view.isEligible) {
-    return { kind: "backup", lost: view.isStopping ? "Stopping" : "NotEligible" };
-  }
+  if (isOverdue && !view.isEligible) return { kind: "backup", lost: view.whyIneligible };
   return becomeLeader(view, now, "Resumed", state.term);
 }
 

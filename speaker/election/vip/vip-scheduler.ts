@@ -128,15 +128,14 @@ export class VipScheduler {
   }
 
   #perform(vip: Vip, state: VipState, action: NonNullable<Transition["action"]>): void {
-    for (const row of vip.rows.values()) {
-      if (action === "probe") this.#probe(row, state);
-      else this.#announcements.send(action, row.address);
+    for (const address of vip.rows.keys()) {
+      if (action === "probe") this.#probe(vip, address, state);
+      else this.#announcements.send(action, address);
     }
   }
 
-  #probe(row: AddressRow, state: VipState): void {
-    const { address } = row;
-    const interfaces = this.#announcements.interfacesFor(row);
+  #probe(vip: Vip, address: string, state: VipState): void {
+    const interfaces = this.#announcements.interfacesFor(vip, address);
     const to = "suspectMac" in state ? state.suspectMac : undefined;
     const hosts = state.kind === "probing" ? state.hosts : undefined;
     this.#emit({ kind: "probe", address, interfaces });

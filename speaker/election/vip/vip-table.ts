@@ -3,6 +3,7 @@
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Candidate } from "../../../lib/placement/eligibility.ts";
 import { rank } from "../../../lib/placement/rank.ts";
+import type { Named } from "./interfaces.ts";
 
 /** A list of candidates, indexed. Most VIPs share one. */
 interface Candidates {
@@ -52,6 +53,11 @@ export class Vip {
 
   candidateOf(node: string): Candidate | undefined {
     return this.#candidates.byNode.get(node);
+  }
+
+  /** A leader that is no longer a candidate uses the interfaces of one that is. */
+  interfacesOf(node: string): Named {
+    return (this.candidateOf(node) ?? this.#candidates.list[0])?.interfaces ?? "all";
   }
 
   /** The candidate's index in `order`. */

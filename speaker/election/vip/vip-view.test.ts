@@ -109,8 +109,9 @@ describe("the view tells", () => {
       { ...migrating, metalLbNodes: ["a"], notReady: ["a"] },
     ],
     ["isEligible", true, "if MetalLB's status is left over", { ...migrating, metalLbNodes: ["b"] }],
-    ["hasInterface", true, "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
-    ["hasInterface", false, "without an interface", noInterface],
+    ["whyIneligible", "NotEligible", "for a node that isn't a candidate", { rows: [rowOf("ab")] }],
+    ["whyIneligible", "NoUsableInterface", "without an interface", noInterface],
+    ["whyIneligible", "Stopping", "while it stops", { info: { isStopping: true } }],
     ["inheritedTerm", undefined, "without a claim", {}],
     ["inheritedTerm", undefined, "for a conflict", inConflict],
     [
@@ -239,10 +240,8 @@ describe("the successor of a leader", () => {
       "d",
       "that has an interface for both addresses",
       {
-        rows: [rowOf(), rowOf("abcde", { address: SECOND_VIP, interfaces: ["eth1"] })],
-        peers: {
-          d: { info: { interfaces: [subnet("eth0"), subnet("eth1")] } },
-        },
+        rows: [rowOf(), rowOf("abcde", { address: "fd00::90" })],
+        peers: { d: { info: { interfaces: [{ ...subnet("eth0"), hasIpv6: true }] } } },
       },
     ],
     ["d", "that the user prefers", { peers: { d: {} }, rows: [scored({ c: 0, d: 1 })] }],

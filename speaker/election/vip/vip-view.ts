@@ -14,7 +14,7 @@ import type { Instant, Random } from "../../machine.ts";
 import type { OwnClaims } from "../claims/own-claims.ts";
 import type { PeerClaims } from "../claims/peer-claims.ts";
 import { beats, type NodeClaim } from "../claims/tie-break.ts";
-import type { LeadReason } from "../election-protocol.ts";
+import type { LeadReason, LostReason } from "../election-protocol.ts";
 import { isRunning, type Membership } from "../membership/membership.ts";
 import type { Claim, MemberInfo } from "../messages/message.ts";
 import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
@@ -81,20 +81,21 @@ export class VipView {
     return this.#context.own.info.hasQuorum;
   }
 
-  get isStopping(): boolean {
-    return this.#context.own.info.isStopping;
-  }
-
   get isCutOff(): boolean {
     return this.#context.isCutOff();
   }
 
-  get hasInterface(): boolean {
-    return this.#fitOf(this.#context.own.info) > 0;
+  get #hasInterface(): boolean {
+    return this.#fitOf(this.#node, this.#context.own.info) > 0;
   }
 
   get isEligible(): boolean {
     return this.#standingOf(this.#node) !== undefined;
+  }
+
+  get whyIneligible(): LostReason {
+    if (this.#context.own.info.isStopping) return "Stopping";
+    return this.#hasInterface ? "NotEligible" : "NoUsableInterface";
   }
 
   /** The term of a claim that this node already has on one of the VIP's addresses. */
@@ -141,8 +142,8 @@ export class VipView {
 
   /** No node has an interface for the VIP, and this one reports that. */
   get isBlocked(): boolean {
-    const { membership } = this.#context;
-    if (this.rival !== undefined || this.hasInterface || this.isStopping) return false;
+    const { membership, own } = this.#context;
+    if (this.rival !== undefined || this.#hasInterface || own.info.isStopping) return false;
     const running = this.#vip.order.filter((node) => {
       return node === this.#node || isRunning(membership.get(node));
     });
@@ -285,15 +286,15 @@ export class VipView {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
-    const fit = this.#fitOf(info);
+    const fit = this.#fitOf(node, info);
     const isReady = this.#context.readiness.counts(node, role);
     return fit === 0 ? undefined : { fit, isReady, isLeader: role === "leader", ...candidate };
   }
 
-  #fitOf({ interfaces }: MemberInfo): number {
+  #fitOf(node: string, { interfaces }: MemberInfo): number {
     let sum = 0;
     for (const row of this.#vip.rows.values()) {
-      const fit = this.#context.fits.of(interfaces, row);
+      const fit = this.#context.fits.of(interfaces, row, this.#vip.interfacesOf(node));
       sum += FIT[fit !== "none" && hasAddress(interfaces, row.address) ? "own" : fit];
     }
     return sum;

@@ -216,11 +216,11 @@ describe("a change in the cluster", () => {
 
   test("hands a group over when the address that only its leader can announce is removed", () => {
     const cluster = FakeCluster.settled("ab", { failback: "rank" });
-    const interfaces = [linkOf("b"), { ...linkOf("b"), name: "eth1", index: 3 }];
-    const row = rowOf("ab", { address: SECOND_VIP, interfaces: ["eth1"] });
+    const interfaces = [{ ...linkOf("b"), hasIpv6: true } as const];
+    const row = rowOf("ab", { address: "fd00::90" });
     cluster.tell("b", { kind: "interfaces", interfaces }).tell("ab", { kind: "row", row });
     expect(cluster.runUntil(4_000).election("a").leaderOf(VIP)).toBe("b");
-    cluster.tell("ab", { kind: "removeRow", address: SECOND_VIP });
+    cluster.tell("ab", { kind: "removeRow", address: row.address });
     expect(cluster.runUntil(6_500).election("a").leaderOf(VIP)).toBe("a");
   });
 

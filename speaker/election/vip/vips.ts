@@ -50,7 +50,7 @@ export class Vips {
       metalLbNodes: new Set(),
     };
     this.#emit = emit;
-    this.#announcements = new Announcements(context.own, emit);
+    this.#announcements = new Announcements(context.membership.node, context.own, emit);
     this.#scheduler = new VipScheduler(this.#context, this.#announcements, emit);
     this.#conflicts = new ConflictDetector(this.#context);
   }
@@ -71,12 +71,12 @@ export class Vips {
   /** See `proxy-responder.ts`. */
   proxyMac(address: string, interfaceIndex: number): string | undefined {
     const vip = this.#scheduler.table.of(address);
-    const row = vip?.rows.get(address);
     const leader = vip?.lastLeader ?? "";
     const claim = this.#context.peers.on(address)?.get(leader);
-    if (row === undefined || claim === undefined || claim.state === "conflict") return undefined;
+    if (vip === undefined || claim === undefined || claim.state === "conflict") return undefined;
     const receiver = this.#announcements.interfaces.find(({ index }) => index === interfaceIndex);
-    return proxyMacFor({ row, leader, interfaceName: receiver?.name }, this.#context);
+    const named = vip.interfacesOf(leader);
+    return proxyMacFor({ address, leader, named, interfaceName: receiver?.name }, this.#context);
   }
 
   take(input: VipInput, now: Instant): void {

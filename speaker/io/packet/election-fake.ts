@@ -115,7 +115,8 @@ export class EagerElector extends FakeElector {
     return undefined;
   }
 
-  #lead({ address, interfaces: wanted }: AddressRow): ElectionOutput[] {
+  #lead({ address, candidates }: AddressRow): ElectionOutput[] {
+    const wanted = candidates[0]?.interfaces ?? "all";
     const interfaces = this.#usable.filter(({ name }) => wanted === "all" || wanted.includes(name));
     if (interfaces.length === 0) {
       return [...this.#lose(address, "NoUsableInterface"), { kind: "blocked", address, wanted }];

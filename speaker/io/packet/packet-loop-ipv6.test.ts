@@ -40,7 +40,6 @@ const eth0: Link = { ...withoutIpv6, addresses: [{ address: "fe80::a", prefixLen
 const row: AddressRow = {
   address: VIP,
   group: VIP,
-  interfaces: "all",
   candidates: [{ node: "node1", score: 0 }],
 };
 

@@ -46,7 +46,6 @@ const eth0 = { name: "eth0", index: 2, mac: MAC, usable: true };
 const row: AddressRow = {
   address: VIP,
   group: VIP,
-  interfaces: "all",
   candidates: [{ node: "node1", score: 0 }],
 };
 const led: ElectionOutput = {

@@ -18,7 +18,7 @@ const VIP = "10.0.1.0";
 const STORM_MAC = parseMacAddress("02:00:00:00:00:63");
 const ROWS = Array.from({ length: 300 }, (_, index): AddressRow => {
   const address = `10.0.${1 + (index >> 8)}.${index & 0xff}`;
-  return { address, group: address, interfaces: "all", candidates: [{ node: "node1", score: 0 }] };
+  return { address, group: address, candidates: [{ node: "node1", score: 0 }] };
 });
 const eth0 = {
   index: 2,

@@ -42,7 +42,6 @@ function row(address: string, change: Partial<AddressRow> = {}): AddressRow {
   return {
     address,
     group: address,
-    interfaces: "all",
     candidates: [{ node: "node1", score: 0 }],
     ...change,
   };
@@ -312,7 +311,8 @@ describe("loop", () => {
 
   test("an excluded interface has no socket, and an address that wants it is blocked", () => {
     interfaces = new FakeInterfaceMonitor([eth0, { ...eth0, index: 3, name: "docker0" }]);
-    slice([row("192.0.2.80", { interfaces: ["docker0"] })]);
+    const candidates = [{ node: "node1", score: 0, interfaces: ["docker0"] }];
+    slice([row("192.0.2.80", { candidates })]);
     const loop = start();
     loop.turn();
     expect([...opened.keys()]).toEqual([2]);

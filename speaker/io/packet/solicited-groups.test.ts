@@ -40,17 +40,11 @@ beforeEach(() => {
     log: { warn: (event, fields) => warnings.push([event, fields?.["reason"]]) },
     groups: kernel,
   });
-  groups.take({ kind: "started", interfaces: [eth0, eth1] });
+  groups.take({ kind: "started", interfaces: [eth0] });
 });
 
-function want(address: string, interfaces: readonly NetworkInterface[] = [eth0]): void {
-  groups.take({
-    kind: "table",
-    upsert: [
-      { address, group: address, candidates: [], interfaces: interfaces.map(({ name }) => name) },
-    ],
-    remove: [],
-  });
+function want(address: string): void {
+  groups.take({ kind: "table", upsert: [{ address, group: address, candidates: [] }], remove: [] });
 }
 
 function drop(address: string): void {
@@ -62,12 +56,11 @@ async function members(): Promise<string[]> {
   return kernel.members();
 }
 
-test("joins an address's group on its interfaces, and leaves it with the address", async () => {
-  want("fd00::1:2345", [eth0, eth1]);
+test("joins an address's group on all interfaces, and leaves it with the address", async () => {
+  groups.take({ kind: "interfaces", interfaces: [eth0, eth1] });
+  want("fd00::1:2345");
   want("192.0.2.80");
   expect(await members()).toEqual(["2 ff02::1:ff01:2345", "3 ff02::1:ff01:2345"]);
-  want("fd00::1:2345", [eth1]);
-  expect(await members()).toEqual(["3 ff02::1:ff01:2345"]);
   drop("192.0.2.80");
   drop("fd00::1:2345");
   expect(await members()).toEqual([]);
@@ -90,9 +83,9 @@ test("an interface without a link-local address joins nothing until it has one",
     interfaces: [{ index: 2, name: "eth0", mac: eth0.mac, usable: true }, eth1],
   });
   want("fd00::1");
-  expect(await members()).toEqual([]);
+  expect(await members()).toEqual(["3 ff02::1:ff00:1"]);
   groups.take({ kind: "interfaces", interfaces: [eth0, eth1] });
-  expect(await members()).toEqual(["2 ff02::1:ff00:1"]);
+  expect(await members()).toEqual(["2 ff02::1:ff00:1", "3 ff02::1:ff00:1"]);
   expect(warnings).toEqual([]);
 });
 
@@ -154,9 +147,8 @@ test("beyond the maximum nothing is joined until something is left", async () =>
 
 test("converges on the table's groups on all IPv6 interfaces", async () => {
   const address = fc.constantFrom("fd00::1", "fd00::2", "fd00:1::2", "fd00::3");
-  const on = fc.subarray([eth0, eth1], { minLength: 1 });
   const step = fc.oneof(
-    fc.record({ kind: fc.constant("want" as const), address, on }),
+    fc.record({ kind: fc.constant("want" as const), address }),
     fc.record({ kind: fc.constant("drop" as const), address }),
     fc.record({ kind: fc.constant("interfaces" as const), on: fc.subarray([eth0, eth1]) }),
     fc.constant({ kind: "wait" as const }),
@@ -166,13 +158,13 @@ test("converges on the table's groups on all IPv6 interfaces", async () => {
       clock = new FakeClock();
       kernel = new FakeMulticastGroups([2, 3]);
       groups = new SolicitedGroups({ clock, log: { warn: () => {} }, groups: kernel });
-      const led = new Map<string, readonly NetworkInterface[]>();
+      const led = new Set<string>();
       let carrying: readonly NetworkInterface[] = [eth0, eth1];
       groups.take({ kind: "started", interfaces: carrying });
       for (const taken of steps) {
         if (taken.kind === "want") {
-          led.set(taken.address, taken.on);
-          want(taken.address, taken.on);
+          led.add(taken.address);
+          want(taken.address);
         } else if (taken.kind === "drop") {
           led.delete(taken.address);
           drop(taken.address);
@@ -183,12 +175,10 @@ test("converges on the table's groups on all IPv6 interfaces", async () => {
           await clock.advance(5);
         }
       }
-      const wanted = [...led].flatMap(([text, links]) =>
-        links
-          .filter((link) => carrying.includes(link))
-          .map(
-            ({ index }) => `${index} ${formatIpAddress(solicitedNodeGroup(parseIpAddress(text)))}`,
-          ),
+      const wanted = [...led].flatMap((text) =>
+        carrying.map(
+          ({ index }) => `${index} ${formatIpAddress(solicitedNodeGroup(parseIpAddress(text)))}`,
+        ),
       );
       expect(await members()).toEqual([...new Set(wanted)].toSorted());
     }),

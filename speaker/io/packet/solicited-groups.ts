@@ -10,7 +10,6 @@
  */
 
 import { formatIpAddress, type IpAddress, parseIpAddress } from "../../../lib/net/ip-address.ts";
-import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { NetworkInterface } from "../../layer2/network-interface.ts";
@@ -40,12 +39,11 @@ interface Membership extends GroupMembership {
   readonly key: string;
 }
 
-/** The group of an address, and the interfaces that may announce the address. */
+/** The group of an address. */
 interface NeededGroup {
   readonly group: IpAddress;
   /** The group as canonical text. */
   readonly text: string;
-  readonly interfaces: AddressRow["interfaces"];
 }
 
 export class SolicitedGroups {
@@ -69,9 +67,9 @@ export class SolicitedGroups {
   take(message: FromPacketThread | ToPacketThread): void {
     if (message.kind === "table") {
       const rows = message.upsert.filter(({ address }) => address.includes(":"));
-      for (const { address, interfaces } of rows) {
+      for (const { address } of rows) {
         const group = solicitedNodeGroup(parseIpAddress(address));
-        this.#needed.set(address, { group, text: formatIpAddress(group), interfaces });
+        this.#needed.set(address, { group, text: formatIpAddress(group) });
       }
       const removed = message.remove.filter((address) => this.#needed.delete(address));
       if (rows.length + removed.length === 0) return;
@@ -121,12 +119,10 @@ export class SolicitedGroups {
   /** Finds the groups to leave, and returns those to join. */
   #compare(): Membership[] {
     const needed = new Map<string, Membership>();
-    for (const { index: interfaceIndex, name } of this.#carrying) {
-      for (const { group, text, interfaces } of this.#needed.values()) {
+    for (const { index: interfaceIndex } of this.#carrying) {
+      for (const { group, text } of this.#needed.values()) {
         const key = `${interfaceIndex} ${text}`;
-        if (interfaces === "all" || interfaces.includes(name)) {
-          needed.set(key, { key, interfaceIndex, group });
-        }
+        needed.set(key, { key, interfaceIndex, group });
       }
     }
     this.#leaveAll(({ key }) => !needed.has(key));

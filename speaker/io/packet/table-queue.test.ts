@@ -4,7 +4,7 @@ import type { AddressRow } from "../../../lib/placement/address-table.ts";
 import { MAX_ROWS_PER_SLICE, MAX_SLICES_IN_FLIGHT, TableQueue } from "./table-queue.ts";
 
 function row(address: string, score = 0): AddressRow {
-  return { address, group: address, interfaces: "all", candidates: [{ node: "node1", score }] };
+  return { address, group: address, candidates: [{ node: "node1", score }] };
 }
 
 describe("table queue", () => {

@@ -19,7 +19,7 @@ export class OneLeader implements Checker {
   #unsettledAt = 0;
 
   tick(world: World): void {
-    const quietSince = world.quietSince();
+    const quietSince = world.quietSince(["order"]);
     if (
       quietSince === undefined ||
       !world.nodes.every((node) => !node.hasProcess || world.hasCurrentView(node.id))

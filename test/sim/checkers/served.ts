@@ -15,7 +15,7 @@ export const SERVED_WITHIN_MS = 6000;
 /** A node that receives nothing sends a gratuitous ARP each minute. The leader may be stalling. */
 const DEFENSE_MS = 500;
 /** The failures during which the promise holds. With the others, MetalLB may fail too. */
-const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap"];
+const LASTING: readonly FaultKind[] = ["inbound", "busy", "replay", "flap", "order"];
 
 export class Served implements Checker {
   readonly rule = "clients reach every VIP that has a live speaker";

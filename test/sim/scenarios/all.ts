@@ -4,6 +4,7 @@ import { absenceScenarios } from "./absences.ts";
 import { conflictScenarios } from "./conflicts.ts";
 import { deathScenarios } from "./deaths.ts";
 import { edgeScenarios } from "./edges.ts";
+import { namedInterfaceScenarios } from "./named-interfaces.ts";
 import { orderScenarios } from "./order.ts";
 import { ownerScenarios } from "./owners.ts";
 import { realNetworkScenarios } from "./real-networks.ts";
@@ -27,6 +28,7 @@ export const scenarios: readonly Scenario[] = [
   ...realNetworkScenarios,
   ...edgeScenarios,
   ...orderScenarios,
+  ...namedInterfaceScenarios,
   ...silenceScenarios,
   ...slowScenarios,
   ...ownerScenarios,

@@ -207,7 +207,6 @@ const newAddress: Scenario = {
           {
             address,
             group: address,
-            interfaces: "all",
             candidates: [{ node: stage.cluster.node(2).name, score: 0 }],
           },
           stage.cluster.now,
@@ -410,7 +409,7 @@ function addSecondNetwork(stage: Stage, nodes: readonly NodeId[]): void {
   for (let last = 100; last < 112; last++) {
     const address = `${SECOND.prefix}${last}`;
     stage.cluster.api.upsert(
-      { address, group: address, interfaces: "all", candidates: stage.everyone() },
+      { address, group: address, candidates: stage.everyone() },
       stage.cluster.now,
     );
   }

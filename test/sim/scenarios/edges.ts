@@ -205,7 +205,7 @@ const linkLostWithoutApi: Scenario = {
     const address = `${SECOND.prefix}200`;
     const candidates = stage.everyone();
     for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
-    cluster.api.upsert({ address, group: address, interfaces: "all", candidates }, cluster.now);
+    cluster.api.upsert({ address, group: address, candidates }, cluster.now);
     stage.expectServed(2_000, 0);
     faults.loseApi(cluster, allNodes(stage), FOREVER_MS, "away");
     cluster.node(stage.leader(address)).setCarrier(false, cluster.now, SECOND.interface);

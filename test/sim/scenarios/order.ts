@@ -17,7 +17,7 @@ interface OneVip {
 function oneVip(...[seed, machine]: Parameters<Scenario["run"]>): OneVip {
   const stage = new Stage({ seed, nodes: 3, groups: 1, machine });
   const leader = stage.aLeader();
-  stage.cluster.fault("rows", "the order changes");
+  stage.cluster.fault("order", "preferences or readiness change");
   return { stage, leader, second: (leader + 1) % 3, third: (leader + 2) % 3 };
 }
 
@@ -109,7 +109,7 @@ const staleCordon: Scenario = {
       stage.setCandidates(
         stage.everyone().map((each, id) => ({ ...each, isCordoned: id === node })),
       );
-    stage.cluster.fault("rows", "the order changes");
+    stage.cluster.fault("order", "preferences or readiness change");
     cordon(0);
     stage.run(4_000);
     faults.loseApi(stage.cluster, [0], 60_000, "away");
@@ -194,6 +194,7 @@ const notReady: Scenario = {
     for (const hasApi of [true, false]) {
       const { stage, leader } = oneVip(seed, machine);
       if (!hasApi) stage.cluster.api.goAway(leader, stage.cluster.now);
+      stage.cluster.fault("rows", "kube-proxy fails");
       stage.cluster.node(leader).hasDataPlane = false;
       stage.setNotReady(leader);
       stage.expectServed(READINESS_DELAY_MS + 400);
@@ -216,7 +217,7 @@ const onlyFlappingSuccessor: Scenario = {
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
     const leader = stage.aLeader();
-    stage.cluster.fault("rows", "the order changes");
+    stage.cluster.fault("order", "preferences or readiness change");
     flapReadiness(stage, 1 - leader, 140, leader);
     assert.notEqual(stage.aLeader(), leader);
   },

@@ -11,12 +11,12 @@ import { type Scenario, Stage } from "./stage.ts";
 const FLOATING = "10.0.9.9";
 
 function addVip({ cluster }: Stage, address: string, candidates: readonly Candidate[]): void {
-  cluster.api.upsert({ address, group: address, interfaces: "all", candidates }, cluster.now);
+  cluster.api.upsert({ address, group: address, candidates }, cluster.now);
 }
 
 /** The node's kernel has the address, and drops ping and TCP for it. */
 function configure({ cluster }: Stage, node: NodeId, address: string): void {
-  cluster.node(node).addAddresses([address], cluster.now);
+  cluster.node(node).changeInterfaces((each) => each.addAddresses([address]), cluster.now);
   cluster.network.quirks.foreign.set(node, new Set([address]));
   cluster.network.quirks.dropsPing.add(node);
 }

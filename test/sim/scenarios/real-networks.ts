@@ -177,7 +177,7 @@ const balanceAlb: Scenario = {
     const { cluster } = stage;
     const node = cluster.node(0);
     const portMac = "02:00:00:01:00:00";
-    node.addBondPort(portMac, cluster.now);
+    node.changeInterfaces((each) => each.addBondPort(portMac), cluster.now);
     const [row] = groupRows(0, [{ node: node.name, score: 0 }]);
     assert.ok(row !== undefined);
     cluster.api.upsert(row, cluster.now);
@@ -219,8 +219,8 @@ const manyAddresses: Scenario = {
     const stage = new Stage({ seed, nodes: 3, machine });
     const { cluster } = stage;
     const node = cluster.node(stage.aLeader());
-    node.addAddresses(
-      Array.from({ length: 70 }, (_, index) => `203.0.113.${index}`),
+    node.changeInterfaces(
+      (each) => each.addAddresses(Array.from({ length: 70 }, (_, index) => `203.0.113.${index}`)),
       cluster.now,
     );
     stage.run(1_000);
