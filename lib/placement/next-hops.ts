@@ -36,7 +36,7 @@ export function nextHopsOf(
     // Connection draining doesn't cover next hops, so a cordon must not move them.
     const eligible = coverage
       .candidates([advertisement])
-      .map(({ isCordoned: _, ...candidate }) => candidate);
+      .map((candidate) => ({ ...candidate, isCordoned: false }));
     if (eligible.length === 0) continue;
     const [movedAddress, movedTo] = advertisement.movedNextHop?.split("=") ?? [];
     for (const [index, address] of (advertisement.nextHops ?? []).entries()) {

@@ -7,9 +7,11 @@ import { OwnClaims } from "./claims/own-claims.ts";
 import { PeerClaims } from "./claims/peer-claims.ts";
 import { Membership, type MembershipEvents } from "./membership/membership.ts";
 import type { Claim, MemberState, MemberInfo } from "./messages/message.ts";
+import { NETWORK_DELAY_MS } from "./timing.ts";
 import { FitCache } from "./vip/fit-cache.ts";
 import { describeInterfaces } from "./vip/interfaces.ts";
 import { Readiness } from "./vip/readiness.ts";
+import { RecentChanges } from "./vip/recent-changes.ts";
 import type { VipContext } from "./vip/vip-view.ts";
 
 /** For both of these addresses, the nodes "a" to "e" rank in alphabetical order. */
@@ -120,6 +122,7 @@ export function contextOf(situation: Situation = {}): VipContext {
     random: { next: () => 0 },
     failback,
     readiness,
+    newNetworks: new RecentChanges(NETWORK_DELAY_MS),
     metalLbNodes: new Set(situation.metalLbNodes),
     isCutOff,
     wallMs: (now) => now + 1_000,

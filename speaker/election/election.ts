@@ -74,7 +74,8 @@ export class Election implements Elector {
     });
     const peers = new PeerClaims({
       claimChanged: (address, claim) => this.#vips.claimChanged(address, claim),
-      infoChanged: (name, { macs }) => {
+      infoChanged: (name, { macs, interfaces }, before) => {
+        this.#vips.interfacesChanged(name, before?.interfaces ?? [], interfaces, this.#now);
         this.#vips.memberChanged(name);
         emit({ kind: "memberMacs", node: name, macs });
       },
@@ -196,8 +197,8 @@ export class Election implements Elector {
     if (this.#wasCutOff && !this.isCutOff) this.#vips.reconnected();
     this.#wasCutOff = this.isCutOff;
     const degraded = this.#degraded;
-    if (degraded !== undefined && now >= degraded.at && this.#detector.mayJudge(degraded.at, now)) {
-      this.#vips.setInterfaces(degraded.interfaces);
+    if (degraded !== undefined && now >= degraded.at && this.#detector.isReceiving(now)) {
+      this.#vips.setInterfaces(degraded.interfaces, now);
       this.#degraded = undefined;
     }
     if (this.#phase.kind === "joining" && isDue(this.#phase.until, now)) this.#serve();
@@ -227,6 +228,7 @@ export class Election implements Elector {
     const { digest } = gossip;
     switch (body.kind) {
       case "ping":
+        this.#detector.probed(now);
         return gossip.send(sender, { ...body, kind: "ack", target: this.#options.node, digest });
       case "pingReq": {
         const target = this.#membership.get(body.target);
@@ -307,7 +309,11 @@ export class Election implements Elector {
     this.#majoritySince = undefined;
   }
 
-  /** The loss of a link counts like the silence of a member, so a short one moves nothing. */
+  /**
+   * The loss of a link or a subnet counts like the silence of a member, so a short one moves
+   * nothing. While nothing arrives, there is no client to answer, and the switch may only be
+   * rebooting.
+   */
   #setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
     this.#detector.setLink(
       interfaces.some(({ usable }) => usable),
@@ -321,7 +327,7 @@ export class Election implements Elector {
     // The flap has ended the schedules of gratuitous ARP.
     if (now < (this.#degraded?.at ?? -Infinity)) this.#vips.announceAgain();
     this.#degraded = undefined;
-    this.#vips.setInterfaces(interfaces);
+    this.#vips.setInterfaces(interfaces, now);
   }
 
   /** Takes back what this node led before, and tells the others that it's alive. */

@@ -80,5 +80,7 @@ export const REFRESH_MS = 60_000;
 export const NEW_VIP_MS = 60_000;
 /** How long a Node's readiness must stay the same until it moves VIPs. */
 export const READINESS_DELAY_MS = 15_000;
-/** The same at most, for a Node whose readiness keeps changing. */
-export const MAX_READINESS_DELAY_MS = 60_000;
+/** How long a node must be in a network until that moves VIPs. Switch ports come up one by one. */
+export const NETWORK_DELAY_MS = 3_000;
+/** Further changes prolong each of these two delays, up to this multiple. */
+export const MAX_DELAYS = 4;

@@ -4,7 +4,8 @@ import { registerHooks } from "node:module";
 import { parentPort, workerData } from "node:worker_threads";
 import type { Rule } from "./rules.ts";
 
-const SEEDS = [1, 2, 3];
+/** Some rules only matter in a race, which not every seed has. */
+const SEEDS = 40;
 
 const rule = workerData as Rule;
 const [file, code, without] = rule.off;
@@ -26,7 +27,7 @@ function problem(): string | undefined {
   if (scenario === undefined) return `there is no scenario "${rule.scenario}"`;
   if (!isOff) return `${file} doesn't contain "${code}" any more`;
   try {
-    for (const seed of scenario.seeds ?? SEEDS) scenario.run(seed);
+    for (let seed = 1; seed <= SEEDS; seed++) scenario.run(seed);
   } catch (error) {
     const isVerdict =
       error instanceof Error && ["AssertionError", "Violation"].includes(error.name);

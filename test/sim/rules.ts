@@ -56,7 +56,7 @@ const ORDER: readonly Rule[] = [
   {
     name: "A successor that can react comes first",
     scenario: "a node that knows of the pod",
-    off: [VIEW, "ahead.find(({ node }) => this.#canReact(node)) ??", ""],
+    off: [VIEW, "left.find((node) => this.#canReact(node)) ??", ""],
   },
   {
     name: "One with old data must be fitter",
@@ -86,7 +86,17 @@ const ORDER: readonly Rule[] = [
   {
     name: "But after a minute at the latest",
     scenario: "the only other Node flaps",
-    off: ["timing.ts", "MAX_READINESS_DELAY_MS = 60_000", "MAX_READINESS_DELAY_MS = 1e9"],
+    off: ["timing.ts", "MAX_DELAYS = 4", "MAX_DELAYS = 1e9"],
+  },
+  {
+    name: "A new network counts later",
+    scenario: "of the clients' switch",
+    off: ["timing.ts", "NETWORK_DELAY_MS = 3_000", "NETWORK_DELAY_MS = 0"],
+  },
+  {
+    name: "After a successor that fails, the next one follows",
+    scenario: "whose first successor doesn't take",
+    off: [VIEW, "ahead.indexOf(after) + 1", "0"],
   },
   {
     name: "A fitter node overrules a leader that can't yield",
@@ -109,7 +119,7 @@ const SILENCE: readonly Rule[] = [
   {
     name: "A node that receives nothing waits",
     scenario: "a switch that passes nothing",
-    off: [DETECTOR, "this.#isReceiving(now) || now >= deadline", "true"],
+    off: [DETECTOR, "this.isReceiving(now) || now >= deadline", "true"],
   },
   {
     name: "But only for the hold time",
@@ -118,7 +128,7 @@ const SILENCE: readonly Rule[] = [
   },
   {
     name: "That time needs a link",
-    scenario: "a switch whose links go down",
+    scenario: "cable is plugged in again",
     off: [DETECTOR, "Math.max(since, this.#linkSince)", "since"],
   },
   {
@@ -133,6 +143,11 @@ const SILENCE: readonly Rule[] = [
     off: [MACHINE, "? PROVISIONAL_TERM", "? view.newTerm()"],
   },
   {
+    name: "And one in a minority",
+    scenario: "hears its neighbors",
+    off: [VIEW, "membership.size > 1", "membership.size < 0"],
+  },
+  {
     name: "So is one in the second after that",
     scenario: "as the nodes take over",
     off: [DETECTOR, "this.#reconnectedAt = now", "void 0"],
@@ -145,7 +160,7 @@ const SILENCE: readonly Rule[] = [
   {
     name: "A provisional claim isn't defended",
     scenario: "a switch whose links stay up",
-    off: [MACHINE, "state.term !== PROVISIONAL_TERM &&", ""],
+    off: [MACHINE, "!isUnsure &&", ""],
   },
   {
     name: "Reception confirms it",
@@ -161,6 +176,16 @@ const SILENCE: readonly Rule[] = [
     name: "The loss of a link counts later",
     scenario: "a carrier loss under 0.9 s",
     off: ["election.ts", "this.#vips.wouldLose(interfaces)", "false"],
+  },
+  {
+    name: "And not without reception",
+    scenario: "an idle second interface",
+    off: ["election.ts", "&& this.#detector.isReceiving(now)", ""],
+  },
+  {
+    name: "The loss of a subnet counts later",
+    scenario: "loses its address for a moment",
+    off: ["vip/vips.ts", "hasOtherNetwork(this.#context.own.info.interfaces,", "Boolean(false,"],
   },
   {
     name: "A short flap repeats announcements",

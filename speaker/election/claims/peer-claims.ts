@@ -11,7 +11,7 @@ const MAX_KNOWN_MACS = 50_000;
 export interface PeerClaimsEvents {
   /** A claim on the address has changed. `claim` is undefined if it's gone. */
   claimChanged(address: string, claim: Claim | undefined): void;
-  infoChanged(node: string, info: MemberInfo): void;
+  infoChanged(node: string, info: MemberInfo, before: MemberInfo | undefined): void;
   /** Of the node's info, at most `hasQuorum` has changed. */
   quorumChanged(node: string): void;
 }
@@ -85,7 +85,7 @@ export class PeerClaims {
     const expected = { ...before?.info, hasQuorum: info.hasQuorum };
     const isKnown = before?.isVoid === false && JSON.stringify(expected) === JSON.stringify(info);
     if (isKnown) this.#events.quorumChanged(publisher);
-    else this.#events.infoChanged(publisher, info);
+    else this.#events.infoChanged(publisher, info, before?.info);
     return true;
   }
 

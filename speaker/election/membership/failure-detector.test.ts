@@ -327,6 +327,16 @@ test("a new interval begins when it's due, or when the members change", () => {
   expect(detector.timeout(301)).toBe(true);
 });
 
+test.each([
+  [15, 149, false],
+  [15, 150, true],
+  [16, 150, false],
+])("with %i members, a probe at %i ms begins a new interval: %s", (members, now, begins) => {
+  const { detector } = new Network(many(members, "alive")).runUntil(0);
+  detector.probed(now);
+  expect(detector.timeout(now)).toBe(begins);
+});
+
 describe("dead members", () => {
   test.each(["dead", "unseen"] as const)("are down while their kernel is silent: %s", (state) => {
     const network = new Network({ a: state }).crash("a").runUntil(5_000).powerOff("a");

@@ -21,6 +21,7 @@ import type { Instant, Random } from "../../machine.ts";
 import type { Rumor } from "../messages/message.ts";
 import { CATCH_UP_MS, type Profile, RESTART_HOLD_MS } from "../timing.ts";
 import { isRunning, type Member, type Membership } from "./membership.ts";
+import { MAX_ALL_PAIRS } from "./observers.ts";
 
 /** Most dead members that are probed in one interval. The others follow in turn. */
 const MAX_DEAD_PROBES = 32;
@@ -86,10 +87,11 @@ export class FailureDetector {
 
   /** This node receives nothing, or may still take live members for dead because of that. */
   isCutOff(now: Instant): boolean {
-    return !this.#isReceiving(now) || now < this.#reconnectedAt + CATCH_UP_MS;
+    return !this.isReceiving(now) || now < this.#reconnectedAt + CATCH_UP_MS;
   }
 
-  #isReceiving(now: Instant): boolean {
+  /** Something has arrived a moment ago, or this node is the only one. */
+  isReceiving(now: Instant): boolean {
     const { membership, profile } = this.#options;
     const cutOffAt = this.#receivedAt + CUT_OFF_INTERVALS * profile.probeIntervalMs;
     return membership.size === 0 || now <= cutOffAt;
@@ -100,9 +102,9 @@ export class FailureDetector {
    * all, it may also be the last one, so it waits only for a limited time. Without a link, it
    * isn't.
    */
-  mayJudge(since: Instant, now: Instant): boolean {
+  #mayJudge(since: Instant, now: Instant): boolean {
     const deadline = Math.max(since, this.#linkSince) + this.#options.profile.holdMs;
-    return this.#isReceiving(now) || now >= deadline;
+    return this.isReceiving(now) || now >= deadline;
   }
 
   /** Whether this node has any usable interface. */
@@ -112,7 +114,7 @@ export class FailureDetector {
 
   /** Something arrived from another host. */
   received(now: Instant): void {
-    if (!this.#isReceiving(now)) {
+    if (!this.isReceiving(now)) {
       for (const probe of this.#probes.values()) this.#restart(probe, now);
       const silentMs = now - this.#receivedAt;
       if (silentMs >= this.#options.profile.holdMs && silentMs < Infinity) {
@@ -187,6 +189,18 @@ export class FailureDetector {
     this.#nextInterval = -Infinity;
   }
 
+  /**
+   * A member has probed this node. Where all observe all, an interval that is half over ends now,
+   * so that all speakers soon probe at the same moment. An idle speaker then wakes up once per
+   * interval instead of once per datagram, and waking up is most of its CPU time.
+   */
+  probed(now: Instant): void {
+    const { membership, profile } = this.#options;
+    const isHalfOver = this.#nextInterval - now <= profile.probeIntervalMs / 2;
+    if (!isHalfOver || membership.size >= MAX_ALL_PAIRS) return;
+    this.#nextInterval = Math.min(this.#nextInterval, now);
+  }
+
   nextTimeout(): Instant {
     let next = this.#nextInterval;
     for (const { nextAt } of this.#probes.values()) next = Math.min(next, nextAt);
@@ -251,7 +265,7 @@ export class FailureDetector {
 
   #retry(member: Member, probe: Probe, now: Instant): void {
     const { membership, profile } = this.#options;
-    const mayJudge = this.mayJudge(probe.beganAt, now);
+    const mayJudge = this.#mayJudge(probe.beganAt, now);
     if (mayJudge && this.#isExhausted(member, probe, now)) {
       const isDown = probe.kernelRounds >= this.#kernelLimit;
       this.#probes.delete(member.node);

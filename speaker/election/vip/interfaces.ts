@@ -95,6 +95,13 @@ export function hasAddress(interfaces: readonly PeerInterface[], address: string
   return interfaces.some(({ addresses }) => addresses.some((cidr) => addressOf(cidr) === address));
 }
 
+/** Whether `a` has an address in a subnet in which `b` has none. */
+export function hasOtherNetwork(a: readonly PeerInterface[], b: readonly PeerInterface[]): boolean {
+  const networksOf = (interfaces: readonly PeerInterface[]): Set<string> =>
+    new Set(interfaces.flatMap(({ addresses }) => addresses.map(networkOf)));
+  return !networksOf(a).isSubsetOf(networksOf(b));
+}
+
 /** Text that is the same for all addresses of a subnet. */
 export function networkOf(cidr: string): string {
   const { own, mask } = parseSubnet(cidr);

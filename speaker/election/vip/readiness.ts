@@ -5,15 +5,15 @@
  */
 
 import type { Instant } from "../../machine.ts";
-import { MAX_READINESS_DELAY_MS, READINESS_DELAY_MS } from "../timing.ts";
+import { READINESS_DELAY_MS } from "../timing.ts";
+import { RecentChanges } from "./recent-changes.ts";
 
 /** `successor`: it would take the VIP from a leader. `backup`: the VIP has no leader. */
 export type Role = "leader" | "successor" | "backup";
 
 export class Readiness {
   #notReady: ReadonlySet<string> = new Set();
-  /** The Nodes with a recent change: when it counts, and how far more changes can delay that. */
-  readonly #recent = new Map<string, { readonly until: Instant; readonly latest: Instant }>();
+  readonly #recent = new RecentChanges(READINESS_DELAY_MS);
 
   /** What the Node reports now. */
   isNotReady(node: string): boolean {
@@ -28,17 +28,12 @@ export class Readiness {
   /** Takes the Nodes that are NotReady now. */
   set(nodes: readonly string[], now: Instant): void {
     const notReady = new Set(nodes);
-    for (const node of notReady.symmetricDifference(this.#notReady)) {
-      const latest = this.#recent.get(node)?.latest ?? now + MAX_READINESS_DELAY_MS;
-      this.#recent.set(node, { until: Math.min(now + READINESS_DELAY_MS, latest), latest });
-    }
+    for (const node of notReady.symmetricDifference(this.#notReady)) this.#recent.add(node, now);
     this.#notReady = notReady;
   }
 
   /** Lets the changes count that are due at this time. Returns true if there were any. */
   settle(now: Instant): boolean {
-    const before = this.#recent.size;
-    for (const [node, { until }] of this.#recent) if (until <= now) this.#recent.delete(node);
-    return this.#recent.size < before;
+    return this.#recent.settle(now);
   }
 }

@@ -19,6 +19,7 @@ const HEALTHY: View = {
   isEligible: true,
   whyIneligible: "NotEligible",
   isCutOff: false,
+  isInMinority: false,
   inheritedTerm: undefined,
   isSuccessor: false,
   isRivalPending: false,
@@ -260,7 +261,7 @@ describe("a leader", () => {
   test("14. confirms a provisional claim when it's no longer cut off", () => {
     const { state } = evaluate(BACKUP, { needsProbe: false, isCutOff: true });
     expect(state).toMatchObject({ kind: "leader", term: 0 });
-    expect(react(state, { kind: "rivalSeen" }).action).toBeUndefined();
+    expect(react(state, { kind: "rivalSeen" }, { isCutOff: true }).action).toBeUndefined();
     expect(evaluate(state, { isCutOff: true })).toEqual({ state });
     expect(evaluate(state)).toEqual({ state: { ...leader, term: 99 }, action: "announce" });
   });
@@ -352,6 +353,13 @@ describe("a releasing node", () => {
   test("19. leads again if the successor doesn't claim the VIP in time", () => {
     expect(evaluate(releasing, {}, 3_999)).toEqual({ state: releasing });
     expect(evaluate(releasing, {}, 4_000).state).toMatchObject({ kind: "leader", term: 7 });
+  });
+
+  test("19. tries the next successor", () => {
+    const successor = (_: boolean, after?: string): string => (after === "b" ? "d" : "b");
+    expect(evaluate(releasing, { successor }, 4_000)).toEqual({
+      state: { ...releasing, successor: "d", deadline: 7_000 },
+    });
   });
 
   test("19. gives up at its deadline if it isn't eligible", () => {

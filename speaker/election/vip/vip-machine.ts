@@ -24,8 +24,8 @@ import type { VipView } from "./vip-view.ts";
 export const PROBES = 3;
 
 /**
- * The term of a claim that a node makes while it's cut off. It loses to every other term, so
- * the VIPs are where they were when a switch has rebooted.
+ * The term of a claim that a node makes while it's cut off or in a minority. It loses to every
+ * other term, so the VIPs are where they were when a switch has rebooted.
  */
 export const PROVISIONAL_TERM = 0;
 
@@ -234,7 +234,7 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   // 13. It isn't eligible, and no other node is.
   if (!view.isEligible) return stepDown(view.whyIneligible);
   // 14. Stale ARP caches heal, whatever caused them. A provisional claim may have reached nobody.
-  if (state.term === PROVISIONAL_TERM && !view.isCutOff) {
+  if (state.term === PROVISIONAL_TERM && !view.isCutOff && !view.isInMinority) {
     return { state: { ...state, term: view.newTerm() }, action: "announce" };
   }
   if (now >= state.refreshAt) {
@@ -257,7 +257,8 @@ function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Tr
   const soon = Math.max(now, (state.probedAt ?? -Infinity) + SLOW_PROBE_INTERVAL_MS);
   const suspectMac = event.mac ?? state.suspectMac;
   const alert = { ...state, suspectMac, probeAt: view.hasQuorum ? undefined : soon };
-  const mayDefend = state.term !== PROVISIONAL_TERM && now >= state.defendedAt + RECHECK_MS;
+  const isUnsure = state.term === PROVISIONAL_TERM && view.isCutOff;
+  const mayDefend = !isUnsure && now >= state.defendedAt + RECHECK_MS;
   if (!mayDefend) return { state: alert };
   return { state: { ...alert, defendedAt: now }, action: "announce" };
 }
@@ -271,14 +272,17 @@ function release(state: Releasing, view: VipView, now: Instant): VipState {
   if (!isOverdue && view.isCandidate(state.successor)) return state;
   // 19. The successor has failed, or doesn't take the VIP.
   if (isOverdue && !view.isEligible) return { kind: "backup", lost: view.whyIneligible };
+  const successor = view.successor(false, state.successor);
+  if (successor !== undefined) return { ...state, successor, deadline: now + HANDOVER_MS };
   return becomeLeader(view, now, "Resumed", state.term);
 }
 
 function becomeLeader(view: VipView, now: Instant, reason: LeadReason, term?: number): Leader {
   const isInitial = reason === "FirstInRank" && view.isInitial;
+  const isProvisional = view.isCutOff || (view.isInMinority && !isInitial);
   return {
     kind: "leader",
-    term: term ?? (view.isCutOff ? PROVISIONAL_TERM : view.newTerm()),
+    term: term ?? (isProvisional ? PROVISIONAL_TERM : view.newTerm()),
     reason,
     // Waiting would prolong a failover. In a handover, the old leader still answers.
     waitsForDataPlane: isInitial || reason === "HandedOver",

@@ -21,6 +21,7 @@ import { NEXT_HOP_WAIT_MS, SKEW_MS } from "../timing.ts";
 import type { FitCache } from "./fit-cache.ts";
 import { hasAddress } from "./interfaces.ts";
 import type { Readiness, Role } from "./readiness.ts";
+import type { RecentChanges } from "./recent-changes.ts";
 import type { Vip } from "./vip-table.ts";
 
 /** A backup waits a whole skew time for this number of better candidates, and less for others. */
@@ -38,6 +39,8 @@ export interface VipContext {
   readonly peers: PeerClaims;
   readonly fits: FitCache;
   readonly readiness: Readiness;
+  /** The nodes that have just got an address in another subnet. */
+  readonly newNetworks: RecentChanges;
   /** The nodes on which a speaker pod of MetalLB runs. */
   readonly metalLbNodes: ReadonlySet<string>;
   readonly random: Random;
@@ -83,6 +86,11 @@ export class VipView {
 
   get isCutOff(): boolean {
     return this.#context.isCutOff();
+  }
+
+  /** It reaches less than half of the speakers, so those that seem dead may be serving. */
+  get isInMinority(): boolean {
+    return !this.hasQuorum && this.#context.membership.size > 1;
   }
 
   get #hasInterface(): boolean {
@@ -196,8 +204,9 @@ export class VipView {
    * old data may not take the VIP, so it comes last. With old data, it must also be fitter.
    *
    * @param isNew the VIP is in its first minute
+   * @param after a successor that didn't take the VIP. Only later ones count.
    */
-  successor(isNew: boolean): string | undefined {
+  successor(isNew: boolean, after = ""): string | undefined {
     const { membership, own, peers } = this.#context;
     const byRank = isNew && this.#hasFirstStarted;
     const leader = this.#standingOf(this.#node, "leader");
@@ -211,8 +220,10 @@ export class VipView {
       .filter((node) => isRunning(membership.get(node)))
       .flatMap((node) => this.#standingOf(node) ?? [])
       .filter(preempts)
-      .sort((a, b) => this.#compare(a, b, byRank));
-    return (ahead.find(({ node }) => this.#canReact(node)) ?? ahead[0])?.node;
+      .sort((a, b) => this.#compare(a, b, byRank))
+      .map(({ node }) => node);
+    const left = ahead.slice(ahead.indexOf(after) + 1);
+    return left.find((node) => this.#canReact(node)) ?? left[0];
   }
 
   /** The member's speaker answers, and its table follows the API server. */
@@ -286,7 +297,8 @@ export class VipView {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
-    const fit = this.#fitOf(node, info);
+    const isNew = role === "successor" && this.#context.newNetworks.has(node);
+    const fit = Math.min(this.#fitOf(node, info), isNew ? FIT.routed : Infinity);
     const isReady = this.#context.readiness.counts(node, role);
     return fit === 0 ? undefined : { fit, isReady, isLeader: role === "leader", ...candidate };
   }

@@ -5,13 +5,15 @@ import type { LeaderIdentity } from "../../layer2/probe-token.ts";
 import type { Instant } from "../../machine.ts";
 import { yieldsTo } from "../claims/tie-break.ts";
 import type { AddressReply, Answer, ElectionInput, VipOutput } from "../election-protocol.ts";
-import type { Claim, MemberInfo } from "../messages/message.ts";
+import type { Claim, MemberInfo, PeerInterface } from "../messages/message.ts";
+import { NETWORK_DELAY_MS } from "../timing.ts";
 import { Announcements } from "./announcements.ts";
 import { ConflictDetector, type Responder } from "./conflict-detector.ts";
 import { FitCache } from "./fit-cache.ts";
-import { describeInterfaces } from "./interfaces.ts";
+import { describeInterfaces, hasOtherNetwork } from "./interfaces.ts";
 import { proxyMacFor } from "./proxy-responder.ts";
 import { Readiness } from "./readiness.ts";
+import { RecentChanges } from "./recent-changes.ts";
 import { PROBES, type VipEvent } from "./vip-machine.ts";
 import { VipScheduler } from "./vip-scheduler.ts";
 import type { VipContext } from "./vip-view.ts";
@@ -40,13 +42,14 @@ export class Vips {
   readonly #conflicts: ConflictDetector;
 
   constructor(
-    context: Omit<VipContext, "fits" | "readiness" | "metalLbNodes">,
+    context: Omit<VipContext, "fits" | "readiness" | "newNetworks" | "metalLbNodes">,
     emit: (output: VipOutput) => void,
   ) {
     this.#context = {
       ...context,
       fits: new FitCache(),
       readiness: new Readiness(),
+      newNetworks: new RecentChanges(NETWORK_DELAY_MS),
       metalLbNodes: new Set(),
     };
     this.#emit = emit;
@@ -108,14 +111,15 @@ export class Vips {
 
   /** Begins to serve, with the claims of the previous speaker on this node. */
   start(former: readonly Claim[]): void {
-    this.#context.readiness.settle(Infinity);
     for (const claim of former) {
       if (this.#scheduler.table.of(claim.address) !== undefined) this.#context.own.set(claim);
     }
   }
 
   step(now: Instant): void {
-    if (this.#context.readiness.settle(now)) this.#scheduler.touchAll();
+    const { readiness, newNetworks } = this.#context;
+    if (readiness.settle(now)) this.#scheduler.touchAll();
+    if (newNetworks.settle(now)) this.#scheduler.touchAll();
     this.#scheduler.step(now);
   }
 
@@ -130,17 +134,34 @@ export class Vips {
     else this.#scheduler.touchAll();
   }
 
-  /** Whether an interface that is usable now isn't among these. */
+  /** Whether these lack an interface that is usable now, or one of its subnets. */
   wouldLose(interfaces: readonly NetworkInterface[]): boolean {
     const usable = new Set(interfaces.filter((each) => each.usable).map(({ index }) => index));
-    return this.#announcements.interfaces.some(({ index }) => !usable.has(index));
+    return (
+      this.#announcements.interfaces.some(({ index }) => !usable.has(index)) ||
+      hasOtherNetwork(this.#context.own.info.interfaces, describeInterfaces(interfaces).interfaces)
+    );
   }
 
-  setInterfaces(interfaces: readonly NetworkInterface[]): void {
+  setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
+    const { membership, own } = this.#context;
+    const before = own.info.interfaces;
     this.#announcements.interfaces = interfaces.filter(({ usable }) => usable);
     this.setInfo(describeInterfaces(interfaces));
+    this.interfacesChanged(membership.node, before, own.info.interfaces, now);
     // An interface may be a new one with the same name, and another index.
     this.#scheduler.touchOpen();
+  }
+
+  /** The first interfaces that are known of a node aren't a change. */
+  interfacesChanged(
+    node: string,
+    before: readonly PeerInterface[],
+    after: readonly PeerInterface[],
+    now: Instant,
+  ): void {
+    const isNew = before.length > 0 && hasOtherNetwork(after, before);
+    if (isNew) this.#context.newNetworks.add(node, now);
   }
 
   claimChanged(address: string, claim: Claim | undefined): void {

@@ -202,6 +202,35 @@ const notReady: Scenario = {
   },
 };
 
+const unwillingSuccessor: Scenario = {
+  name: "a NotReady leader whose first successor doesn't take the VIP tries the next one",
+  run(seed, machine) {
+    const { stage, leader, second, third } = oneVip(seed, machine);
+    stage.setCandidates(stage.everyoneBut(second));
+    stage.run(1_000);
+    faults.delayApi(stage.cluster, second, { lagMs: 60_000, ms: 100 });
+    const all = stage.everyone();
+    stage.setCandidates(all.map((each, id) => ({ ...each, score: Number(id === second) })));
+    stage.setNotReady(leader);
+    stage.run(READINESS_DELAY_MS + 7_000);
+    assert.equal(stage.aLeader(), third);
+  },
+};
+
+const restartWhileNotReady: Scenario = {
+  name: "a Node that is NotReady for 8 s keeps its VIPs, also if its speaker restarts meanwhile",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    const begin = stage.cluster.now;
+    stage.setNotReady(leader);
+    faults.restart(stage.cluster, leader, 1_500, "update");
+    stage.run(8_000);
+    stage.setNotReady();
+    stage.run(20_000);
+    stage.expectNoMoves(begin);
+  },
+};
+
 const notReadyWhileOtherFlaps: Scenario = {
   name: "a NotReady leader hands over in time although the readiness of another Node flaps",
   run(seed, machine) {
@@ -299,6 +328,8 @@ export const orderScenarios: readonly Scenario[] = [
   justReady,
   syncedSuccessor,
   notReady,
+  unwillingSuccessor,
+  restartWhileNotReady,
   notReadyWhileOtherFlaps,
   onlyFlappingSuccessor,
   controlPlaneReturns,

@@ -94,21 +94,21 @@ const matrix = Object.entries(NETWORKS).flatMap(([network, prepare]) =>
   })),
 );
 
-const takenOnce: Scenario = {
-  name: "when a node with 100 VIPs dies, each is taken once, also by busy nodes",
+const takenOnce = ["idle", "busy"].map((how): Scenario => ({
+  name: `when a node with 100 VIPs dies, each is taken once by ${how} nodes`,
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 3, groups: 300, machine });
     const { cluster } = stage;
     const led = stage.led(0);
     const begin = cluster.now;
-    faults.busy(cluster, [1, 2], { stallMs: 400, readDelayMs: 80 });
+    if (how === "busy") faults.busy(cluster, [1, 2], { stallMs: 400, readDelayMs: 80 });
     faults.powerOffForGood(cluster, 0);
     stage.expectServed();
     const taken = stage.events.filter((event) => event.kind === "leads" && event.at >= begin);
     assert.ok(led.length >= 80);
     assert.equal(taken.length, led.length);
   },
-};
+}));
 
 const slowColdStart: Scenario = {
   name: "slow speakers that start with a closed port don't yield to each other in circles",
@@ -233,7 +233,7 @@ const manyAddresses: Scenario = {
 
 export const realNetworkScenarios: readonly Scenario[] = [
   ...matrix,
-  takenOnce,
+  ...takenOnce,
   slowColdStart,
   staleCache,
   slowDataPlane,

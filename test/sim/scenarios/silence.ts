@@ -1,8 +1,11 @@
 /** A node that receives nothing can't know whether it's the last one, deaf, or without a switch. */
 
 import { strict as assert } from "node:assert";
+import { NEW_VIP_MS } from "../../../speaker/election/timing.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
+import { requestOf } from "../frames.ts";
+import { SECOND } from "../interfaces.ts";
 import { type Scenario, Stage } from "./stage.ts";
 
 /** One probe interval, the hold time, and three ARP probes. MetalLB needs about 6 s. */
@@ -71,6 +74,112 @@ const switchReboots = SWITCHES.map(({ how, carrier, blockedMs }): Scenario => ({
     assert.deepEqual(stage.map(), before);
   },
 }));
+
+const hearsNeighbors: Scenario = {
+  name: "no VIP moves at the reboot of a switch if each node still hears its neighbors",
+  run(seed, machine) {
+    const stage = afterFailover(seed, machine);
+    const { cluster } = stage;
+    const before = stage.map();
+    // Other virtual machines on each hypervisor ask for the gateway.
+    const [from, address] = [cluster.client, "203.0.113.1"];
+    const request = { kind: "probe", from, address, bytes: requestOf(from, address) } as const;
+    cluster.fault("partition", "each node is alone with its neighbors");
+    faults.blackout(cluster, 10_000);
+    for (let ms = 0; ms < 13_000; ms += 250) {
+      for (const node of cluster.nodes) node.receive(request, cluster.now);
+      stage.run(250);
+    }
+    assert.deepEqual(stage.map(), before);
+  },
+};
+
+/** Six VIPs with this prefix, past their first minute, on nodes that also have a second interface. */
+function withTwoInterfaces(
+  [seed, machine]: Parameters<Scenario["run"]>,
+  prefix: string,
+  interfaces?: string[],
+): Stage {
+  const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
+  const { cluster } = stage;
+  const candidates = stage.everyone().map((each) => ({ ...each, interfaces }));
+  for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
+  for (let host = 100; host < 106; host++) {
+    const address = `${prefix}${host}`;
+    cluster.api.upsert({ address, group: address, candidates }, cluster.now);
+  }
+  const end = cluster.fault("rows", "new VIPs");
+  stage.run(NEW_VIP_MS + 2_000);
+  end();
+  return stage;
+}
+
+const clientsSwitch: Scenario = {
+  name: "after a reboot of the clients' switch, the first port that returns doesn't get all VIPs",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = stage;
+    cluster.fault("partition", "the clients' switch reboots, and the speakers use another one");
+    for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
+    stage.run(10_000);
+    const begin = cluster.now;
+    for (const node of cluster.nodes) {
+      node.setCarrier(true, cluster.now, SECOND.interface);
+      stage.run(1_000);
+    }
+    stage.expectServed(0);
+    stage.expectNoMoves(begin);
+  },
+};
+
+const idleInterface: Scenario = {
+  name: "no VIP moves at the reboot of a switch if the nodes have an idle second interface",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, "10.0.9.", ["eth2"]);
+    const before = stage.map();
+    const plugs = allNodes(stage).map((id) => faults.unplug(stage.cluster, id, { carrier: true }));
+    stage.run(10_000);
+    for (const plug of plugs) {
+      plug();
+      stage.run(200);
+    }
+    stage.run(3_000);
+    assert.deepEqual(stage.map(), before);
+  },
+};
+
+const addressBlip: Scenario = {
+  name: "no VIP moves if a node loses its address for a moment, as with netplan apply",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, "10.0.9.");
+    const { cluster } = stage;
+    const [node, begin] = [cluster.node(stage.aLeader()), cluster.now];
+    for (const carriesIpv4 of [false, true]) {
+      node.changeInterfaces((each) => (each.carriesIpv4 = carriesIpv4), cluster.now);
+      stage.run(500);
+    }
+    stage.expectServed(0);
+    stage.expectNoMoves(begin);
+  },
+};
+
+const cableReturns: Scenario = {
+  name: "a node whose cable is plugged in again doesn't answer for the VIPs of the others",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, machine });
+    const others = stage.addresses().filter((address) => stage.leader(address) !== 0);
+    const plugIn = faults.unplug(stage.cluster, 0, { carrier: true });
+    stage.run(10_000);
+    plugIn();
+    for (let ms = 0; ms < 1_000; ms++) {
+      stage.run(1);
+      for (const address of others) assert.notEqual(stage.leader(address), 0);
+    }
+  },
+};
 
 const returnsDuringTakeover: Scenario = {
   name: "no VIP moves if a switch returns just as the nodes take over",
@@ -187,6 +296,11 @@ export const silenceScenarios: readonly Scenario[] = [
   ...lastNode,
   rareFrames,
   ...switchReboots,
+  hearsNeighbors,
+  clientsSwitch,
+  idleInterface,
+  addressBlip,
+  cableReturns,
   returnsDuringTakeover,
   diesDuringReboot,
   deafNode,
