@@ -29,6 +29,8 @@ export interface FakeOptions {
   readonly columns?: number;
   /** Gets each text of the spinner, and undefined when it ends. */
   readonly progress?: (string | undefined)[];
+  /** Abort it to press Ctrl+C. */
+  readonly interrupt?: AbortSignal;
   readonly act?: typeof runCommand;
 }
 
@@ -81,6 +83,7 @@ export async function herald(
     readText: () => options.file ?? "",
     prompt,
     progress: (text) => options.progress?.push(text),
+    catchInterrupt: (work) => work(options.interrupt ?? new AbortController().signal),
     kubectl,
     saveArchive,
   };

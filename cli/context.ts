@@ -51,6 +51,11 @@ export interface CliContext extends CommandContext {
   readonly prompt: (text: string) => Promise<string | undefined>;
   /** Shows a spinner with this text if standard error is a terminal. Undefined removes it. */
   readonly progress: (text: string | undefined) => void;
+  /**
+   * While `work` runs, Ctrl+C and SIGTERM abort `signal` instead of ending the process, so that it
+   * can undo its changes. A second one ends the process.
+   */
+  readonly catchInterrupt: <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
   /** The live page. Only the bundled program has it. */
   readonly page?: PageFiles | undefined;
 }

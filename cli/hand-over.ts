@@ -12,7 +12,7 @@ import {
   services as serviceType,
 } from "../lib/kube/objects.ts";
 import { isNextHop } from "../lib/placement/next-hops.ts";
-import { type Clock, sleep } from "../lib/runtime/clock.ts";
+import { sleep } from "../lib/runtime/clock.ts";
 import { type CliContext, CliError } from "./context.ts";
 import type { Block } from "./output/blocks.ts";
 import { renderFor } from "./output/print.ts";
@@ -32,9 +32,8 @@ export interface HandOver {
   readonly pins?: boolean;
 }
 
-export interface HandOverContext {
+export interface HandOverContext extends Pick<CliContext, "clock" | "catchInterrupt"> {
   readonly client: KubeClient;
-  readonly clock: Clock;
   readonly view: ClusterView;
 }
 
@@ -58,30 +57,39 @@ export async function isConfirmed(context: CliContext, what: readonly Block[]): 
 /**
  * Hands the addresses over. Returns false if the node doesn't take them in time. Afterwards, each
  * Service has the preferred node that it had before, unless a move with `pins` has worked.
+ *
+ * @throws CliError if the user interrupts it
  */
-export async function handOver(move: HandOver, context: HandOverContext): Promise<boolean> {
-  let isMoved = false;
-  try {
-    for (const key of move.services) await prefer(key, move.to, context);
-    isMoved = await hasMoved(move, context);
-    return isMoved;
-  } finally {
-    for (const key of isMoved && move.pins === true ? [] : move.services) {
-      await prefer(key, context.view.services.get(key)?.info.preferredNode ?? null, context);
+export function handOver(move: HandOver, context: HandOverContext): Promise<boolean> {
+  return context.catchInterrupt(async (signal) => {
+    let isMoved = false;
+    try {
+      for (const key of move.services) await prefer(key, move.to, context);
+      isMoved = (await hasMoved(move, context, signal)) && !signal.aborted;
+    } finally {
+      for (const key of isMoved && move.pins === true ? [] : move.services) {
+        await prefer(key, context.view.services.get(key)?.info.preferredNode ?? null, context);
+      }
     }
-  }
+    if (!signal.aborted) return isMoved;
+    throw new CliError(
+      `The move to ${move.to} was interrupted. The annotation ${PREFERRED_NODE} is as it was ` +
+        "before, but the address may have moved. To find out, run 'kubectl herald services'.",
+    );
+  });
 }
 
 async function hasMoved(
   { services, to }: HandOver,
   { client, clock, view }: HandOverContext,
+  signal: AbortSignal,
 ): Promise<boolean> {
   const end = clock.now() + TIMEOUT_MS;
-  while (clock.now() < end) {
+  while (clock.now() < end && !signal.aborted) {
     const { items } = await client.list(serviceL2Statuses, { namespace: view.snapshot.namespace });
     const leaders = items.map(leaderStatus).filter(({ service }) => services.includes(service));
     if (leaders.some(({ node }) => node === to)) return true;
-    await sleep(clock, POLL_MS);
+    await sleep(clock, POLL_MS, signal);
   }
   return false;
 }

@@ -4,7 +4,7 @@ import { createKubeClient } from "../lib/kube/http-client.ts";
 import { runProgram } from "../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../lib/runtime/clock.ts";
 import { readTextFileIfPresent } from "../lib/runtime/files.ts";
-import { commandLineArguments } from "../lib/runtime/process.ts";
+import { commandLineArguments, exit, stopSignal } from "../lib/runtime/process.ts";
 import { heraldVersion } from "../lib/runtime/version.ts";
 import { complete, runCommand } from "./application.ts";
 import { writeTarFile } from "./bundle/tar-file.ts";
@@ -26,7 +26,11 @@ declare const HERALD_PAGE: PageFiles | undefined;
 const STANDARD_INPUT = "/dev/stdin";
 const KUBECTL_TIMEOUT_MS = 30_000;
 
-const spinner = yoctoSpinner();
+// The library's own handlers would end the process before a command has undone its changes.
+const spinner = yoctoSpinner({ handleSignals: false });
+let listening: Promise<void> | undefined;
+/** Set during `catchInterrupt`. */
+let interrupt: AbortController | undefined;
 
 // Node declares `exitCode` in another way, but uses it in the same.
 const context: CliContext = {
@@ -38,6 +42,7 @@ const context: CliContext = {
   saveArchive,
   prompt,
   progress,
+  catchInterrupt,
   page: typeof HERALD_PAGE === "undefined" ? undefined : HERALD_PAGE,
 };
 const [command, ...rest] = commandLineArguments();
@@ -63,7 +68,27 @@ function connect(flags: ConnectionFlags): Connection {
   }
 }
 
+/** Not from the start, because no handler can run while `readText` waits for standard input. */
+function listenForSignals(): void {
+  listening ??= stopSignal().then((signal) => {
+    spinner.stop();
+    if (interrupt === undefined) exit(signal === "SIGINT" ? 130 : 143);
+    interrupt.abort();
+  });
+}
+
+async function catchInterrupt<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  listenForSignals();
+  interrupt = new AbortController();
+  try {
+    return await work(interrupt.signal);
+  } finally {
+    interrupt = undefined;
+  }
+}
+
 function progress(text: string | undefined): void {
+  listenForSignals();
   // Elsewhere, the library would print each text as a line.
   const isInteractive =
     process.stderr.isTTY && process.env["TERM"] !== "dumb" && !("CI" in process.env);

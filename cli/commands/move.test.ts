@@ -63,6 +63,20 @@ describe("kubectl herald move", () => {
     expect([code, preferredOf(client)]).toEqual([0, preferred]);
   });
 
+  it.each(["", " --pin"])("removes the preferred node if 'move%s' is interrupted", async (flag) => {
+    const client = new FakeKubeClient();
+    const interrupt = new AbortController();
+    const meanwhile = (): void => {
+      if (preferredOf(client) !== undefined) interrupt.abort();
+    };
+    const options = { client, meanwhile, interrupt: interrupt.signal };
+    expect(await herald(`move web node2 -y${flag}`, {}, options)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("The move to node2 was interrupted."),
+    });
+    expect(preferredOf(client)).toBeUndefined();
+  });
+
   it("refuses a move that a preference would undo, unless it replaces the preference", async () => {
     const web = service("web", "10.0.0.1", { annotations: { [PREFERRED]: "node1" } });
     const cluster = { services: [web] };

@@ -51,7 +51,7 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
 
     const began = this.clock.now();
     const moved = await withProgress(this, `Waiting for ${to} to take over ${addresses}`, () =>
-      handOver({ ...plan, to, pins: flags.pin }, { client, clock: this.clock, view }),
+      handOver({ ...plan, to, pins: flags.pin }, { ...this, client, view }),
     );
     const seconds = ((this.clock.now() - began) / 1000).toFixed(1);
     const failure =

@@ -123,3 +123,18 @@ it("doesn't ask a node again that didn't take an address", async () => {
     err: "node2 didn't take over 10.0.0.1, so node1 is still the leader.\n",
   });
 });
+
+it("leaves no preference, and starts no other move, if it's interrupted", async () => {
+  const client = new FakeKubeClient();
+  const interrupt = new AbortController();
+  const meanwhile = (): void => {
+    if (preferredOf(client, "a") === undefined) return;
+    client.put(serviceL2Statuses, l2Status("a", "node2", "HandedOver"));
+    interrupt.abort();
+  };
+  const options = { client, meanwhile, interrupt: interrupt.signal };
+  expect((await herald("rebalance -y", UNEVEN, options)).err).toContain("was interrupted");
+  expect(preferredOf(client, "a")).toBeUndefined();
+  const patches = client.calls.filter(({ verb }) => verb === "patch");
+  expect(patches.map(({ name }) => name?.name)).toEqual(["a", "a"]);
+});

@@ -119,7 +119,7 @@ async function execute(
     const step = `Move ${plan.indexOf(move) + 1} of ${plan.length}: ${addresses} to ${to}`;
     const isMoved = await withProgress(context, step, async () => {
       if (moved.length > 0) await sleep(clock, pauseSeconds * 1000);
-      return handOver(move, { client, clock, view });
+      return handOver(move, { ...context, client, view });
     });
     if (isMoved) {
       moved.push(move);
