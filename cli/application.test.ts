@@ -173,6 +173,16 @@ describe("kubectl herald doctor", () => {
     );
   });
 
+  it("warns if the CRD of SpeakerStatus is missing", async () => {
+    const client = new FakeKubeClient();
+    const error = new KubeError({ code: 404, reason: "NotFound", message: "no such resource" });
+    client.failNext({ plural: "speakerstatuses", times: Infinity, error });
+    expect(await herald("doctor", {}, { client })).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^WARNING .*CRDMissing.*kubectl apply .*speakerstatus\.yaml/s),
+    });
+  });
+
   it("finds Herald although its controller has never started", async () => {
     const client = new FakeKubeClient();
     client.put(deployments, {

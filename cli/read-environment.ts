@@ -16,6 +16,7 @@ import {
   ipAddressPools,
   l2Advertisements,
   serviceCidrs,
+  speakerStatuses,
 } from "../lib/kube/objects.ts";
 import type { Clock } from "../lib/runtime/clock.ts";
 
@@ -83,11 +84,16 @@ async function readEnvironment(client: KubeClient, options: Snapshot): Promise<E
     });
     return items.map((object) => ({ kind: type.kind, object }));
   });
-  const [misplaced = [], proxy, metalLb, cidrs] = await Promise.all([
+  const [misplaced = [], proxy, metalLb, cidrs, lacksSpeakerStatusCrd] = await Promise.all([
     allowed("resources in other namespaces", Promise.all(elsewhere)),
     allowed(KUBE_PROXY, client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
     allowed("MetalLB's controller", findMetalLb(client, options.namespace)),
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
+    // In a snapshot, a kind that doesn't exist looks like an empty list.
+    client.list(speakerStatuses, { namespace: options.namespace }).then(
+      () => false,
+      (error: unknown) => error instanceof KubeError && error.code === 404,
+    ),
   ]);
   const kubeProxy = proxy?.data?.["config.conf"];
   return {
@@ -95,6 +101,7 @@ async function readEnvironment(client: KubeClient, options: Snapshot): Promise<E
       misplaced: misplaced.flat(),
       kubeProxy,
       metalLb: metalLb?.metadata,
+      lacksSpeakerStatusCrd,
       pools: options.pools,
       networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] },
     },

@@ -9,7 +9,14 @@ import type { Problem } from "../problem.ts";
 import type { PoolReport } from "../reports/pool-report.ts";
 
 export function environmentProblems(
-  { misplaced, kubeProxy = "", metalLb, pools: resources, networks }: Environment,
+  {
+    misplaced,
+    kubeProxy = "",
+    metalLb,
+    lacksSpeakerStatusCrd,
+    pools: resources,
+    networks,
+  }: Environment,
   { namespace, pools }: { readonly namespace: string; readonly pools: readonly PoolReport[] },
 ): Problem[] {
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
@@ -19,6 +26,7 @@ export function environmentProblems(
   return [
     ...(metalLb === undefined ? [] : [metalLbRuns(metalLb)]),
     ...(lacksStrictArp ? [WITHOUT_STRICT_ARP] : []),
+    ...(lacksSpeakerStatusCrd ? [WITHOUT_SPEAKER_STATUS] : []),
     ...resources.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
     ...misplaced.map(({ kind, object: { metadata } }) =>
       wrongNamespace(kind, metadata.namespace ?? "", metadata.name, namespace),
@@ -41,6 +49,20 @@ const WITHOUT_STRICT_ARP: Problem = {
     " | sed 's/strictARP: false/strictARP: true/'" +
     " | kubectl replace --filename -" +
     ` && kubectl rollout restart daemonset ${PROXY}`,
+};
+
+const WITHOUT_SPEAKER_STATUS: Problem = {
+  severity: "warning",
+  subject: { kind: "CustomResourceDefinition", name: "speakerstatuses.metallb.io" },
+  reason: "CRDMissing",
+  message:
+    "The CRD of SpeakerStatus isn't installed, so speakers can't report nodes that are down, " +
+    "or IP address conflicts. VIPs still fail over, but the pods of a node that is down stay " +
+    "in their Services for about 50 seconds.",
+  nextStep:
+    "Set the Helm value crds.enabled to true. " +
+    "If you manage CRDs yourself, run this command in the Herald repository.",
+  command: "kubectl apply --server-side --filename crds/speakerstatus.yaml",
 };
 
 function metalLbRuns({ name, namespace = "" }: NonNullable<Environment["metalLb"]>): Problem {
