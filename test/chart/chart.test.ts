@@ -86,6 +86,16 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   });
 
   it.each([
+    ["1.30.0", false],
+    ["1.31.0", true],
+  ])("on %s, spreads the controllers of each revision: %s", (kubeVersion, expected) => {
+    const { spec } = find(renderedObjects({ kubeVersion }), "Deployment", "herald-controller");
+    const affinity = JSON.stringify(spec?.template?.spec["affinity"]);
+    expect(affinity.includes('"matchLabelKeys":["pod-template-hash"]')).toBe(expected);
+    expect(affinity).not.toContain("required");
+  });
+
+  it.each([
     { value: "auto", kubeVersion: "1.30.0", flag: "auto", hasRight: true, hasPolicy: true },
     { value: "null", kubeVersion: "1.30.0", flag: "auto", hasRight: true, hasPolicy: true },
     { value: "auto", kubeVersion: "1.29.0", flag: "false", hasRight: false, hasPolicy: false },

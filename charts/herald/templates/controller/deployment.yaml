@@ -55,6 +55,10 @@ spec:
                 labelSelector:
                   matchLabels:
                     {{- include "herald.controller.selectorLabels" . | nindent 20 }}
+                {{- if semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version }}
+                # In a rolling update, the old pods must not push both new ones onto one node.
+                matchLabelKeys: [pod-template-hash]
+                {{- end }}
         {{- end }}
       {{- with include "herald.tolerations" .Values.controller }}
       tolerations:
