@@ -5,6 +5,7 @@ import {
   endpoints,
   l2Status,
   node,
+  pod,
   resource,
   service,
   speakerStatus,
@@ -171,6 +172,23 @@ describe("kubectl herald doctor", () => {
     expect(drain.out).toMatch(
       /ADVICE +1 Service has pods on only one node\s+node2: default\/app\n/,
     );
+  });
+
+  it("advises to move a controller if all are on one node, and another one is free", async () => {
+    const speakers = ["node1", "node2", "node3"].map((name) => pod("speaker", name));
+    const second = pod("controller", "node2");
+    const spread = [...speakers, pod("controller", "node1"), second];
+    const pods = [...spread.slice(0, -1), { ...second, spec: { nodeName: "node1" } }];
+    expect(await herald("doctor", { pods })).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(
+        /^ADVICE .* on node1\n.*kubectl delete pod controller-node1 --namespace metallb-system\n/s,
+      ),
+    });
+    const cordoned = { ...node("node2"), spec: { unschedulable: true } };
+    const nodes = [node("node1"), cordoned, node("node3", {}, { Ready: "False" })];
+    expect((await herald("doctor", { pods, nodes })).out).not.toContain("kubectl delete pod");
+    expect((await herald("doctor", { pods: spread })).out).not.toContain("ADVICE");
   });
 
   it("warns if the CRD of SpeakerStatus is missing", async () => {

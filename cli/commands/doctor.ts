@@ -7,6 +7,7 @@ import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
 import type { ClusterReport } from "../../lib/diagnosis/reports/cluster-report.ts";
 import { findingsOf } from "../../lib/diagnosis/reports/findings.ts";
 import { CHECK_THE_ROUTER, untestedOverBgp } from "../../lib/diagnosis/reports/headline.ts";
+import { singleNodeControllersOf } from "../../lib/diagnosis/reports/single-node-controllers.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import {
@@ -21,7 +22,10 @@ import { openCluster } from "../open-cluster.ts";
 import { paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
-import { describeSingleNodeServices } from "../output/single-node-advice.ts";
+import {
+  describeSingleNodeControllers,
+  describeSingleNodeServices,
+} from "../output/single-node-advice.ts";
 import { type EnvironmentRead, environmentReader } from "../read-environment.ts";
 import { selectedReport, show } from "../show.ts";
 
@@ -52,17 +56,19 @@ export const doctorCommand = buildCommand<SelectorFlags & WatchFlag, [], CliCont
 });
 
 function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterView): Result {
-  const { problems } = report;
+  const { problems, singleNodeServices } = report;
+  const singleNodeControllers = singleNodeControllersOf(view.snapshot);
   const findings = findingsOf(problems, view);
   const checked = describeChecks(report, read);
   const untested = untestedOverBgp(report.services).map(({ service }) => service);
   const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
   return {
     // Programs get an entry for each object.
-    data: { findings: problems, singleNodeServices: report.singleNodeServices, checked, untested },
+    data: { findings: problems, singleNodeControllers, singleNodeServices, checked, untested },
     blocks: sections(
       ...findings.map(describeFinding),
-      describeSingleNodeServices(report.singleNodeServices),
+      describeSingleNodeControllers(singleNodeControllers),
+      describeSingleNodeServices(singleNodeServices),
       paragraph([describeHeadline(findings, report.services), " ", checked]),
       ...(untested.length === 0 ? [] : [paragraph(CHECK_THE_ROUTER)]),
     ),

@@ -1,10 +1,11 @@
-/** The advice that `doctor` and `simulate drain` give about Services with pods on only one node. */
+/** The advice that `doctor` and `simulate drain` give about pods that are all on one node. */
+import type { SingleNodeControllers } from "../../lib/diagnosis/reports/single-node-controllers.ts";
 import {
   SINGLE_NODE_ADVICE,
   type SingleNodeService,
 } from "../../lib/diagnosis/reports/single-node-services.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
-import { type Block, paragraph, toned } from "./blocks.ts";
+import { type Block, command, paragraph, toned } from "./blocks.ts";
 
 const INDENT = "  ";
 
@@ -18,9 +19,24 @@ export function describeSingleNodeServices(services: readonly SingleNodeService[
     return paragraph(`${node}: ${listOf(names, Infinity)}`, INDENT + INDENT);
   });
   return [
-    paragraph([toned("faint", "ADVICE"), "  ", toned("strong", title)]),
+    heading(title),
     ...lines,
     paragraph(SINGLE_NODE_ADVICE.message, INDENT),
     paragraph(SINGLE_NODE_ADVICE.nextStep, INDENT),
   ];
+}
+
+/** Empty without advice. */
+export function describeSingleNodeControllers(advice: SingleNodeControllers | undefined): Block[] {
+  if (advice === undefined) return [];
+  return [
+    heading(`All replicas of Herald's controller are on ${advice.node}`),
+    paragraph(advice.message, INDENT),
+    paragraph(advice.nextStep, INDENT),
+    command(advice.command, INDENT + INDENT),
+  ];
+}
+
+function heading(title: string): Block {
+  return paragraph([toned("faint", "ADVICE"), "  ", toned("strong", title)]);
 }

@@ -1,0 +1,35 @@
+/** Controller replicas that would fail together. That is advice, and not a problem. */
+import { isNotReady } from "../../placement/object-info.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { isReady, podsOf } from "../cluster/speaker-settings.ts";
+
+export interface SingleNodeControllers {
+  readonly node: string;
+  readonly message: string;
+  readonly nextStep: string;
+  readonly command: string;
+}
+
+/** Undefined unless several replicas are ready, all on one node, and another node takes pods. */
+export function singleNodeControllersOf({
+  namespace,
+  nodes,
+  pods,
+}: Snapshot): SingleNodeControllers | undefined {
+  const [first, ...others] = podsOf(pods, "controller").filter(isReady);
+  const node = first?.spec?.nodeName;
+  if (first === undefined || node === undefined || others.length === 0) return undefined;
+  if (others.some(({ spec }) => spec?.nodeName !== node)) return undefined;
+  const open = nodes.filter((each) => !isNotReady(each) && each.spec?.unschedulable !== true);
+  if (open.every(({ metadata }) => metadata.name === node)) return undefined;
+  return {
+    node,
+    message:
+      "If that node fails, VIPs still fail over, but no controller takes its pods out of their " +
+      "Services, or assigns addresses. Kubernetes doesn't move a running pod to another node.",
+    nextStep:
+      "Delete one replica. Its replacement prefers another node, " +
+      "if the controller's nodeSelector, affinity, and tolerations allow one.",
+    command: `kubectl delete pod ${first.metadata.name} --namespace ${namespace}`,
+  };
+}
