@@ -363,6 +363,17 @@ describe("a mark", () => {
     expect(cluster.client.calls).toHaveLength(requests);
   });
 
+  it("is taken back although no slice has followed it", async () => {
+    const cluster = new Cluster();
+    cluster.setService("web", ["a1", "b1"], {});
+    cluster.start();
+    await cluster.takeDownA();
+    expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1"], ["a1", "b1"]]);
+    cluster.silent.clear();
+    await cluster.report("b: c:", 300);
+    expect(await cluster.marked()).toEqual([]);
+  });
+
   it("is taken back by another replica", async () => {
     const cluster = new Cluster();
     cluster.setService("web", ["a1", "b1"]);

@@ -20,7 +20,7 @@ import {
   unmarkPod,
   wouldBeReady,
 } from "./pod-marks.ts";
-import { unreadyPods } from "./pods-to-mark.ts";
+import { allPods, unreadyPods } from "./pods-to-mark.ts";
 import type { SliceFollower } from "./slice-follower.ts";
 import type { AskSpeaker } from "./speaker-probe.ts";
 import { readWorkloads } from "./workloads.ts";
@@ -119,9 +119,11 @@ export class MarkRemover {
     const proven = processId === undefined ? undefined : markMessage(node.name, processId);
     const ready: Pod[] = [];
     const count = { unmarked: 0, left: 0 };
-    const errors = await forEachPod(unreadyPods(node.name, workloads), async (claim) => {
+    const unready = new Set(unreadyPods(node.name, workloads).map(({ uid }) => uid));
+    // A ready endpoint can have a mark, too, if its slice hasn't followed yet.
+    const errors = await forEachPod(allPods(node.name, workloads), async (claim) => {
       const pod = await readPod(client, claim);
-      if (pod !== undefined && isReady(pod)) ready.push(pod);
+      if (pod !== undefined && isReady(pod) && unready.has(claim.uid)) ready.push(pod);
       if (pod === undefined || markOf(pod) === undefined) return;
       const isFalseAlarm = markOf(pod) === proven && wouldBeReady(pod);
       if (isFalseAlarm && (await unmarkPod(client, pod, rfc3339Seconds(clock.wallMs())))) {

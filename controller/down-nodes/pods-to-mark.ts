@@ -65,6 +65,13 @@ export function unreadyPods(node: string, { slices }: Workloads): PodOnNode[] {
   return fairShare(slices.flatMap((slice) => podsOf(slice, node, false)));
 }
 
+/** All endpoints on `node` that don't terminate. Those that aren't ready come first. */
+export function allPods(node: string, { slices }: Workloads): PodOnNode[] {
+  return fairShare(
+    [false, true].flatMap((ready) => slices.flatMap((slice) => podsOf(slice, node, ready))),
+  );
+}
+
 /** Whether kube-proxy spreads connections over the ready pods of the Service. */
 function isBalanced({ spec }: Service): boolean {
   return spec.clusterIP !== "None" && spec.publishNotReadyAddresses !== true;
