@@ -331,6 +331,36 @@ describe("the pods of a node that is down", () => {
     expect(await cluster.marked()).toEqual([]);
   });
 
+  it("leave their slices soon, although another namespace forges many endpoints", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const metadata = { namespace: "tenant", name: "forged" };
+    cluster.client.put(services, { metadata, spec: {} });
+    cluster.client.put(endpointSlices, {
+      metadata: { ...metadata, labels: { [SERVICE_NAME_LABEL]: "forged" } },
+      addressType: "IPv4",
+      endpoints: Array.from({ length: 1_000 }, (_, index) => ({
+        addresses: [],
+        nodeName: index === 0 ? "b" : "a",
+        targetRef: { kind: "Pod", name: `x${index}`, uid: `x${index}` },
+      })),
+    });
+    const get = cluster.client.get.bind(cluster.client);
+    const slow = vi.spyOn(cluster.client, "get").mockImplementation(async (...args) => {
+      await sleep(cluster.clock, 50);
+      return get(...args);
+    });
+    await cluster.takeDownA();
+    slow.mockRestore();
+    expect(await cluster.serving()).toEqual(["b1"]);
+  });
+
+  it("leave their slices in several passes if one namespace has many", async () => {
+    const cluster = clusterWith("b1", ...Array.from({ length: 250 }, (_, index) => `a${index}`));
+    await cluster.takeDownA();
+    await cluster.clock.advance(2_000);
+    expect(await cluster.serving()).toEqual(["b1"]);
+  });
+
   it("are marked although a slice in another namespace calls them not ready", async () => {
     const cluster = clusterWith("a1", "b1!");
     const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type EndpointSlice, SERVICE_NAME_LABEL, type Service } from "../../lib/kube/objects.ts";
-import { MAX_PODS, podsToMark } from "./pods-to-mark.ts";
+import { MAX_PODS, MAX_PODS_OF_NAMESPACE, podsToMark } from "./pods-to-mark.ts";
 import type { Announcer } from "./workloads.ts";
 
 /** Each endpoint is "pod@node". One that isn't ready ends with "!". */
@@ -111,7 +111,7 @@ describe("the pods to mark when node a is down", () => {
       slice("web", "1@a", "2@b"),
     ];
     const names = marked(slices);
-    expect(names).toHaveLength(MAX_PODS);
+    expect(names).toHaveLength(MAX_PODS_OF_NAMESPACE + 1);
     expect(names[1]).toBe("1");
   });
 });

@@ -5,6 +5,11 @@ import type { Announcer, Workloads } from "./workloads.ts";
 
 /** Most pods of one node. A kubelet runs 110 by default, but a forged slice can name any number. */
 export const MAX_PODS = 1_000;
+/**
+ * Most pods of one namespace in one pass. Each costs a request, for which the slices of all
+ * namespaces wait. So forged endpoints cost no more than a full node.
+ */
+export const MAX_PODS_OF_NAMESPACE = 110;
 
 /** A pod as an EndpointSlice names it. Tenants can write slices, so this is only a claim. */
 export interface PodOnNode {
@@ -129,6 +134,7 @@ function fairShare(pods: readonly PodOnNode[]): PodOnNode[] {
   const distinct = new Map(pods.map((pod) => [keyOfPod(pod), pod])).values();
   return [...Map.groupBy(distinct, ({ namespace }) => namespace).values()]
     .flatMap((ofNamespace) => ofNamespace.map((pod, turn) => ({ pod, turn })))
+    .filter(({ turn }) => turn < MAX_PODS_OF_NAMESPACE)
     .toSorted((a, b) => a.turn - b.turn)
     .map(({ pod }) => pod)
     .slice(0, MAX_PODS);
