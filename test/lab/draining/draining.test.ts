@@ -163,6 +163,14 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await onSecond.expectToContinue();
   });
 
+  test("moves the VIPs off a cordoned node, and keeps their connections", async () => {
+    const conversations = await talk();
+    onTestFinished(async () => void (await lab().kubectl(["uncordon", "node1"])));
+    await lab().kubectl(["cordon", "node1"]);
+    await untilLeaves("node1");
+    await conversations.expectToContinue();
+  });
+
   test("resets a connection that no node knows, without a loop", async () => {
     await moveTo("node2");
     await moveTo("node1");
