@@ -2,12 +2,7 @@
  * The controller's command line: MetalLB's flags and environment names, so that its manifests start
  * Herald unchanged.
  */
-import {
-  defineFlags,
-  type FlagValues,
-  type ParsedFlags,
-  parseFlags,
-} from "../lib/runtime/flags.ts";
+import { defineFlags, type ParsedFlags, parseFlags } from "../lib/runtime/flags.ts";
 import { logLevels } from "../lib/runtime/log.ts";
 
 const port = { kind: "int", min: 0, max: 65_535 } as const;
@@ -143,9 +138,6 @@ export const controllerFlags = defineFlags({
     help: "Serve the webhooks over HTTP/2",
   },
 });
-
-/** The values by flag name. */
-export type ControllerFlagValues = FlagValues<typeof controllerFlags>;
 
 /** Reads the controller's command line and environment. Never throws. */
 export function parseControllerFlags(

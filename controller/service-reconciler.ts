@@ -56,7 +56,7 @@ const WRITES_MS = 10_000;
  * An intruder gets neither: see `#isIntruder`.
  */
 const QUIET_MS = 1_000;
-export const GRACE_PERIOD_MS = 30_000;
+const GRACE_PERIOD_MS = 30_000;
 const MAX_GRACE_PERIOD_MS = 600_000;
 
 export interface ServiceReconcilerOptions {

@@ -51,7 +51,7 @@ export function renderFor(context: CliContext, stream: Stream, blocks: readonly 
 }
 
 /** Node.js takes NO_COLOR and TERM into account. A terminal without a size has 0 columns. */
-export function screenOf({ process: { env } }: CliContext, stream: Stream): Screen {
+function screenOf({ process: { env } }: CliContext, stream: Stream): Screen {
   const { columns = 0 } = stream;
   return {
     columns: columns > 0 ? columns : Infinity,

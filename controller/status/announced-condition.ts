@@ -28,7 +28,7 @@ export const TRANSIENT_MS = 30_000;
  * Debounce time for a VIP without a leader. Speakers and the controller each batch changes for a
  * second, so the condition gives the cause after at most 10 seconds.
  */
-export const LEADERLESS_MS = 8_000;
+const LEADERLESS_MS = 8_000;
 /**
  * Longest debounce time for a new VIP without a leader. After many Services were created at once,
  * the speakers need some time to report all leaders. Warnings would be wrong, and slow them down.

@@ -16,7 +16,7 @@ import { nsenterArgv, type ProcessTable } from "./processes.ts";
 import { type LabFolder, type LabState, readState } from "./state.ts";
 
 /** Seconds without a renewed Lease after which a Node is no longer Ready; Kubernetes has 50. */
-export const NODE_GRACE_SECONDS = 20;
+const NODE_GRACE_SECONDS = 20;
 
 const ETCD_CLIENT = "http://127.0.0.1:2379";
 const { ipv4: API_IPV4 = "", ipv6: API_IPV6 = "" } = hostsOf(0)[0] ?? {};

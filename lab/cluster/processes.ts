@@ -140,7 +140,7 @@ export function nsenterArgv(namespace: string, argv: readonly string[]): string[
 }
 
 /** Start time of a running process. Undefined if there is none, or if it has ended. */
-export function startTimeOf(pid: number): string | undefined {
+function startTimeOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
     // The second field is the program's name in brackets, which can contain spaces and brackets.

@@ -26,7 +26,7 @@ export interface Leadership {
 }
 
 /** Waits until every Service has its address and exactly one ServiceL2Status. */
-export async function settledLeaders(
+async function settledLeaders(
   lab: Lab,
   names: readonly string[],
 ): Promise<Map<string, Leadership>> {
@@ -88,22 +88,6 @@ async function askEach<T>(all: readonly T[], ask: (each: T) => Promise<void>): P
     for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) await ask(next);
   };
   await Promise.all([asker(), asker(), asker(), asker(), asker()]);
-}
-
-/** Waits until another node than these leads the Service. */
-export async function leaderOtherThan(
-  lab: Lab,
-  name: string,
-  others: readonly string[],
-): Promise<string> {
-  return eventually(
-    async () => {
-      const leader = await leaderOf(lab, name);
-      assert.ok(leader !== undefined && !others.includes(leader), `still ${leader}`);
-      return leader;
-    },
-    { ...WITHIN, what: `a leader that is not ${others.join(" or ")}` },
-  );
 }
 
 /** Waits until another node than these leads the Service and is the only one that answers. */

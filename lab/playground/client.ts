@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import type { RequestBucket } from "../../cli/page/playground.ts";
 
-export const REQUESTS_PER_SECOND = 40;
+const REQUESTS_PER_SECOND = 40;
 /** Shorter than the second after which the kernel repeats a SYN, which would hide a lost one. */
 const TIMEOUT_MS = 900;
 const HISTORY_MS = 60_000;

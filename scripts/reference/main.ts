@@ -18,7 +18,7 @@ import {
 import { resourceTables } from "./resources.ts";
 import { defaults, DEFAULTS_FILE, VALUE_NAMES_FILE, valueNames, valueTables } from "./values.ts";
 
-export const REFERENCE = join(import.meta.dirname, "../../docs/reference");
+const REFERENCE = join(import.meta.dirname, "../../docs/reference");
 
 const PARTS: Readonly<Record<string, () => string>> = {
   resources: resourceTables,

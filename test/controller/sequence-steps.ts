@@ -22,7 +22,7 @@ export const LAYOUTS: Readonly<Record<string, readonly (readonly string[])[]>> =
 };
 
 /** The Services of all sequences, from the oldest to the newest if they are created in order. */
-export const NAMES = ["a", "b", "c", "d", "e", "f"] as const;
+const NAMES = ["a", "b", "c", "d", "e", "f"] as const;
 
 const anyShape = fc.record({
   stack: fc.constantFrom(

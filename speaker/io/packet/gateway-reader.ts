@@ -7,7 +7,7 @@ import type { DefaultGateway } from "../../linux/network/routes.ts";
 import { SysError } from "../../linux/sys-error.ts";
 
 /** Time between two reads (milliseconds). */
-export const READ_MS = 5_000;
+const READ_MS = 5_000;
 
 export class GatewayReader {
   readonly #clock: Clock;

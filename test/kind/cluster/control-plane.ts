@@ -9,7 +9,7 @@ const BUDGET = { timeoutMs: 180_000 } as const;
 const FRESH_LEASE_MS = 5_000;
 
 /** The node of etcd's leader. */
-export function etcdLeader(lab: KindLab): Promise<string> {
+function etcdLeader(lab: KindLab): Promise<string> {
   return eventually(
     async () => {
       for (const node of lab.nodes) {

@@ -16,7 +16,7 @@ import { outputOf } from "../situations/client/wire.ts";
 /** Every speaker reads every request, so a faster client would be the largest load of the lab. */
 const REQUESTS = { count: 20, everyMs: 100 } as const;
 /** A host repeats an ARP request after this time. */
-export const REPLY_MS = 1000;
+const REPLY_MS = 1000;
 const LISTEN_BUDGET_MS = 60_000;
 
 /** Gratuitous ARPs, and ARP replies. */

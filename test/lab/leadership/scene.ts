@@ -183,7 +183,7 @@ export async function expectNoMove(
 }
 
 /** The nodes that answered, with the first answer of each in milliseconds. */
-export async function answerersOf(lab: Lab, { begun }: AnswersSeen): Promise<string> {
+async function answerersOf(lab: Lab, { begun }: AnswersSeen): Promise<string> {
   const nodes = new Map(
     await Promise.all(
       speakersOf(lab).map(async (node) => [await lab.nodeMac(node), node] as const),

@@ -55,17 +55,6 @@ export function metalLbManifests(): string {
     .replace(/quay\.io\/metallb\/speaker:\S+/, speaker.reference);
 }
 
-/** Why this machine can't run MetalLB; undefined when it can. */
-export function whyNoMetalLb(): string | undefined {
-  try {
-    metalLbImages();
-    metalLbChart();
-    return undefined;
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
-}
-
 function installFile(name: string): string {
   const path = join(cacheFolder(), "bin", `metallb-${metalLbVersion()}`, "install", name);
   if (!existsSync(path)) {

@@ -9,7 +9,7 @@ import { METALLB_NAMESPACE, metalLbChart } from "./installation.ts";
  * The ways to deploy a chart. Flux runs the first. Argo CD does the second: it renders the chart
  * without a cluster, applies it on the server, and prunes what the chart no longer has.
  */
-export const TOOLS = {
+const TOOLS = {
   "helm upgrade": 'helm upgrade --install metallb "$chart" --namespace $namespace --values -',
   "server-side apply":
     'helm template metallb "$chart" --namespace $namespace --skip-tests --values - | ' +
