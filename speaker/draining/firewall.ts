@@ -20,12 +20,13 @@ import type { Logger } from "../../lib/runtime/log.ts";
 import type { PeerState } from "../election/election-protocol.ts";
 import type { FromPacketThread } from "../io/packet/thread-protocol.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
+import { familyOf } from "../linux/sockets/socket-address.ts";
 import { serviceOf } from "../status/leader-statuses.ts";
 import { FormerLeaders } from "./former-leaders.ts";
 import { neighborAddresses } from "./next-hops.ts";
 import type { Nftables } from "./nftables.ts";
 import { RuleReconciler } from "./rule-reconciler.ts";
-import { type DrainingMaps, drainingRules, familyOf, type NextHops, pingRules } from "./rules.ts";
+import { type DrainingMaps, drainingRules, type NextHops, pingRules } from "./rules.ts";
 
 const FAMILIES = ["IPv4", "IPv6"] as const;
 /**

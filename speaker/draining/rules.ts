@@ -135,7 +135,3 @@ function addElements(family: IpFamily, set: string, elements: readonly string[])
   if (elements.length === 0) return "";
   return `add element ${SYNTAX[family].ip} ${TABLE} ${set} {\n${elements.join(",\n")}\n}`;
 }
-
-export function familyOf(address: string): IpFamily {
-  return address.includes(":") ? "IPv6" : "IPv4";
-}

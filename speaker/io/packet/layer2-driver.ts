@@ -24,6 +24,7 @@ import { ETHER_TYPE_IPV6 } from "../../layer2/ndp-packet.ts";
 import { answerNeighbor } from "../../layer2/ndp-responder.ts";
 import { decodeLeaderToken, encodeLeaderToken, haveSameNonce } from "../../layer2/probe-token.ts";
 import { answerArp, type Receiver } from "../../layer2/responder.ts";
+import { familyOf } from "../../linux/sockets/socket-address.ts";
 import type { Instant } from "../../machine.ts";
 import type { ForwardingWait } from "../../probes/forwarding-wait.ts";
 import { type MacAddress, parseMacAddress } from "../../wire/mac-address.ts";
@@ -242,10 +243,6 @@ export class Layer2Driver {
       }
     }
   }
-}
-
-function familyOf(address: string): IpFamily {
-  return address.includes(":") ? "IPv6" : "IPv4";
 }
 
 /** One interface for one family. */
