@@ -59,6 +59,16 @@ export function parseIpAddress(text: string): IpAddress {
   return { family: "IPv4", value: ipv4 };
 }
 
+/** The same, but undefined if the text isn't an address, such as a host name. */
+export function tryParseIpAddress(text: string): IpAddress | undefined {
+  try {
+    return parseIpAddress(text);
+  } catch (error) {
+    if (error instanceof AddressError) return undefined;
+    throw error;
+  }
+}
+
 function parseIpv4(text: string): bigint | undefined {
   const octets = DOTTED_QUAD.exec(text);
   if (octets === null) return undefined;

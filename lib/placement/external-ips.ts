@@ -3,8 +3,7 @@
  * so takes the traffic of a VIP with the same IP and port.
  */
 import { keyOf, type Service } from "../kube/objects.ts";
-import { formatIpAddress, type IpAddress } from "../net/ip-address.ts";
-import { parseIngress } from "./eligibility.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../net/ip-address.ts";
 
 /** A Service that lists an IP in `spec.externalIPs`. */
 export interface ExternalIpUser {
@@ -17,7 +16,7 @@ export interface ExternalIpUser {
 /** The external IPs that kube-proxy forwards. */
 export function externalIpsOf({ spec }: Service): IpAddress[] {
   if (spec.type === "ExternalName" || spec.clusterIP === "None") return [];
-  return (spec.externalIPs ?? []).flatMap((text) => parseIngress([text]) ?? []);
+  return (spec.externalIPs ?? []).flatMap((text) => tryParseIpAddress(text) ?? []);
 }
 
 /** For example "80/TCP". */

@@ -1,12 +1,11 @@
 /** Finds the IP addresses at which this node reaches other nodes without a router. */
 import type { Node } from "../../lib/kube/objects.ts";
 import {
-  AddressError,
   formatIpAddress,
   type IpAddress,
   parseCidr,
-  parseIpAddress,
   rangeContains,
+  tryParseIpAddress,
 } from "../../lib/net/ip-address.ts";
 import type { NetworkInterface } from "../layer2/network-interface.ts";
 
@@ -33,13 +32,5 @@ export function neighborAddresses(
 }
 
 function addressesOf({ status }: Node): IpAddress[] {
-  return (status?.addresses ?? []).flatMap(({ address }) => {
-    try {
-      return [parseIpAddress(address)];
-    } catch (error) {
-      // A host name.
-      if (error instanceof AddressError) return [];
-      throw error;
-    }
-  });
+  return (status?.addresses ?? []).flatMap(({ address }) => tryParseIpAddress(address) ?? []);
 }

@@ -20,9 +20,8 @@ import {
   type ResourceType,
   serviceBgpStatuses,
 } from "../../lib/kube/objects.ts";
-import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
+import { formatIpAddress, type IpAddress, tryParseIpAddress } from "../../lib/net/ip-address.ts";
 import { type BgpAnnouncement, type BgpContext, routesTo } from "../../lib/placement/bgp-routes.ts";
-import { parseIngress } from "../../lib/placement/eligibility.ts";
 import { rank } from "../../lib/placement/rank.ts";
 import { rfc3339Seconds, sleep, type Timer } from "../../lib/runtime/clock.ts";
 import type { BfdPeer } from "../bfd/bfd-peer.ts";
@@ -331,7 +330,7 @@ export class BgpAnnouncer {
     const { node, nodes } = this.#options;
     return (nodes.get(node)?.status?.addresses ?? [])
       .filter(({ type }) => type === "InternalIP")
-      .flatMap(({ address }) => parseIngress([address]) ?? []);
+      .flatMap(({ address }) => tryParseIpAddress(address) ?? []);
   }
 
   /** Delay (ms) that makes the nodes replace their sessions one by one, in order of name. */

@@ -12,7 +12,6 @@ import { matchesAny } from "../../lib/config/label-selector.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type CustomResource, ipAddressPools, type Node } from "../../lib/kube/objects.ts";
 import {
-  AddressError,
   formatIpAddress,
   type IpFamily,
   type IpRange,
@@ -20,6 +19,7 @@ import {
   parseIpAddress,
   rangeContains,
   rangesOverlap,
+  tryParseIpAddress,
 } from "../../lib/net/ip-address.ts";
 import { describePoolWarning, warningOf } from "../../lib/placement/network-faults.ts";
 import { MAX_REPORTS, type PoolWarning } from "../../lib/placement/speaker-status.ts";
@@ -185,12 +185,8 @@ function isOutside(range: IpRange, networks: readonly IpRange[]): boolean {
   return sameFamily.length > 0 && !sameFamily.some((network) => rangesOverlap(network, range));
 }
 
-function contains(range: IpRange, address: string): boolean {
-  try {
-    return rangeContains(range, parseIpAddress(address));
-  } catch (error) {
-    // The status of a Node can contain any text.
-    if (!(error instanceof AddressError)) throw error;
-    return false;
-  }
+function contains(range: IpRange, text: string): boolean {
+  // The status of a Node can contain any text.
+  const address = tryParseIpAddress(text);
+  return address !== undefined && rangeContains(range, address);
 }
