@@ -123,7 +123,8 @@ describe.each(Object.entries(OUTAGES))("%s", (_, outage) => {
   });
 });
 
-test("during an outage, a queue with many keys adds one request per second", async () => {
+/** An API server, and a work queue with 100 keys for it. */
+function withQueuedWrites(): FaultyApi {
   const api = new FaultyApi();
   const client = api.client();
   const queue = new WorkQueue({ name: "writes", clock: api.clock, log, random: seededRandom(1) });
@@ -132,6 +133,11 @@ test("during an outage, a queue with many keys adds one request per second", asy
     return "done";
   });
   for (let key = 0; key < 100; key++) queue.add(`key${key}`);
+  return api;
+}
+
+test("during an outage, a queue with many keys adds one request per second", async () => {
+  const api = withQueuedWrites();
   await lasts(api, 0, 60_000);
   api.requests = 0;
   await api.clock.advance(30_000);
@@ -140,14 +146,7 @@ test("during an outage, a queue with many keys adds one request per second", asy
 });
 
 test("an API server that throttles after an outage doesn't get the whole queue", async () => {
-  const api = new FaultyApi();
-  const client = api.client();
-  const queue = new WorkQueue({ name: "writes", clock: api.clock, log, random: seededRandom(1) });
-  queue.run(async (name) => {
-    await client.delete(namespaces, { name });
-    return "done";
-  });
-  for (let key = 0; key < 100; key++) queue.add(`key${key}`);
+  const api = withQueuedWrites();
   await lasts(api, 0, 120_000);
   api.requests = 0;
   await lasts(api, 429, 2_000);

@@ -1,6 +1,14 @@
 /** Objects that exist in the cluster before the chart is installed. */
 
 export const NAMESPACE = "metallb-system";
+export const HERE = `--namespace ${NAMESPACE}`;
+
+/** The kinds that a chart creates in its namespace, and outside of it, for kubectl. */
+export const NAMESPACED =
+  "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
+export const GLOBAL =
+  "clusterroles,clusterrolebindings,validatingwebhookconfigurations," +
+  "validatingadmissionpolicies,validatingadmissionpolicybindings";
 
 /** Minimal CRDs for the kinds of the Prometheus Operator. */
 export function monitoringDefinition(kind: string, plural: string): unknown {

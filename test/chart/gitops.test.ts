@@ -5,15 +5,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { CHECKOUT, helm4Path } from "../../lab/programs.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { pageBlocks } from "../lab/page-commands.ts";
-import { NAMESPACE } from "./fixtures.ts";
+import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
 import { type Repository, syncWithArgoCd, syncWithFlux } from "./gitops-tools.ts";
 import { LocalTerminal } from "./terminal.ts";
-
-const HERE = `--namespace ${NAMESPACE}`;
-const NAMESPACED = "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
-const GLOBAL =
-  "clusterroles,clusterrolebindings,validatingwebhookconfigurations," +
-  "validatingadmissionpolicies,validatingadmissionpolicybindings";
 
 const REPOSITORY: Repository = new Map(
   pageBlocks(readFileSync(join(CHECKOUT, "docs/guides/gitops.md"), "utf8")).flatMap(

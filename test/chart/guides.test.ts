@@ -9,11 +9,9 @@ import { CHART } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { PageCommands } from "../lab/page-commands.ts";
 import { metalLbChart, metalLbManifests } from "../peers/metallb/installation.ts";
-import { NAMESPACE } from "./fixtures.ts";
+import { HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
 import { LocalTerminal, TIMEOUT_MS, twice, withFailures, WITHOUT_PODS } from "./terminal.ts";
 
-const HERE = `--namespace ${NAMESPACE}`;
-const NAMESPACED = "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
 const GLOBAL = "clusterroles,clusterrolebindings,validatingwebhookconfigurations";
 
 /** Names and a port that Herald can't share with MetalLB, and settings that it must keep. */

@@ -5,10 +5,9 @@ import { programPath } from "../../lab/programs.ts";
 import { manifests } from "../../scripts/manifests.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { Child } from "../apiserver/child.ts";
-import { NAMESPACE } from "./fixtures.ts";
+import { HERE } from "./fixtures.ts";
 import { LocalTerminal } from "./terminal.ts";
 
-const HERE = `--namespace ${NAMESPACE}`;
 const CONTROLLERS = `${HERE} --selector app.kubernetes.io/component=controller`;
 const READY = JSON.stringify({
   status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] },

@@ -8,14 +8,8 @@ import { advertisement, pool } from "../../lab/resources.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { Release } from "../peers/metallb/release.ts";
-import { NAMESPACE } from "./fixtures.ts";
+import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
 import { LocalTerminal } from "./terminal.ts";
-
-const HERE = `--namespace ${NAMESPACE}`;
-const NAMESPACED = "deployments,daemonsets,services,configmaps,serviceaccounts,roles,rolebindings";
-const GLOBAL =
-  "clusterroles,clusterrolebindings,validatingwebhookconfigurations," +
-  "validatingadmissionpolicies,validatingadmissionpolicybindings";
 
 /** FRR is on by default. Without pods, a webhook that must answer would refuse the pool. */
 const DEFAULTS = { crds: { validationFailurePolicy: "Ignore" } };
