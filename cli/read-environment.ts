@@ -63,7 +63,7 @@ export function environmentReader(
   };
 }
 
-async function readEnvironment(client: KubeClient, options: Snapshot): Promise<EnvironmentRead> {
+async function readEnvironment(client: KubeClient, snapshot: Snapshot): Promise<EnvironmentRead> {
   const checked: string[] = [];
   const forbidden: string[] = [];
   const allowed = async <T>(what: string, read: Promise<T>): Promise<T | undefined> => {
@@ -80,17 +80,17 @@ async function readEnvironment(client: KubeClient, options: Snapshot): Promise<E
   };
   const elsewhere = CONFIGURATION.map(async (type) => {
     const { items } = await client.list(type, {
-      fieldSelector: `metadata.namespace!=${options.namespace}`,
+      fieldSelector: `metadata.namespace!=${snapshot.namespace}`,
     });
     return items.map((object) => ({ kind: type.kind, object }));
   });
   const [misplaced = [], proxy, metalLb, cidrs, lacksSpeakerStatusCrd] = await Promise.all([
     allowed("resources in other namespaces", Promise.all(elsewhere)),
     allowed(KUBE_PROXY, client.get(configMaps, { namespace: "kube-system", name: "kube-proxy" })),
-    allowed("MetalLB's controller", findMetalLb(client, options.namespace)),
+    allowed("MetalLB's controller", findMetalLb(client, snapshot.namespace)),
     allowed("the networks of pods and cluster IPs", client.list(serviceCidrs)),
     // In a snapshot, a kind that doesn't exist looks like an empty list.
-    client.list(speakerStatuses, { namespace: options.namespace }).then(
+    client.list(speakerStatuses, { namespace: snapshot.namespace }).then(
       () => false,
       (error: unknown) => error instanceof KubeError && error.code === 404,
     ),
@@ -102,8 +102,8 @@ async function readEnvironment(client: KubeClient, options: Snapshot): Promise<E
       kubeProxy,
       metalLb: metalLb?.metadata,
       lacksSpeakerStatusCrd,
-      pools: options.pools,
-      networks: { nodes: options.nodes, serviceCidrs: cidrs?.items ?? [] },
+      pools: snapshot.pools,
+      networks: { nodes: snapshot.nodes, serviceCidrs: cidrs?.items ?? [] },
     },
     // k3s has kube-proxy built in, and some CNI plugins replace it.
     checked: checked.filter((what) => what !== KUBE_PROXY || kubeProxy !== undefined).sort(),

@@ -85,7 +85,7 @@ const TURNS = 10;
 const BFD_START_MS = 10_000;
 /** Longest wait for the first sessions (milliseconds). */
 export const READY_WITHIN_MS = 15_000;
-/** Number of nodes that report a dead one. It allows for many nodes failing together. */
+/** Number of nodes that clean up after one that is down. Many nodes can fail together. */
 const MAX_REPORTERS = 10;
 const BFD_SILENT =
   "The router doesn't answer BFD packets, " +
@@ -197,20 +197,20 @@ export class BgpAnnouncer {
   }
 
   /**
-   * Marks the BGPSessionStates of a dead node as down, which it can't do itself. Only a few nodes
+   * Deletes the BGPSessionStates of a node that is down, which it can't do itself. Only a few nodes
    * do this, because a thousand would overload the API server.
    */
-  #forget(dead: string): void {
+  #forget(down: string): void {
     const { node, nodes } = this.#options;
     const candidates = [node, ...this.#others].map((each) => ({ node: each, score: 0 }));
-    const reporters = rank(dead, candidates).slice(0, MAX_REPORTERS);
+    const reporters = rank(down, candidates).slice(0, MAX_REPORTERS);
     if (!reporters.includes(node)) return;
     const { peers = [] } = ofNode(
       { peers: this.#peers.list() },
-      nodes.get(dead)?.metadata.labels ?? {},
+      nodes.get(down)?.metadata.labels ?? {},
     );
     for (const { metadata } of peers) {
-      this.#sessionStates.correct(objectName("bgp", dead, metadata.name), 0);
+      this.#sessionStates.correct(objectName("bgp", down, metadata.name), 0);
     }
   }
 

@@ -1,10 +1,10 @@
 /**
  * Runs the commands of a documentation page on a cluster, exactly as the page prints them:
  *
- *     const page = new PageCommands(lab, "docs/guides/upgrade.md", {
+ *     const page = new PageCommands(lab, "docs/guides/upgrade-and-uninstall.md", {
  *       "192.168.1.240": "172.20.255.200",
  *     });
- *     await page.run("Upgrade Herald"); // runs the commands below that heading, returns the output
+ *     await page.run("Upgrade"); // runs the commands below that heading, returns the output
  *     page.close();
  *
  * In the page, a fenced block marked `sh` is run, and a block with `title="pool.yaml"` is saved as
