@@ -249,7 +249,7 @@ describe("a speaker with a BGP peer", () => {
     expect(missing()).toEqual([undefined, undefined]);
   });
 
-  it("deletes the sessions of a dead node, which reports them again if it lives", async () => {
+  it("deletes the sessions of a node that is down, and it reports them if it's up", async () => {
     const { clock, threads, speakers } = cluster;
     const nodesOf = (): unknown[] => states().map((state) => (state as { node: string }).node);
     threads

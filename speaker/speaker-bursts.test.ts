@@ -53,7 +53,7 @@ describe("Speaker, when many Services change", () => {
   });
 });
 
-it("only a few speakers delete a dead node's session states, to spare the API server", async () => {
+it("only a few speakers delete the session states of a node that is down", async () => {
   const { api, clock, threads } = await started();
   api.put(bgpPeers, {
     metadata: { name: "router", namespace },
@@ -76,7 +76,7 @@ it("only a few speakers delete a dead node's session states, to spare the API se
   assert.ok(deletions > 0 && deletions < 60, `${deletions} of ${dead.length * threads.size}`);
 });
 
-it("deletes nothing for the BGPPeers of other nodes when a node dies", async () => {
+it("deletes nothing for the BGPPeers of other nodes when a node goes down", async () => {
   const { api, clock, threads } = await started();
   for (const node of ["node1", "node2", "dead"]) {
     api.put(nodes, { metadata: { name: node, labels: { name: node } } });

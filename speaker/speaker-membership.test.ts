@@ -221,7 +221,7 @@ describe("Speaker with membership", () => {
     );
   });
 
-  it("logs and counts members, dead nodes, and why addresses move", async () => {
+  it("logs and counts members, nodes that are down, and why addresses move", async () => {
     const { threads } = await started({ membership: true });
     const thread = threads.get("node1");
     thread?.tell({ kind: "member", node: "node2", state: "alive", before: undefined });

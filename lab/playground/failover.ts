@@ -5,7 +5,7 @@ import { type Attempt, type Client, count } from "./client.ts";
 
 /** The failover is over after this number of seconds without a failed connection. */
 const CALM_SECONDS = 3;
-/** Well above the 50 seconds after which Kubernetes itself stops using a dead node's pods. */
+/** Well above the 50 seconds after which Kubernetes itself stops using a failed node's pods. */
 const MAX_SECONDS = 120;
 const START = { timeoutMs: 120_000, intervalMs: 50 };
 /** The width of a row with one character per connection. */

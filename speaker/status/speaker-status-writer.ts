@@ -17,7 +17,7 @@ const PARTS = {
    * are short.
    */
   deadNodes: { fieldManager: "herald-speaker", gatherMs: 0, firstTimeoutMs: 500 },
-  /** All other fields. The hundreds of moves after a node's death become one write. */
+  /** All other fields. The hundreds of moves after a node goes down become one write. */
   reports: {
     fieldManager: "herald-speaker-reports",
     gatherMs: GATHER_MS,

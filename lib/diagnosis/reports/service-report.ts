@@ -89,7 +89,7 @@ function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): s
 
 type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lostPods">;
 
-/** A test from before the node's death proves nothing. */
+/** A test from before the node went down proves nothing. */
 function withLostPods(before: State, lostPods: LostPods | undefined): State {
   if (lostPods === undefined || before.problem !== undefined) return before;
   const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";

@@ -1,6 +1,6 @@
 /**
  * The failure detector's liveness probes. The kernel of the other node answers them, so they tell
- * a dead node from a node whose speaker is down. There are two probes:
+ * a node that is down from one whose speaker is silent. There are two probes:
  *
  * - **A TCP connection to the membership port,** which is reset at once. The port must be open
  *   anyway. A refused connection also proves that the kernel is alive.

@@ -17,7 +17,7 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      # Without DELETE, because speakers delete the reports of dead nodes.
+      # Without DELETE, because speakers delete the reports of nodes that are down.
       - apiGroups: [metallb.io]
         apiVersions: ["*"]
         operations: [CREATE, UPDATE]
