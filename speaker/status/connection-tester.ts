@@ -74,6 +74,8 @@ const ATTEMPTS_PER_POD = 4;
 const PROBES = 3;
 /** Most tests of all speakers together. */
 const TESTS_PER_SECOND = 20;
+/** Most tests that a speaker starts at once. Together, they wake all speakers less often. */
+const TESTS_PER_BATCH = 10;
 /**
  * TTL of the probe for routing loops. Unless the router has a rule against loops, it forwards the
  * probe to a node, where the TTL expires and ICMP "time exceeded" reports that. With a higher TTL,
@@ -231,7 +233,7 @@ export class ConnectionTester {
 
   #work(): void {
     const now = this.#options.clock.now();
-    for (;;) {
+    for (let started = 0; started < TESTS_PER_BATCH; ) {
       const service = this.#due.takeDue(now);
       if (service === undefined) break;
       // A change during a running test can invalidate its result, so test again soon.
@@ -241,9 +243,9 @@ export class ConnectionTester {
       if (object === undefined || isRunning) continue;
       const speakers = [this.#options.node, ...this.#others];
       if (testerOf(service, speakers, statusOf(object).node) !== this.#options.node) continue;
-      this.#nextAt = now + (speakers.length * 1000) / TESTS_PER_SECOND;
+      started += 1;
+      this.#nextAt = now + (started * speakers.length * 1000) / TESTS_PER_SECOND;
       void this.#run(service, object);
-      break;
     }
     this.#schedule();
   }
