@@ -233,7 +233,7 @@ export class ConnectionTester {
 
   #work(): void {
     const now = this.#options.clock.now();
-    for (let started = 0; started < TESTS_PER_BATCH; ) {
+    for (let started = 0; started < TESTS_PER_BATCH;) {
       const service = this.#due.takeDue(now);
       if (service === undefined) break;
       // A change during a running test can invalidate its result, so test again soon.

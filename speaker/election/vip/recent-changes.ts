@@ -1,4 +1,4 @@
-/** The nodes on which something has just changed. Such a change doesn't count against a leader yet. */
+/** The nodes on which something has just changed. That doesn't count against a leader yet. */
 
 import type { Instant } from "../../machine.ts";
 import { MAX_DELAYS } from "../timing.ts";

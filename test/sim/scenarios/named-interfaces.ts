@@ -24,7 +24,7 @@ function withOwnNames(...[seed, machine]: Parameters<Scenario["run"]>): Stage {
 }
 
 const staysPut: Scenario = {
-  name: "with an advertisement for each node, a stall, an upgrade, and a lost API server move nothing",
+  name: "with an advertisement for each node, a stall, an upgrade, and an API outage move no VIP",
   run(seed, machine) {
     const stage = withOwnNames(seed, machine);
     const { cluster } = stage;

@@ -94,7 +94,7 @@ const hearsNeighbors: Scenario = {
   },
 };
 
-/** Six VIPs with this prefix, past their first minute, on nodes that also have a second interface. */
+/** Six VIPs with this prefix, past their first minute, on nodes with a second interface. */
 function withTwoInterfaces(
   [seed, machine]: Parameters<Scenario["run"]>,
   prefix: string,
