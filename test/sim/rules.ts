@@ -109,6 +109,11 @@ const ORDER: readonly Rule[] = [
     off: [MACHINE, "view.termAboveOverruled(before.term)", "before.term"],
   },
   {
+    name: "A takeover outbids the dead leader's term",
+    scenario: "clocks of the others are behind",
+    off: [VIEW, "this.#vip.lastTerm + 1", "0"],
+  },
+  {
     name: "MetalLB's node is the only candidate",
     scenario: "the node in MetalLB's status",
     off: [VIEW, "= vip.metalLbNode", "= undefined"],

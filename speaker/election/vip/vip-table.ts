@@ -24,6 +24,8 @@ export class Vip {
   readonly rows = new Map<string, AddressRow>();
   /** The node that leads it, or that did so last. */
   lastLeader: string | undefined;
+  /** The highest term of another leader. A dead member's claims are gone, but it may return. */
+  lastTerm = 0;
   /** See `AddressRow`. */
   metalLbNode: string | undefined;
   #candidates = NOBODY;

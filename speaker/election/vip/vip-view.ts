@@ -171,7 +171,7 @@ export class VipView {
   /** Higher than all known terms. The clock keeps terms growing when all speakers restart. */
   newTerm(): number {
     const wallMs = Math.floor(this.#context.wallMs(this.#now));
-    return Math.max(wallMs, ...this.#claims.map(({ term }) => term + 1));
+    return Math.max(wallMs, this.#vip.lastTerm + 1, ...this.#claims.map(({ term }) => term + 1));
   }
 
   /** An overruled leader stays until it sees a higher term than its own. */

@@ -30,6 +30,19 @@ const fullRestart: Scenario = {
   },
 };
 
+const clocksBehind: Scenario = {
+  name: "a leader that was paused takes nothing back, also if the clocks of the others are behind",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, groups: 1, machine });
+    const { cluster } = stage;
+    const leader = stage.aLeader();
+    faults.stepClock(cluster, 1 - leader, -3_600_000);
+    faults.pauseMachine(cluster, leader, 3_000);
+    stage.run(8_000);
+    assert.equal(stage.aLeader(), 1 - leader);
+  },
+};
+
 const partition: Scenario = {
   name: "the two sides of a long partition converge within 2 s of its end, not a minute",
   run(seed, machine) {
@@ -131,6 +144,7 @@ const twoMembers: Scenario = {
 
 export const termScenarios: readonly Scenario[] = [
   fullRestart,
+  clocksBehind,
   partition,
   flap,
   cutOff,
