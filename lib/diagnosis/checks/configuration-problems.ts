@@ -5,6 +5,12 @@ import type { Problem } from "../problem.ts";
 
 const EFFECT = "The other resources aren't affected.";
 
+/** How a speaker reports that a change of the pools has left out addresses that are in use. */
+const OUTSIDE_POOLS = "no pool holds the addresses of";
+const RESTORE_POOL =
+  "To keep these addresses, add them to a pool again. Otherwise, the Services lose them after a " +
+  "grace period of 30 seconds to 10 minutes.";
+
 export function configurationProblems({
   errors,
   snapshot: { namespace, configurationStates },
@@ -26,14 +32,23 @@ export function configurationProblems({
   return configurationStates.flatMap(({ metadata: { name }, status }): Problem[] => {
     const { result, errorSummary } = fieldsOf(status);
     if (result !== "Invalid") return [];
+    // The text doesn't name the speaker, so an error that several of them report is one finding.
+    const error = textOf(errorSummary);
     return [
       {
         severity: "error",
         subject: { kind: "ConfigurationState", namespace, name },
         reason: "ConfigurationError",
-        message: `${textOf(errorSummary)}. ${EFFECT}`,
-        nextStep: "Correct the resource that this message names.",
-        command: `kubectl describe configurationstate ${name} --namespace ${namespace}`,
+        message: `${error}. ${EFFECT}`,
+        ...(error.includes(OUTSIDE_POOLS)
+          ? {
+              nextStep: RESTORE_POOL,
+              command: `kubectl edit ipaddresspools --namespace ${namespace}`,
+            }
+          : {
+              nextStep: "Correct the resource that this message names.",
+              command: `kubectl describe configurationstates --namespace ${namespace}`,
+            }),
       },
     ];
   });

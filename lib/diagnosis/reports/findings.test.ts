@@ -75,3 +75,21 @@ it.each<[string, Partial<Snapshot>, string[]]>([
   });
   expect(findings).toEqual(expected);
 });
+
+it("has one finding for an error that several speakers report, and points to the pools", () => {
+  const outside =
+    "configuration error: no pool holds the addresses of default/web, which are still announced";
+  const configurationStates = NODES.map((name) => {
+    const errorSummary = name === "node3" ? "configuration error: x" : outside;
+    return resource(`speaker-${name}`, {}, { result: "Invalid", errorSummary });
+  });
+  const view = viewOf(snapshotWith({ configurationStates }));
+  expect(findingsOf(reportOf(view).problems, view)).toMatchObject([
+    {
+      nextStep: expect.stringContaining("add them to a pool again"),
+      command: "kubectl edit ipaddresspools --namespace metallb-system",
+      related: [{ subject: { name: "speaker-node2" } }],
+    },
+    { nextStep: "Correct the resource that this message names.", related: [] },
+  ]);
+});
