@@ -53,7 +53,8 @@ const WRITES_MS = 10_000;
  * Users change one object at a time, and the next change may resolve a conflict. So after a change,
  * a Service with an address isn't reconciled for QUIET_MS, and keeps an address that it may no
  * longer have for GRACE_PERIOD_MS. Each change extends the grace period, up to MAX_GRACE_PERIOD_MS.
- * An intruder gets neither: see `#isIntruder`.
+ * An intruder gets neither: see `#isIntruder`. Messages of the controller and the plugin give both
+ * limits of the grace period.
  */
 const QUIET_MS = 1_000;
 const GRACE_PERIOD_MS = 30_000;

@@ -179,7 +179,8 @@ function planKeeping(
   }
   allocator.forceKeep(request);
   const message = isLosing
-    ? `${problem.message} If this lasts, the Service loses the address.`
+    ? `${problem.message} If this lasts, the Service loses the address after a grace period of ` +
+      "30 seconds to 10 minutes."
     : problem.message;
   return {
     ...conclude(service, context, { ...problem, message }, request),
