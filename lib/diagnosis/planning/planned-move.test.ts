@@ -6,6 +6,7 @@ import {
   l2Status,
   node,
   pod,
+  reportsDown,
   resource,
   service,
   snapshotWith,
@@ -31,7 +32,19 @@ describe("a planned move", () => {
     const nodes = [node("node1"), node("node2", {}, { Ready: "False" }), node("node3")];
     expect(plan("node2", { nodes })).toEqual({
       kind: "refused",
-      message: "node2 can't take over 10.0.0.1: the node is NotReady.",
+      message:
+        "node2 can't take over 10.0.0.1: the node is NotReady. " +
+        "Choose another node, or check it with 'kubectl describe node node2'.",
+    });
+  });
+
+  it("is refused to a node that is down, while its Node is still Ready", () => {
+    const speakerStatuses = [reportsDown("node1", "node2"), reportsDown("node3", "node2")];
+    expect(plan("node2", { speakerStatuses })).toEqual({
+      kind: "refused",
+      message:
+        "node2 can't take over 10.0.0.1: the node is down. " +
+        "Choose another node, or check its power and its network.",
     });
   });
 

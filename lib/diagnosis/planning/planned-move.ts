@@ -66,7 +66,11 @@ export function planMove(view: ClusterView, key: string, to: string, pins = fals
     );
   }
   if (cluster.parts.notReady.has(to)) {
-    return refused(`${to} can't take over ${listOf(addresses)}: the node is NotReady.`);
+    const why = view.downNodes.has(to)
+      ? "the node is down. Choose another node, or check its power and its network."
+      : `the node is NotReady. Choose another node, ` +
+        `or check it with 'kubectl describe node ${to}'.`;
+    return refused(`${to} can't take over ${listOf(addresses)}: ${why}`);
   }
   if (!cluster.parts.speakers.ready.has(to)) {
     return refused(`${to} can't announce ${listOf(addresses)}: no speaker is ready there.`);
