@@ -77,6 +77,20 @@ describe("kubectl herald explain", () => {
     }
   });
 
+  it("shows a pin, also that of a Service with the same address", async () => {
+    const pinned = (name: string, node: string): Service =>
+      service(name, "10.0.0.1", { annotations: { "metallb.io/preferred-node": node } });
+    expect(await explain({ services: [pinned("web", "node1")] })).toContain(
+      "Pinned: To node1. To unpin it, run: " +
+        "kubectl annotate service web --namespace default metallb.io/preferred-node- ",
+    );
+    const endpointSlices = [endpoints("web", "node1"), endpoints("mail", "node1")];
+    expect(await explain({ services: [web, pinned("mail", "node1")], endpointSlices })).toMatch(
+      /Pinned: To node1 by default\/mail, .* annotate service mail /,
+    );
+    expect(await explain({ services: [pinned("web", "no node")] })).not.toContain("Pinned");
+  });
+
   it("checks kube-proxy too", async () => {
     const client = new FakeKubeClient();
     client.put(configMaps, {

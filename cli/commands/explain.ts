@@ -1,6 +1,7 @@
 /** `kubectl herald explain SERVICE`: where a Service is reachable, or why it isn't. */
 import { buildCommand } from "@stricli/core";
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
+import { type Pin, pinsOf, unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { isAbout, type Problem } from "../../lib/diagnosis/problem.ts";
 import { type BackupReport, backupOf } from "../../lib/diagnosis/reports/backup-report.ts";
 import { reportOf } from "../../lib/diagnosis/reports/cluster-report.ts";
@@ -43,6 +44,7 @@ interface ServiceDetails extends ServiceReport {
   /** The nodes of the cluster that are down. */
   readonly downNodes: readonly DownNode[];
   readonly backup?: BackupReport;
+  readonly pins: readonly Pin[];
   readonly tcpPort?: number;
   readonly answersPing?: true;
 }
@@ -94,6 +96,7 @@ function detailsOf(
     ...report,
     findings: findingsOf(problemsOfService(report.service, problems, view), view),
     ...(backup === undefined ? {} : { backup }),
+    pins: pinsOf(report.service, view),
     downNodes: [...view.downNodes].map(([node, since]) => ({ node, since })),
     ...(hasTcpPort ? { tcpPort: sample.port } : {}),
     ...(answersPing ? { answersPing } : {}),
@@ -136,6 +139,11 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
   if (layer2 !== undefined) {
     blocks.push(...describeLeader(layer2, now));
     blocks.push(field("Backup:", describeBackup(layer2.node, details.backup)));
+  }
+  for (const { service, node } of details.pins) {
+    const origin = service === details.service ? "" : ` by ${service}, which shares the address`;
+    blocks.push(field("Pinned:", `To ${node}${origin}. To unpin it, run:`));
+    blocks.push(command(unpinCommand(service), labelOf("")));
   }
   if (layer2?.drainsThrough !== undefined) {
     const text = `Connections from before the move continue through ${layer2.drainsThrough}.`;

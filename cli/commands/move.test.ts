@@ -89,6 +89,10 @@ describe("kubectl herald move", () => {
     expect(preferredOf(client), "after a move that has failed").toBe("node1");
     const pinned = await herald("move web node2 -y --pin", cluster, { meanwhile: speakers() });
     expect(pinned.code).toBe(0);
+    expect(pinned.out).toContain(
+      "To unpin it from node2, run:\n" +
+        `  kubectl annotate service web --namespace default ${PREFERRED}-\n`,
+    );
   });
 
   it("moves the Services that share the address together", async () => {

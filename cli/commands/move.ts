@@ -4,6 +4,7 @@
  */
 import { buildCommand } from "@stricli/core";
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
+import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
 import { planMove } from "../../lib/diagnosis/planning/planned-move.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
@@ -13,8 +14,8 @@ import { toggle } from "../input/flags.ts";
 import { nodeArgument } from "../input/node-argument.ts";
 import { findServices, serviceArgument } from "../input/service-argument.ts";
 import { type Cluster, openCluster } from "../open-cluster.ts";
-import { paragraph } from "../output/blocks.ts";
-import { print, sentence, withProgress } from "../output/print.ts";
+import { command, paragraph } from "../output/blocks.ts";
+import { print, withProgress } from "../output/print.ts";
 
 interface MoveFlags extends ClusterFlags {
   readonly pin: boolean;
@@ -27,9 +28,13 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
     const { client, view } = cluster;
     const key = serviceToMove(wanted, cluster);
     const plan = planMove(view, key, to, flags.pin);
-    const finish = (moved: boolean, message: string): void => {
+    const finish = (moved: boolean, message: string, commands: readonly string[] = []): void => {
       const exitCode = moved || plan.kind === "done" ? 0 : PROBLEMS_FOUND;
-      print(this, flags.output, sentence({ service: key, to, moved, message }, message, exitCode));
+      print(this, flags.output, {
+        data: { service: key, to, moved, message: [message, ...commands].join("\n") },
+        blocks: [paragraph(message), ...commands.map((text) => command(text, "  "))],
+        exitCode,
+      });
     };
     if (plan.kind !== "possible") {
       finish(false, plan.message);
@@ -59,9 +64,10 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
       "Run 'kubectl herald status' to find the cause, and try again.";
     const success = [
       ...(from === to ? [] : [`Moved ${addresses} from ${from} to ${to} in ${seconds} s.`]),
-      ...(flags.pin ? [`To unpin it from ${to}, remove the annotation ${PREFERRED_NODE}.`] : []),
+      ...(flags.pin ? [`To unpin it from ${to}, run:`] : []),
     ];
-    finish(moved, moved ? success.join(" ") : failure);
+    if (moved) finish(true, success.join(" "), flags.pin ? plan.services.map(unpinCommand) : []);
+    else finish(false, failure);
   },
   parameters: {
     flags: {

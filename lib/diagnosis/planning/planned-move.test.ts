@@ -94,6 +94,27 @@ describe("a planned move", () => {
       /^node2 can't announce 10.0.0.1: node2 has no ready pod/,
     ],
     [
+      "the Service is pinned",
+      {
+        services: [
+          service("web", "10.0.0.1", { annotations: { "metallb.io/preferred-node": "node1" } }),
+        ],
+      },
+      /because default\/web is pinned to node1\. .*add --pin\.$/,
+    ],
+    [
+      "an advertisement prefers another node",
+      {
+        l2Advertisements: [
+          resource("layer2", {
+            preferredNodeSelectors: [{ weight: 1, preference: { matchLabels: { rack: "a" } } }],
+          }),
+        ],
+        nodes: [node("node1", { rack: "a" }), node("node2")],
+      },
+      /because an L2Advertisement prefers it\. .*add --pin\.$/,
+    ],
+    [
       "no speaker runs there",
       { pods: [pod("speaker", "node1")] },
       /^node2 can't announce 10.0.0.1: no speaker is ready there\.$/,

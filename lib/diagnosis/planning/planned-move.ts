@@ -15,6 +15,7 @@ import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import { explainUnmanagedService } from "../reachability/unmanaged-service.ts";
 import { listOf } from "../wording.ts";
+import { type Pin, pinsOf } from "./pins.ts";
 import { lastingLeader } from "./succession.ts";
 
 /**
@@ -78,22 +79,28 @@ export function planMove(view: ClusterView, key: string, to: string, pins = fals
   const candidates = pins ? prefer(withoutPin(row.candidates), to) : row.candidates;
   const lasting = lastingLeader({ ...row, candidates }, cluster, to) ?? to;
   if (lasting !== to) {
-    const why = whyNotFirst(to, lasting, candidates);
+    const why = whyNotFirst(to, lasting, candidates, pinsOf(key, view));
     return refused(`${lasting} would take ${listOf(addresses)} from ${to} at once, because ${why}`);
   }
   return { kind: "possible", from, services: together, addresses };
 }
 
 /** Why `first` comes before `node`, and what to do about it. */
-function whyNotFirst(node: string, first: string, candidates: readonly Candidate[]): string {
+function whyNotFirst(
+  node: string,
+  first: string,
+  candidates: readonly Candidate[],
+  pins: readonly Pin[],
+): string {
   const [own, other] = [node, first].map((name) => candidates.find((each) => each.node === name));
   if (own?.isCordoned === true && other?.isCordoned !== true) {
     return `${node} is cordoned. Uncordon it first, or choose another node.`;
   }
+  const pin = pins.find((each) => each.node === first);
+  const preference =
+    pin === undefined ? "an L2Advertisement prefers it" : `${pin.service} is pinned to ${first}`;
   const cause =
-    own?.score === other?.score
-      ? "the speakers fail back to the highest-ranked node"
-      : "the Service's annotation or an L2Advertisement prefers it";
+    own?.score === other?.score ? "the speakers fail back to the highest-ranked node" : preference;
   return `${cause}. To make ${node} the Service's preferred node, add --pin.`;
 }
 

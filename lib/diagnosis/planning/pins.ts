@@ -1,0 +1,30 @@
+/** Services that the annotation metallb.io/preferred-node pins to a node. */
+import { PREFERRED_NODE } from "../../config/annotations.ts";
+import type { ClusterView } from "../cluster/cluster-view.ts";
+
+export interface Pin {
+  /** "namespace/name". */
+  readonly service: string;
+  readonly node: string;
+}
+
+/**
+ * The pins that apply to a Service in layer 2 mode: its own, and those of the Services that move
+ * with it. A tenant can write any text into the annotation, so it counts only if it names a node.
+ */
+export function pinsOf(key: string, { table, services, cluster }: ClusterView): Pin[] {
+  const group = table.row(table.addressesOf(key)[0] ?? "")?.group;
+  const rows = table.rows().filter((row) => row.group === group);
+  const together = new Set(rows.flatMap(({ address }) => table.servicesOf(address)));
+  return [...together].sort().flatMap((service) => {
+    const wanted = services.get(service)?.info.preferredNode;
+    const node = cluster.parts.nodes.find(({ name }) => name === wanted);
+    return node === undefined ? [] : [{ service, node: node.name }];
+  });
+}
+
+/** @param key "namespace/name" */
+export function unpinCommand(key: string): string {
+  const [namespace = "", name = ""] = key.split("/");
+  return `kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
+}
