@@ -1,5 +1,12 @@
 import { expect, it } from "vitest";
-import { endpoints, l2Status, pod, service } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
+import {
+  endpoints,
+  l2Status,
+  node,
+  pod,
+  resource,
+  service,
+} from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { FakeKubeClient } from "../../lib/kube/client-fake.ts";
 import { KubeError } from "../../lib/kube/client.ts";
@@ -82,14 +89,55 @@ it("empties a node before its maintenance, with a pause between two moves", asyn
   });
 });
 
-it("says that a drained node keeps the Services for which you chose it", async () => {
-  const services = NAMES.map((name, index) =>
-    service(name, `10.0.0.${index + 1}`, { annotations: { [PREFERRED]: "node1" } }),
-  );
-  expect((await herald("rebalance --yes --drain node1", { ...UNEVEN, services })).out).toBe(
-    "node1 has no address that can move.\nnode1 still announces 4 of its addresses. " +
-      "'kubectl herald simulate drain node1' shows where they go when it stops.\n",
-  );
+const PINNED = service("a", "10.0.0.1", { annotations: { [PREFERRED]: "node1" } });
+
+it("names a pinned Service that stays on a drained node, and ends with 1", async () => {
+  const { code, out } = await herald("rebalance -y --drain node1", {
+    ...UNEVEN,
+    services: [PINNED],
+  });
+  expect([code, ...out.split("\n")]).toEqual([
+    1,
+    "Nothing was changed.",
+    "These addresses stay on node1. " +
+      "'kubectl herald simulate drain node1' shows where they go when it stops.",
+    "SERVICE     ADDRESS    WHY",
+    "default/a   10.0.0.1   It's pinned.",
+    "To move a pinned address, unpin it and try again:",
+    `  kubectl annotate service a --namespace default ${PREFERRED}-`,
+    "",
+  ]);
+});
+
+const RACK = { weight: 1, preference: { matchLabels: { rack: "a" } } };
+
+it.each<[string, string, Partial<Snapshot>, number, RegExp]>([
+  ["an empty node", "node2", {}, 0, /^node2 announces no address over layer 2\.\n$/],
+  ["a complete plan", "node1 --dry-run", {}, 0, /continue to work\.\n$/],
+  [
+    "a plan that leaves a pin",
+    "node1 --dry-run",
+    { services: [PINNED, service("b", "10.0.0.2")] },
+    1,
+    /WHY\ndefault\/a .*pinned\.\nTo move/,
+  ],
+  ["a declined prompt", "node1", {}, 1, /^Nothing was changed\.\n$/],
+  ["failed moves", "node1 -y", {}, 1, /node1 still announces default\/a, .*default\/d, because/],
+  ["no other node", "node1", { pods: [pod("speaker", "node1")] }, 1, /No other eligible node/],
+  [
+    "a preferred node",
+    "node1",
+    {
+      l2Advertisements: [resource("layer2", { preferredNodeSelectors: [RACK] })],
+      nodes: [node("node1", { rack: "a" }), node("node2")],
+    },
+    1,
+    /An L2Advertisement prefers node1/,
+  ],
+])("says whether a drain empties the node: %s", async (_, words, changes, code, out) => {
+  expect(
+    await herald(`rebalance --drain ${words}`, { ...UNEVEN, ...changes }, { answer: "n" }),
+  ).toMatchObject({ code, out: expect.stringMatching(out) });
 });
 
 it("moves nothing that would fail back at once", async () => {

@@ -4,7 +4,13 @@
  */
 import { buildCommand, numberParser } from "@stricli/core";
 import type { ClusterView } from "../../lib/diagnosis/cluster/cluster-view.ts";
-import { type BalancingMove, planRebalance } from "../../lib/diagnosis/planning/rebalance.ts";
+import { unpinCommand } from "../../lib/diagnosis/planning/pins.ts";
+import {
+  type BalancingMove,
+  planRebalance,
+  type Staying,
+  stayingOn,
+} from "../../lib/diagnosis/planning/rebalance.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { type CliContext, CliError, PROBLEMS_FOUND } from "../context.ts";
@@ -14,7 +20,7 @@ import { nodeNames } from "../input/completions.ts";
 import { optionalText, toggle } from "../input/flags.ts";
 import { checkNode } from "../input/node-argument.ts";
 import { type Cluster, limitOf, openCluster } from "../open-cluster.ts";
-import { type Block, paragraph, table } from "../output/blocks.ts";
+import { type Block, command, paragraph, table } from "../output/blocks.ts";
 import { note, print, withProgress } from "../output/print.ts";
 
 interface RebalanceFlags extends ClusterFlags {
@@ -49,27 +55,31 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
     if (view.cluster.parts.speakers.failback === "rank" && plan.length === 0) {
       throw new CliError(ALWAYS_FIRST);
     }
+    const staying = drain === undefined ? [] : stayingOn(drain, plan, view);
     const finish = (
       moved: readonly BalancingMove[],
       blocks: readonly Block[],
-      exitCode = 0,
+      fails = false,
     ): void => {
-      const rest = drain === undefined ? [] : describeRest(drain, moved, view);
-      print(this, output, { data: { plan, moved }, blocks: [...blocks, ...rest], exitCode });
+      print(this, output, {
+        data: { plan, moved, staying },
+        blocks: [...blocks, ...(drain === undefined ? [] : describeRest(drain, staying))],
+        exitCode: fails || staying.length > 0 ? PROBLEMS_FOUND : 0,
+      });
     };
     if (plan.length === 0) {
-      finish(
-        [],
-        [paragraph(drain === undefined ? BALANCED : `${drain} has no address that can move.`)],
-      );
+      const text = drain === undefined ? BALANCED : `${drain} announces no address over layer 2.`;
+      finish([], [paragraph(staying.length > 0 ? "Nothing was changed." : text)]);
     } else if (dryRun) {
       finish([], describePlan(plan, view));
     } else if (yes || (await isConfirmed(this, describePlan(plan, view)))) {
       const moved = await execute(plan, pause, cluster);
       const summary = paragraph(`${moved.length} of ${countOf(plan.length, "move")} done.`);
-      finish(moved, [summary], moved.length < plan.length ? PROBLEMS_FOUND : 0);
+      const failed = plan.filter((move) => !moved.includes(move));
+      const rest = drain === undefined ? [] : describeFailed(drain, failed);
+      finish(moved, [summary, ...rest], failed.length > 0);
     } else {
-      finish([], [paragraph("Nothing was changed.")]);
+      finish([], [paragraph("Nothing was changed.")], drain !== undefined);
     }
   },
   parameters: {
@@ -98,7 +108,8 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
       "Moves addresses from nodes that have many to nodes that have few.\n" +
       "It moves as few as possible, one at a time.\n" +
       "Services with a preferred node stay where they are.\n" +
-      "Exit codes: 0 if all moves worked, 1 if not, 2 if the cluster can't be read.",
+      "Exit codes: 0 if all moves worked, 1 if not or if --drain leaves an address on the node, " +
+      "2 if the cluster can't be read.",
   },
 });
 
@@ -155,15 +166,38 @@ function describePlan(plan: readonly BalancingMove[], { cluster }: ClusterView):
   ];
 }
 
-/** What stays on the drained node, if anything does. */
-function describeRest(node: string, moved: readonly BalancingMove[], view: ClusterView): Block[] {
-  const led = view.table.rows().filter(({ group }) => view.leaders.get(group) === node);
-  const stay = led.length - moved.flatMap(({ addresses }) => addresses).length;
-  if (stay <= 0) return [];
+function describeFailed(node: string, failed: readonly BalancingMove[]): Block[] {
+  if (failed.length === 0) return [];
+  const names = listOf(
+    failed.flatMap(({ services }) => services),
+    Infinity,
+  );
   return [
     paragraph(
-      `${node} still announces ${stay} of its addresses. ` +
+      `${node} still announces ${names}, because no node took over. ` +
+        "Run 'kubectl herald status' to find the cause, and try again.",
+    ),
+  ];
+}
+
+/** What can't leave the drained node, if there is anything. */
+function describeRest(node: string, staying: readonly Staying[]): Block[] {
+  if (staying.length === 0) return [];
+  const rows = staying.map(({ services, addresses, why }) => [
+    services.join(","),
+    addresses.join(","),
+    why,
+  ]);
+  const unpin = staying
+    .flatMap(({ pinned }) => pinned)
+    .map((key) => command(unpinCommand(key), "  "));
+  return [
+    paragraph(
+      `These addresses stay on ${node}. ` +
         `'kubectl herald simulate drain ${node}' shows where they go when it stops.`,
     ),
+    table(["SERVICE", "ADDRESS", "WHY"], rows),
+    ...(unpin.length === 0 ? [] : [paragraph("To move a pinned address, unpin it and try again:")]),
+    ...unpin,
   ];
 }

@@ -34,6 +34,58 @@ export function planRebalance(view: ClusterView, drained?: string): BalancingMov
   return [...planNextHops(view, drained), ...planMoves(others, view, drained)];
 }
 
+/** Addresses that stay on a drained node. */
+export interface Staying extends Pick<BalancingMove, "services" | "addresses"> {
+  /** Those of the Services that have a preferred node. */
+  readonly pinned: readonly string[];
+  /** Why the plan has no move for them, and what to do. */
+  readonly why: string;
+}
+
+/** What `plan` leaves on the node. */
+export function stayingOn(
+  node: string,
+  plan: readonly BalancingMove[],
+  view: ClusterView,
+): Staying[] {
+  const { table, leaders, services } = view;
+  const planned = new Set(plan.flatMap(({ addresses }) => addresses));
+  const left = table
+    .rows()
+    .filter(({ group, address }) => leaders.get(group) === node && !planned.has(address));
+  return [...Map.groupBy(left, ({ group }) => group).values()].map((rows) => {
+    const addresses = rows.map(({ address }) => address).sort();
+    const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
+    const pinned = together.filter((key) => services.get(key)?.info.preferredNode !== undefined);
+    const why = pinned.length > 0 ? "It's pinned." : whyUnpinnedStays(node, rows[0], view);
+    return { services: together, addresses, pinned, why };
+  });
+}
+
+function whyUnpinnedStays(node: string, row: AddressRow | undefined, view: ClusterView): string {
+  const { ready, failback } = view.cluster.parts.speakers;
+  const choose = "Choose a node with 'kubectl herald move --pin'.";
+  if (!ready.has(node)) return `The speaker of ${node} isn't ready. Try again when it is.`;
+  const targets = targetsOf(view);
+  if (!row?.candidates.some((each) => each.node !== node && targets.has(each.node))) {
+    return "No other eligible node is ready and uncordoned. Check 'kubectl herald status'.";
+  }
+  if (row.order !== undefined) return `Its L2Advertisement prefers ${node}. Change the preference.`;
+  return failback === "rank"
+    ? `It would fail back to ${node}. ${choose}`
+    : `An L2Advertisement prefers ${node}. ${choose}`;
+}
+
+/** The nodes that can get addresses. A cordoned node may be about to stop. */
+function targetsOf({ snapshot, cluster: { parts } }: ClusterView): Set<string> {
+  return new Set(
+    snapshot.nodes
+      .filter(({ spec }) => spec?.unschedulable !== true)
+      .map(({ metadata }) => metadata.name)
+      .filter((node) => parts.speakers.ready.has(node) && !parts.notReady.has(node)),
+  );
+}
+
 /** The moves of next hops. */
 export function planNextHops(view: ClusterView, drained?: string): BalancingMove[] {
   const nextHops = view.table.rows().filter(({ order }) => order !== undefined);
@@ -42,16 +94,12 @@ export function planNextHops(view: ClusterView, drained?: string): BalancingMove
 
 function planMoves(
   all: readonly AddressRow[],
-  { snapshot, table, leaders, services, cluster }: ClusterView,
+  view: ClusterView,
   drained: string | undefined,
 ): BalancingMove[] {
+  const { table, leaders, services, cluster } = view;
   const { ready } = cluster.parts.speakers;
-  // A cordoned node may be about to stop.
-  const cordoned = new Set(
-    snapshot.nodes
-      .filter(({ spec }) => spec?.unschedulable === true)
-      .map(({ metadata }) => metadata.name),
-  );
+  const targets = targetsOf(view);
   const loads = new Map([...ready].map((node) => [node, node === drained ? Infinity : 0]));
   const movable = new Map<string, Movable[]>();
   for (const [group, rows] of Map.groupBy(all, (row) => row.group)) {
@@ -62,8 +110,8 @@ function planMoves(
     const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
     const isPinned = together.some((key) => services.get(key)?.info.preferredNode !== undefined);
     if (isPinned || !ready.has(leader)) continue;
-    const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter(
-      (node) => ready.has(node) && !cordoned.has(node) && !cluster.parts.notReady.has(node),
+    const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter((node) =>
+      targets.has(node),
     );
     movable.set(leader, [
       ...(movable.get(leader) ?? []),
