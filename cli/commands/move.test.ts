@@ -77,6 +77,12 @@ describe("kubectl herald move", () => {
     expect(preferredOf(client)).toBeUndefined();
   });
 
+  it.each(["move", "rebalance"])("has the exit code of an interrupt in 'help %s'", async (name) => {
+    expect((await herald(`help ${name}`)).out.replaceAll(/\s+/g, " ")).toMatch(
+      /2 if .* you interrupt/,
+    );
+  });
+
   it("refuses a move that a preference would undo, unless it replaces the preference", async () => {
     const web = service("web", "10.0.0.1", { annotations: { [PREFERRED]: "node1" } });
     const cluster = { services: [web] };

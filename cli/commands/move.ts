@@ -84,7 +84,8 @@ export const moveCommand = buildCommand<MoveFlags, [service: string, node: strin
       "Moves the address of a Service to another node. New connections continue to work. " +
       "Without connection draining, established connections may break.\n" +
       `The Service has the annotation ${PREFERRED_NODE} meanwhile. With --pin, it keeps it.\n` +
-      "Exit codes: 0 if the node has the address, 1 if not, 2 if the cluster can't be read.",
+      "Exit codes: 0 if the node has the address, 1 if not, " +
+      "2 if the cluster can't be read or you interrupt the move.",
   },
 });
 

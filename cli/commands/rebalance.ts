@@ -109,7 +109,7 @@ export const rebalanceCommand = buildCommand<RebalanceFlags, [], CliContext>({
       "It moves as few as possible, one at a time.\n" +
       "Services with a preferred node stay where they are.\n" +
       "Exit codes: 0 if all moves worked, 1 if not or if --drain leaves an address on the node, " +
-      "2 if the cluster can't be read.",
+      "2 if the cluster can't be read or you interrupt a move.",
   },
 });
 
