@@ -65,6 +65,10 @@ async function play(): Promise<void> {
       return at;
     },
   });
+  // The result stays the last line, where scripts look for it.
+  if (mode !== "keep") {
+    console.log("\nThe playground ends here. To keep it running, use: npm start -- --keep");
+  }
   console.log(`\n${styleText("bold", resultOf(failover))}`);
   if (mode !== "keep") return;
   await playground.plugIn(failover.node);

@@ -31,6 +31,7 @@ describe.skipIf(reason !== undefined)(`npm start${reason ? ` (${reason})` : ""}`
       new RegExp(`^Result: .* failed \\d+\\.\\d s after ${node} lost power \\(${failed} failed`),
     );
     expect(start.output).toMatch(new RegExp(`(?!${node})node\\d announces the VIP`));
+    expect(start.output).toContain("npm start -- --keep");
     expect(processes()).toEqual([]);
     expect(directories().difference(before)).toEqual(new Set());
   });
