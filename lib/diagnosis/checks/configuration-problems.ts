@@ -5,12 +5,6 @@ import type { Problem } from "../problem.ts";
 
 const EFFECT = "The other resources aren't affected.";
 
-/** How a speaker reports that a change of the pools has left out addresses that are in use. */
-const OUTSIDE_POOLS = "no pool holds the addresses of";
-const RESTORE_POOL =
-  "To keep these addresses, add them to a pool again. Otherwise, the Services lose them after a " +
-  "grace period of 30 seconds to 10 minutes.";
-
 export function configurationProblems({
   errors,
   snapshot: { namespace, configurationStates },
@@ -33,22 +27,16 @@ export function configurationProblems({
     const { result, errorSummary } = fieldsOf(status);
     if (result !== "Invalid") return [];
     // The text doesn't name the speaker, so an error that several of them report is one finding.
-    const error = textOf(errorSummary);
     return [
       {
         severity: "error",
         subject: { kind: "ConfigurationState", namespace, name },
         reason: "ConfigurationError",
-        message: `${error}. ${EFFECT}`,
-        ...(error.includes(OUTSIDE_POOLS)
-          ? {
-              nextStep: RESTORE_POOL,
-              command: `kubectl edit ipaddresspools --namespace ${namespace}`,
-            }
-          : {
-              nextStep: "Correct the resource that this message names.",
-              command: `kubectl describe configurationstates --namespace ${namespace}`,
-            }),
+        message: `${textOf(errorSummary)}. ${EFFECT}`,
+        nextStep:
+          "Correct the resource that this message names. " +
+          "If it names Services, add their addresses to a pool again.",
+        command: `kubectl describe configurationstates --namespace ${namespace}`,
       },
     ];
   });

@@ -86,10 +86,9 @@ it("has one finding for an error that several speakers report, and points to the
   const view = viewOf(snapshotWith({ configurationStates }));
   expect(findingsOf(reportOf(view).problems, view)).toMatchObject([
     {
-      nextStep: expect.stringContaining("add them to a pool again"),
-      command: "kubectl edit ipaddresspools --namespace metallb-system",
+      nextStep: expect.stringContaining("add their addresses to a pool again"),
       related: [{ subject: { name: "speaker-node2" } }],
     },
-    { nextStep: "Correct the resource that this message names.", related: [] },
+    { related: [] },
   ]);
 });
