@@ -176,18 +176,17 @@ describeOnLab(
           { ...WITHIN, what: `${other} takes over` },
         );
         await untilAnswerFrom(lab(), address, other);
-        await eventually(
-          () =>
-            expect(logOf(lab(), leader)).toMatch(
-              /"event":"addressLost",.*"reason":"NoUsableInterface"/,
-            ),
-          { ...WITHIN, what: `${leader} says why it stops` },
-        );
       } finally {
         await ip(lab(), leader, "link set eth0 up");
         // The kernel removed the routes together with the link.
         await lab().restore(leader);
       }
+      // A node that receives nothing keeps its claim, because only the switch may have failed.
+      await eventually(
+        () =>
+          expect(logOf(lab(), leader)).toMatch(/"event":"addressLost",.*"reason":"BetterClaim"/),
+        { ...WITHIN, what: `${leader} says why it stops` },
+      );
       await heartbeats.hold(() => expectLeader(lab(), "web", address, other), [leader]);
       await heartbeats.stop();
       await expectStays(lab(), {
