@@ -88,7 +88,7 @@ export class VipView {
     return this.#context.isCutOff();
   }
 
-  /** It reaches less than half of the speakers, so those that seem dead may be serving. */
+  /** It has no quorum among three or more speakers, so those that seem dead may be serving. */
   get isInMinority(): boolean {
     return !this.hasQuorum && this.#context.membership.size > 1;
   }
@@ -297,6 +297,7 @@ export class VipView {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
+    // A subnet that the node has only just joined doesn't displace a leader yet.
     const isNew = role === "successor" && this.#context.newNetworks.has(node);
     const fit = Math.min(this.#fitOf(node, info), isNew ? FIT.routed : Infinity);
     const isReady = this.#context.readiness.counts(node, role);
