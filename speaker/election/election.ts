@@ -194,10 +194,11 @@ export class Election implements Elector {
   #timeout(now: Instant): void {
     const isNewInterval = this.#detector.timeout(now);
     this.#updateQuorum(now, isNewInterval);
-    if (this.#wasCutOff && !this.isCutOff) this.#vips.reconnected();
+    // Another node may have announced the VIPs meanwhile, or this node's announcements were lost.
+    if (this.#wasCutOff && !this.isCutOff) this.#vips.announceAgain();
     this.#wasCutOff = this.isCutOff;
     const degraded = this.#degraded;
-    if (degraded !== undefined && now >= degraded.at && this.#detector.isReceiving(now)) {
+    if (degraded !== undefined && now >= degraded.at && !this.isCutOff) {
       this.#vips.setInterfaces(degraded.interfaces, now);
       this.#degraded = undefined;
     }
@@ -319,7 +320,7 @@ export class Election implements Elector {
       interfaces.some(({ usable }) => usable),
       now,
     );
-    if (this.#vips.wouldLose(interfaces)) {
+    if (this.#vips.wouldOnlyLose(interfaces)) {
       const at = this.#degraded?.at ?? now + this.#options.profile.outageMs;
       this.#degraded = { interfaces, at };
       return;

@@ -75,10 +75,12 @@ describe("the gateway", () => {
     expect(probed(50_000)).toEqual([toAll]);
   });
 
-  test("is probed once a second, and earlier if needed, but never too often", () => {
+  test("is probed rarely while it answers, and earlier if needed, but never too often", () => {
     expect(watch.nextTimeout()).toBe(-Infinity);
     expect(probed(0)).toHaveLength(1);
-    expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS);
+    expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.unanswered);
+    watch.frame(ETH0, answer(GATEWAY_MAC), 1);
+    expect(watch.nextTimeout()).toBe(GATEWAY_INTERVAL_MS.answered);
     expect(probed(MIN_GATEWAY_INTERVAL_MS - 1)).toEqual([]);
     expect(probed(MIN_GATEWAY_INTERVAL_MS)).toHaveLength(1);
   });

@@ -24,8 +24,11 @@ export interface OutgoingFrame {
 
 /** Received frames are reported at this interval. */
 export const REPORT_INTERVAL_MS = 20;
-/** Time between two probes of the gateway when no node is silent. */
-export const GATEWAY_INTERVAL_MS = 1_000;
+/**
+ * Time between two probes of the gateway when no node is silent. They only keep its MAC address
+ * current, so they are rare while it answers.
+ */
+export const GATEWAY_INTERVAL_MS = { answered: 10_000, unanswered: 1_000 } as const;
 /**
  * Minimum time between two probes. By default, switches with ARP inspection close a port that
  * sends more than 15 ARP frames per second.
@@ -110,7 +113,8 @@ export class NetworkWatch {
   }
 
   nextTimeout(): Instant | undefined {
-    return this.#gateway === undefined ? undefined : this.#probedAt + GATEWAY_INTERVAL_MS;
+    if (this.#gateway === undefined) return undefined;
+    return this.#probedAt + GATEWAY_INTERVAL_MS[this.#unanswered > 0 ? "unanswered" : "answered"];
   }
 
   #readAnswer(gateway: IpAddress, bytes: Uint8Array): void {

@@ -128,7 +128,7 @@ const SILENCE: readonly Rule[] = [
   },
   {
     name: "But only for the hold time",
-    scenario: "the last of 2 nodes",
+    scenario: "the last of 2 nodes takes over",
     off: [DETECTOR, "|| now >= deadline", ""],
   },
   {
@@ -169,7 +169,7 @@ const SILENCE: readonly Rule[] = [
   },
   {
     name: "Reception confirms it",
-    scenario: "dies while the switch reboots",
+    scenario: "when their old leader returns",
     off: [MACHINE, "&& !view.isCutOff", "&& false"],
   },
   {
@@ -180,22 +180,32 @@ const SILENCE: readonly Rule[] = [
   {
     name: "The loss of a link counts later",
     scenario: "a carrier loss under 0.9 s",
-    off: ["election.ts", "this.#vips.wouldLose(interfaces)", "false"],
+    off: ["election.ts", "this.#vips.wouldOnlyLose(interfaces)", "false"],
   },
   {
     name: "And not without reception",
     scenario: "an idle second interface",
-    off: ["election.ts", "&& this.#detector.isReceiving(now)", ""],
+    off: ["election.ts", "degraded.at && !this.isCutOff", "degraded.at"],
   },
   {
     name: "The loss of a subnet counts later",
     scenario: "loses its address for a moment",
-    off: ["vip/vips.ts", "hasOtherNetwork(this.#context.own.info.interfaces,", "Boolean(false,"],
+    off: ["vip/vips.ts", "|| hasOtherNetwork(before, after)", ""],
+  },
+  {
+    name: "Unless the node joins another one",
+    scenario: "uses a new link",
+    off: ["vip/vips.ts", "&& !hasOtherNetwork(after, before)", ""],
   },
   {
     name: "A short flap repeats announcements",
     scenario: "link flaps as it takes",
     off: ["election.ts", "now < (this.#degraded?.at ?? -Infinity)", "false"],
+  },
+  {
+    name: "So does the end of a silence",
+    scenario: "back from provisional claims",
+    off: ["election.ts", "this.#wasCutOff && !this.isCutOff", "false"],
   },
   {
     name: "So does a member that returns",
@@ -311,7 +321,12 @@ const REPLIES: readonly Rule[] = [
   {
     name: "A new leader without a quorum probes once more",
     scenario: "if no speaker reaches another",
-    off: [MACHINE, "probeAt = now + ARP_PROBE_INTERVAL_MS", "probeAt = undefined"],
+    off: [MACHINE, "undefined : now + ARP_PROBE_INTERVAL_MS", "undefined : undefined"],
+  },
+  {
+    name: "A leader with a quorum probes when it defends a VIP",
+    scenario: "hasn't heard of a new one, and is NotReady",
+    off: [MACHINE, "mayDefend && event.mac !== undefined", "false"],
   },
   {
     name: "A late reply is reported",

@@ -32,8 +32,8 @@ test.each<[string, Partial<LeaderIdentity>, Partial<LeaderIdentity>]>([
   expect(yieldsTo({ ...identity, ...loser }, { ...identity, ...winner })).toBe(true);
 });
 
-test("a leader doesn't yield to its equal, or while it has a quorum", () => {
+test("a leader doesn't yield to its equal, but one of two with a quorum does", () => {
   const withQuorum = { ...identity, hasQuorum: true };
   expect(yieldsTo(identity, identity)).toBe(false);
-  expect(yieldsTo(withQuorum, { ...withQuorum, mac: "01" })).toBe(false);
+  expect(yieldsTo(withQuorum, { ...withQuorum, mac: "01" })).toBe(true);
 });

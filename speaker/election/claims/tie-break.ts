@@ -22,10 +22,11 @@ export function beats(a: NodeClaim, b: NodeClaim): boolean {
 }
 
 /**
- * Between leaders that know each other only from ARP: one with a quorum defends its VIP. Otherwise,
- * one that reaches the API server stays, and then the lower MAC address.
+ * Between leaders that know each other only from ARP: one with a quorum stays, then one that
+ * reaches the API server, and then the lower MAC address. Both can have a quorum if one of them
+ * hasn't heard of a new node.
  */
 export function yieldsTo(own: LeaderIdentity, rival: LeaderIdentity): boolean {
-  if (own.hasQuorum || rival.hasQuorum) return !own.hasQuorum;
+  if (own.hasQuorum !== rival.hasQuorum) return !own.hasQuorum;
   return own.isSynced === rival.isSynced ? rival.mac < own.mac : rival.isSynced;
 }

@@ -295,7 +295,17 @@ describe("a leader", () => {
       state: { ...leader, probeAt: 7_000, probedAt: 4_000 },
       action: "probe",
     });
-    expect(evaluate(state, { hasQuorum: true }, 4_000)).toEqual({ state: leader });
+    expect(evaluate(state, { hasQuorum: true }, 4_000).state).toEqual({
+      ...leader,
+      probedAt: 4_000,
+    });
+  });
+
+  test("15. with a quorum, probes only when it defends the VIP against a MAC address", () => {
+    const event = { kind: "rivalSeen", mac: "mac-b" } as const;
+    const probed = evaluate(react(leader, event).state, {});
+    expect(probed.action).toBe("probe");
+    expect(deadlineOf(react(probed.state, event, {}, 1_001).state)).toBe(leader.refreshAt);
   });
 
   test("15. probes at once when a rival announces the VIP, and remembers its MAC address", () => {

@@ -75,7 +75,7 @@ interface Leader {
   readonly waitsForDataPlane: boolean;
   /** When to send the next gratuitous ARP. */
   readonly refreshAt: Instant;
-  /** When to probe for a rival. Undefined with a quorum. */
+  /** When to probe for a rival. */
   readonly probeAt?: Instant | undefined;
   readonly probedAt?: Instant;
   /** The last rival that has announced the VIP. It gets the probes too. */
@@ -201,7 +201,7 @@ function probe(state: Probing, event: VipEvent, view: VipView, now: Instant): Tr
   const isStalled = state.sent === PROBES && now >= state.deadline + PAUSE_MS;
   if (state.sent >= PROBES && !isStalled) {
     // A speaker that this one can't talk to may have taken the VIP since the last probe.
-    const probeAt = now + ARP_PROBE_INTERVAL_MS;
+    const probeAt = view.hasQuorum ? undefined : now + ARP_PROBE_INTERVAL_MS;
     return { state: { ...becomeLeader(view, now, view.vacancyReason), probeAt } };
   }
   const hasReplied = state.hosts !== undefined || state.mac !== undefined;
@@ -240,11 +240,10 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   if (now >= state.refreshAt) {
     return { state: { ...state, refreshAt: wholeSecond(now + REFRESH_MS) }, action: "refresh" };
   }
-  // 15. Without a quorum, there may be a second leader that only an ARP probe can find.
-  if (view.hasQuorum) return { state: { ...state, probeAt: undefined } };
-  const probeAt = state.probeAt ?? now + RECHECK_MS;
-  if (now < probeAt) return { state: { ...state, probeAt } };
-  return { state: { ...state, probeAt: now + RECHECK_MS, probedAt: now }, action: "probe" };
+  // 15. There may be a second leader that only an ARP probe can find.
+  const next = view.hasQuorum ? undefined : now + RECHECK_MS;
+  if (!isDue(state.probeAt, now)) return { state: { ...state, probeAt: state.probeAt ?? next } };
+  return { state: { ...state, probeAt: next, probedAt: now }, action: "probe" };
 }
 
 function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Transition {
@@ -253,12 +252,13 @@ function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Tr
     return { state: conflictWith(event.mac, view, now) };
   }
   if (event.kind !== "rivalSeen") return { state };
-  // 17. Clients may have cached the rival. Without a quorum, it also looks for the rival at once.
-  const soon = Math.max(now, (state.probedAt ?? -Infinity) + SLOW_PROBE_INTERVAL_MS);
-  const suspectMac = event.mac ?? state.suspectMac;
-  const alert = { ...state, suspectMac, probeAt: view.hasQuorum ? undefined : soon };
+  // 17. Clients may have cached the rival. It also looks for the rival, at once without a quorum.
   const isUnsure = state.term === PROVISIONAL_TERM && view.isCutOff;
   const mayDefend = !isUnsure && now >= state.defendedAt + RECHECK_MS;
+  const mayProbe = !view.hasQuorum || (mayDefend && event.mac !== undefined);
+  const soon = Math.max(now, (state.probedAt ?? -Infinity) + SLOW_PROBE_INTERVAL_MS);
+  const suspectMac = event.mac ?? state.suspectMac;
+  const alert = { ...state, suspectMac, probeAt: mayProbe ? soon : state.probeAt };
   if (!mayDefend) return { state: alert };
   return { state: { ...alert, defendedAt: now }, action: "announce" };
 }

@@ -218,7 +218,7 @@ export class VipView {
     };
     const ahead = this.#vip.nodes
       .filter((node) => isRunning(membership.get(node)))
-      .flatMap((node) => this.#standingOf(node) ?? [])
+      .flatMap((node) => this.#standingAgainst(leader, node) ?? [])
       .filter(preempts)
       .sort((a, b) => this.#compare(a, b, byRank))
       .map(({ node }) => node);
@@ -262,12 +262,12 @@ export class VipView {
 
   /**
    * A leader hands over when a fitter node exists. If it can't, because it has no speaker or no API
-   * server, the fitter node ignores its claim.
+   * server, the fitter node ignores its claim. A node that is cut off can't know that.
    */
   #isOverruled(node: string): boolean {
-    if (this.#canReact(node) || !this.#context.own.info.isSynced) return false;
-    const self = this.#standingOf(this.#node);
+    if (this.#canReact(node) || !this.#context.own.info.isSynced || this.isCutOff) return false;
     const leader = this.#standingOf(node, "leader");
+    const self = this.#standingAgainst(leader, this.#node);
     return self !== undefined && (leader === undefined || compareFitness(self, leader) < 0);
   }
 
@@ -293,13 +293,18 @@ export class VipView {
     return info && this.#standingWith(node, info, role);
   }
 
+  /** A subnet that the node has only just joined doesn't displace a leader yet. */
+  #standingAgainst(leader: Standing | undefined, node: string): Standing | undefined {
+    const standing = this.#standingOf(node);
+    if (leader === undefined || !this.#context.newNetworks.has(node)) return standing;
+    return standing && { ...standing, fit: Math.min(standing.fit, leader.fit) };
+  }
+
   #standingWith(node: string, info: MemberInfo, role: Role): Standing | undefined {
     const candidate = this.#vip.candidateOf(node);
     const isAllowed = (this.#metalLbNode ?? node) === node;
     if (candidate === undefined || info.isStopping || !isAllowed) return undefined;
-    // A subnet that the node has only just joined doesn't displace a leader yet.
-    const isNew = role === "successor" && this.#context.newNetworks.has(node);
-    const fit = Math.min(this.#fitOf(node, info), isNew ? FIT.routed : Infinity);
+    const fit = this.#fitOf(node, info);
     const isReady = this.#context.readiness.counts(node, role);
     return fit === 0 ? undefined : { fit, isReady, isLeader: role === "leader", ...candidate };
   }

@@ -134,13 +134,13 @@ export class Vips {
     else this.#scheduler.touchAll();
   }
 
-  /** Whether these lack an interface that is usable now, or one of its subnets. */
-  wouldLose(interfaces: readonly NetworkInterface[]): boolean {
+  /** Whether these lack an interface that is usable now or one of its subnets, and add no subnet. */
+  wouldOnlyLose(interfaces: readonly NetworkInterface[]): boolean {
+    const before = this.#context.own.info.interfaces;
+    const after = describeInterfaces(interfaces).interfaces;
     const usable = new Set(interfaces.filter((each) => each.usable).map(({ index }) => index));
-    return (
-      this.#announcements.interfaces.some(({ index }) => !usable.has(index)) ||
-      hasOtherNetwork(this.#context.own.info.interfaces, describeInterfaces(interfaces).interfaces)
-    );
+    const losesLink = this.#announcements.interfaces.some(({ index }) => !usable.has(index));
+    return (losesLink || hasOtherNetwork(before, after)) && !hasOtherNetwork(after, before);
   }
 
   setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
@@ -195,11 +195,6 @@ export class Vips {
     this.#scheduler.contestAll();
   }
 
-  /** This node is no longer cut off. */
-  reconnected(): void {
-    this.#scheduler.touchOpen();
-  }
-
   #touchClaimsOf(node: string): void {
     for (const address of this.#context.peers.addressesOf(node)) this.#scheduler.touch(address);
   }
@@ -217,7 +212,7 @@ export class Vips {
       const yields = !isMember && !this.#context.isCutOff() && yieldsTo(this.identity, leader);
       this.#scheduler.dispatch(vip, { kind: "liveLeader", mac, yields }, now);
     }
-    // A leader with a quorum doesn't probe, so this is a late reply to its first probes.
+    // A leader with a quorum probes only for rivals, so this host has replied late, or is one.
     if (
       kind === "leader" &&
       responder.by === "host" &&

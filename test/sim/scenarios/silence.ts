@@ -94,16 +94,24 @@ const hearsNeighbors: Scenario = {
   },
 };
 
+interface SecondNetwork {
+  /** The interfaces that the user names. */
+  readonly interfaces?: string[];
+  readonly isBare?: boolean;
+  /** The nodes whose second interface has a link. */
+  readonly members?: readonly NodeId[];
+}
+
 /** Six VIPs with this prefix, past their first minute, on nodes with a second interface. */
 function withTwoInterfaces(
   [seed, machine]: Parameters<Scenario["run"]>,
   prefix: string,
-  interfaces?: string[],
+  { interfaces, isBare = false, members = [0, 1, 2] }: SecondNetwork = {},
 ): Stage {
-  const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
+  const stage = new Stage({ seed, nodes: 3, groups: 0, machine, isBare });
   const { cluster } = stage;
   const candidates = stage.everyone().map((each) => ({ ...each, interfaces }));
-  for (const node of cluster.nodes) node.setCarrier(true, cluster.now, SECOND.interface);
+  for (const id of members) cluster.node(id).setCarrier(true, cluster.now, SECOND.interface);
   for (let host = 100; host < 106; host++) {
     const address = `${prefix}${host}`;
     cluster.api.upsert({ address, group: address, candidates }, cluster.now);
@@ -137,7 +145,7 @@ const idleInterface: Scenario = {
   name: "no VIP moves at the reboot of a switch if the nodes have an idle second interface",
   seeds: [1],
   run(...run) {
-    const stage = withTwoInterfaces(run, "10.0.9.", ["eth2"]);
+    const stage = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"] });
     const before = stage.map();
     const plugs = allNodes(stage).map((id) => faults.unplug(stage.cluster, id, { carrier: true }));
     stage.run(10_000);
@@ -147,6 +155,55 @@ const idleInterface: Scenario = {
     }
     stage.run(3_000);
     assert.deepEqual(stage.map(), before);
+  },
+};
+
+const bothPorts: Scenario = {
+  name: "no VIP moves at the reboot of a switch that has both ports of each node",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, SECOND.prefix);
+    const { cluster } = stage;
+    const before = stage.map();
+    cluster.fault("partition", "the switch reboots");
+    const plugs = allNodes(stage).map((id) => faults.unplug(cluster, id, { carrier: true }));
+    for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
+    stage.run(10_000);
+    for (const plug of plugs) plug();
+    for (const node of cluster.nodes) {
+      node.setCarrier(true, cluster.now, SECOND.interface);
+      stage.run(300);
+    }
+    stage.run(6_000);
+    assert.deepEqual(stage.map(), before);
+  },
+};
+
+const movedCable: Scenario = {
+  name: "a node that receives nothing uses a new link, although it has lost another",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, SECOND.prefix, { isBare: true, members: [0, 1] });
+    const { cluster } = stage;
+    cluster.fault("partition", "the last node's cable is moved to the clients' network");
+    for (const id of [0, 1]) faults.powerOffForGood(cluster, id);
+    cluster.node(2).setCarrier(false, cluster.now);
+    stage.run(10_000);
+    cluster.node(2).setCarrier(true, cluster.now, SECOND.interface);
+    stage.expectServed(LAST_NODE_MS);
+  },
+};
+
+const unrelatedAddress: Scenario = {
+  name: "a successor in the VIPs' subnet gets them, also if it has just joined another one",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, SECOND.prefix, { members: [0, 1] });
+    const { cluster } = stage;
+    cluster.node(1).changeInterfaces((each) => each.addAddresses(["172.31.0.9"]), cluster.now);
+    stage.run(100);
+    faults.restart(cluster, 0, 60_000, "stop");
+    stage.expectServed(100);
   },
 };
 
@@ -195,14 +252,43 @@ const returnsDuringTakeover: Scenario = {
   },
 };
 
-const diesDuringReboot: Scenario = {
-  name: "the VIPs of a node that dies while the switch reboots are announced when it's back",
+const diesDuringReboot = [2, 3].map((nodes): Scenario => ({
+  name: `the last of ${nodes} nodes announces what it took while the switch rebooted`,
   run(seed, machine) {
-    const stage = new Stage({ seed, nodes: 2, machine });
+    const stage = new Stage({ seed, nodes, machine });
     faults.blackout(stage.cluster, 40_000);
-    faults.powerOffForGood(stage.cluster, 0);
+    for (const id of allNodes(stage).slice(1)) faults.powerOffForGood(stage.cluster, id);
     stage.run(40_000);
     stage.expectServed(1_700);
+  },
+}));
+
+const confirmed: Scenario = {
+  name: "a node that took VIPs while the switch rebooted keeps them when their old leader returns",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, machine });
+    faults.blackout(stage.cluster, 10_000);
+    faults.pauseMachine(stage.cluster, 0, 15_000);
+    stage.run(20_000);
+    assert.deepEqual(stage.led(0), []);
+  },
+};
+
+const standIn: Scenario = {
+  name: "a leader that gets its VIPs back from provisional claims tells the router",
+  run(seed, machine) {
+    for (const ms of [1_500, 2_000, 3_000]) {
+      const stage = new Stage({ seed, nodes: 3, machine });
+      const { cluster } = stage;
+      faults.powerOffForGood(cluster, 2);
+      stage.run(5_000);
+      cluster.at(cluster.now + ms, faults.unplug(cluster, 0, { carrier: true }));
+      stage.run(ms + 3_000);
+      for (const [address, leader] of stage.map()) {
+        const mac = cluster.network.cachedMac(cluster.gateway, address) ?? "";
+        assert.equal(cluster.network.quirks.hostOf(mac), leader, `${address} after ${ms} ms`);
+      }
+    }
   },
 };
 
@@ -299,10 +385,15 @@ export const silenceScenarios: readonly Scenario[] = [
   hearsNeighbors,
   clientsSwitch,
   idleInterface,
+  bothPorts,
+  movedCable,
+  unrelatedAddress,
   addressBlip,
   cableReturns,
   returnsDuringTakeover,
-  diesDuringReboot,
+  ...diesDuringReboot,
+  confirmed,
+  standIn,
   deafNode,
   flapDuringTakeover,
   downWhateverCameBefore,
