@@ -94,7 +94,7 @@ export class Election implements Elector {
       membership,
       profile,
       random,
-      ping: (target, sequence) => gossip.send(target, { kind: "ping", sequence }),
+      ping: (targets, sequence) => gossip.sendToAll(targets, { kind: "ping", sequence }),
       pingReq: (relay, { node: target }, sequence) => {
         gossip.send(relay, { kind: "pingReq", sequence, target }, gossip.recordsAbout(target));
       },

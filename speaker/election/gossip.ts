@@ -80,6 +80,13 @@ export class Gossip {
     this.#post([to], body, [...records, ...passOn]);
   }
 
+  /** The same. Alive members get the same datagram, so it's encrypted only once. */
+  sendToAll(members: readonly Member[], body: Body): void {
+    const alive = members.filter(({ state }) => state === "alive");
+    if (alive.length > 0) this.#post(alive, body, this.recordsAbout(this.#options.membership.node));
+    for (const member of members) if (member.state !== "alive") this.send(member, body);
+  }
+
   /** What this node knows about a member, for a relay to pass on. */
   recordsAbout(node: string): MemberRecord[] {
     return this.#recordsOf([node]);

@@ -46,7 +46,9 @@ class Network {
       membership: this.membership,
       profile: PROFILES[profile],
       random: { next: () => this.random },
-      ping: (target, sequence) => record("ping", target, sequence),
+      ping(targets, sequence) {
+        for (const target of targets) record("ping", target, sequence);
+      },
       pingReq: (relay, _, sequence) => record("pingReq", relay, sequence),
       probeKernel: (target) => record("kernel", target),
       down: (_, silentForMs) => {

@@ -34,7 +34,7 @@ export interface FailureDetectorOptions {
   readonly membership: Membership;
   readonly profile: Profile;
   readonly random: Random;
-  ping(target: Member, sequence: number): void;
+  ping(targets: readonly Member[], sequence: number): void;
   pingReq(relay: Member, target: Member, sequence: number): void;
   probeKernel(target: Member): void;
   /** Called before the member's node is declared down. */
@@ -174,7 +174,7 @@ export class FailureDetector {
   verify(member: Member, { isDown }: Rumor, now: Instant): void {
     if (member.state === "dead") {
       // The probe carries the accusation, which a live member refutes.
-      if (!this.#observed.has(member.node)) this.#options.ping(member, this.#sequence);
+      if (!this.#observed.has(member.node)) this.#options.ping([member], this.#sequence);
       return;
     }
     const isKnownBetter = this.#observed.has(member.node) || this.#probes.has(member.node);
@@ -227,11 +227,9 @@ export class FailureDetector {
     this.#observed = new Set(nodes);
     this.#sequence += 1;
     const members = nodes.flatMap((node) => membership.get(node) ?? []);
-    for (const member of members) {
-      if (member.state === "dead" || this.#probes.has(member.node)) continue;
-      this.#begin(member, now, now + profile.ackTimeoutMs);
-      ping(member, this.#sequence);
-    }
+    const due = members.filter(({ state, node }) => state !== "dead" && !this.#probes.has(node));
+    for (const member of due) this.#begin(member, now, now + profile.ackTimeoutMs);
+    ping(due, this.#sequence);
     const dead = members.filter(({ state }) => state === "dead");
     this.#probeDead(dead, now);
   }
@@ -287,7 +285,7 @@ export class FailureDetector {
   #sendRound(target: Member): void {
     const { membership, random, ping, pingReq, probeKernel } = this.#options;
     this.#sequence += 1;
-    ping(target, this.#sequence);
+    ping([target], this.#sequence);
     probeKernel(target);
     const relays = [...this.#observed]
       .flatMap((node) => membership.get(node) ?? [])
