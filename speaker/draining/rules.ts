@@ -62,25 +62,21 @@ export function drainingRules(
   maps: DrainingMaps,
   lifetimeSeconds = ELEMENT_LIFETIME_SECONDS,
 ): string {
-  const { ip, type, ttl, errors } = SYNTAX[family];
-  const elementsOf = (hops: NextHops): string[] =>
-    [...hops].map(([vip, node]) => `${vip} timeout ${lifetimeSeconds}s : ${node}`);
+  const { ip, ttl, errors } = SYNTAX[family];
   // In this hook, `dup` and `drop` are the only way to choose the next hop of a packet.
   const forward = (map: keyof DrainingMaps, newTtl: number): string =>
-    `${ttl} > ${newTtl} ${ip} daddr @${map} ${ttl} set ${newTtl} counter name ${COUNTER} ` +
+    `${ttl} > ${newTtl} ${ip} daddr @${map}_vips ${ttl} set ${newTtl} counter name ${COUNTER} ` +
     `dup to ${ip} daddr map @${map} drop`;
-  const isUnknown = `iif != lo ${ip} daddr @latest ct state new,invalid`;
+  const isUnknown = `iif != lo ${ip} daddr @latest_vips ct state new,invalid`;
   return `table ${ip} ${TABLE} {
-  map latest { type ${type} : ${type}; flags timeout; }
-  map predecessor { type ${type} : ${type}; flags timeout; }
   counter ${COUNTER} {}
   chain unknown {}
   chain draining { type filter hook prerouting priority -150; }
 }
 flush chain ${ip} ${TABLE} draining
 flush chain ${ip} ${TABLE} unknown
-flush map ${ip} ${TABLE} latest
-flush map ${ip} ${TABLE} predecessor
+${nextHopMap(family, "latest", maps.latest, lifetimeSeconds)}
+${nextHopMap(family, "predecessor", maps.predecessor, lifetimeSeconds)}
 table ${ip} ${TABLE} {
   chain unknown {
     ${forward("latest", TTL.first)}
@@ -92,9 +88,27 @@ table ${ip} ${TABLE} {
     ${isUnknown} ${errors} goto unknown
   }
 }
-${addElements(family, "latest", elementsOf(maps.latest))}
-${addElements(family, "predecessor", elementsOf(maps.predecessor))}
 `;
+}
+
+/** A map, and the set NAME_vips with its keys. Older kernels, such as 6.1, can't match a map. */
+function nextHopMap(
+  family: IpFamily,
+  name: keyof DrainingMaps,
+  hops: NextHops,
+  lifetimeSeconds: number,
+): string {
+  const { ip, type } = SYNTAX[family];
+  const key = (vip: string): string => `${vip} timeout ${lifetimeSeconds}s`;
+  const entries = [...hops].map(([vip, node]) => `${key(vip)} : ${node}`);
+  return `table ${ip} ${TABLE} {
+  map ${name} { type ${type} : ${type}; flags timeout; }
+  set ${name}_vips { type ${type}; flags timeout; }
+}
+flush map ${ip} ${TABLE} ${name}
+flush set ${ip} ${TABLE} ${name}_vips
+${addElements(family, name, entries)}
+${addElements(family, `${name}_vips`, [...hops.keys()].map(key))}`;
 }
 
 /**
