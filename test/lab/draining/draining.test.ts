@@ -1,7 +1,7 @@
 /**
  * Connection draining and ping, for both IP families and both traffic policies. node2 runs
  * kube-proxy in nftables mode, and the others in iptables mode. test/lab/guest/kernel.test.ts has
- * IPVS, and a kernel without the modules.
+ * IPVS, an older kernel, and one without the modules.
  */
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

@@ -9,11 +9,11 @@ import { Guest, canBoot, heraldWithGuest } from "./guest.ts";
  */
 export function describeWithGuest(
   title: string,
-  options: Pick<OnLabOptions, "name" | "nodes"> & { readonly connectionDraining?: true },
+  options: Pick<OnLabOptions, "name" | "nodes"> & { readonly usesNftables?: true },
   define: (lab: () => Lab, guest: () => Guest) => void,
 ): void {
   const prepare = (lab: Lab): Promise<void> => new Guest(lab).boot();
-  const herald = heraldWithGuest(options.connectionDraining);
+  const herald = heraldWithGuest(options.usesNftables);
   describe.skipIf(!canBoot())("on Debian's kernel (needs kernel support)", () => {
     describeOnLab(title, { ...options, herald, prepare }, (lab) =>
       define(lab, () => new Guest(lab())),

@@ -1,19 +1,17 @@
 /**
  * Runs a node of the lab on Debian's kernel, which has IPVS, bonds, VLANs, VRFs, and netem. The
- * kernel is User-Mode Linux, an ordinary process that sees this machine's files, read-only.
+ * kernel runs in QEMU, and sees this machine's files, read-only.
  *
  * ```text
  * the lab's switch ── uplink [access switch] port0 ── eth0 [node] pods ── the node's pods
  *                                            port1 ── eth1
  * ```
  *
- * The node and its access switch are inside the guest, because the guest's own network cards never
- * lose their carrier. The node's namespace in the lab only passes frames on.
+ * The node and its access switch are inside the guest, so that ip(8) can add cards and pull
+ * cables. The node's namespace in the lab only passes frames on.
  */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { kubeProxyArgv } from "../../../lab/cluster/control-plane.ts";
 import type { HeraldOptions } from "../../../lab/cluster/herald-workloads.ts";
@@ -25,14 +23,15 @@ import { eventually } from "../../../lab/eventually.ts";
 import { grantCpuRequest } from "../../../lab/kubelet/pod-program.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
-import { CHECKOUT, NODE } from "../../../lab/programs.ts";
+import { CHECKOUT, NODE, cacheFolder } from "../../../lab/programs.ts";
 
 /** The node that runs in the guest. */
 export const GUEST = "node1";
 /** The MAC address of its second network card. The first has that of `Lab.nodeMac`. */
 export const SECOND_MAC = "02:00:ac:14:01:0b";
 
-const KERNEL = ["linux.uml", "rootfstype=hostfs", "ro", "con=null", "con0=null,fd:1"];
+/** scripts/setup unpacks the kernel here. */
+const KERNEL = join(cacheFolder(), "guest-1");
 const HOST = hostsOf(1).find(({ name }) => name === GUEST) as Host & { pods: HostLinks };
 /** The guest takes commands at its address in the pod network, which no test disconnects. */
 const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
@@ -40,12 +39,12 @@ const ENTER = [join(import.meta.dirname, "enter"), HOST.pods.ipv4Gateway];
 const SPEAKER = [NODE, join(CHECKOUT, "dist/speaker.mjs")];
 
 /** Starts the speaker of node1 in the guest, with the capabilities that it has in a pod. */
-export function heraldWithGuest(connectionDraining = false): HeraldOptions {
-  const capabilities = `--bounding-set=-all,+net_raw${connectionDraining ? ",+net_admin" : ""}`;
+export function heraldWithGuest(usesNftables = false): HeraldOptions {
+  const capabilities = `--bounding-set=-all,+net_raw${usesNftables ? ",+net_admin" : ""}`;
   return {
     controllers: 1,
     controllersOnBackend: true,
-    speakerArgs: connectionDraining ? ["--connection-draining"] : [],
+    speakerArgs: usesNftables ? ["--connection-draining", "--answer-ping"] : [],
     speakerOverrides: { [GUEST]: { command: [...ENTER, "setpriv", capabilities, ...SPEAKER] } },
   };
 }
@@ -62,18 +61,32 @@ const BONDS = {
 } as const;
 export type BondMode = keyof typeof BONDS;
 
-/** User-Mode Linux needs ptrace and tap devices, and doesn't run on every processor. */
 export function canBoot(): boolean {
-  // The kernel panics when its first process ends, and can leave a core dump.
-  const cwd = mkdtempSync(join(tmpdir(), "herald-guest-"));
-  const argv = ["--wait", ...KERNEL, `uml_dir=${cwd}`, "init=/bin/uname"];
-  const { stdout } = spawnSync("setsid", argv, {
-    cwd,
-    encoding: "utf8",
-    timeout: WITHIN.timeoutMs,
-  });
-  rmSync(cwd, { recursive: true, force: true });
-  return existsSync("/dev/net/tun") && /^Linux\r?$/m.test(stdout);
+  return existsSync(KERNEL) && existsSync("/dev/net/tun");
+}
+
+/** QEMU always emulates the processor, so that a guest is the same with and without KVM. */
+function qemuArgv(): string[] {
+  const kernelArgs = [
+    "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests",
+    // These checks of timers fail on a busy machine.
+    "no_timer_check tsc=reliable",
+    // Like Talos, the guest has no `dup`, until a test loads these modules.
+    "modprobe.blacklist=nft_dup_ipv4,nft_dup_ipv6",
+    `address=${HOST.pods.ipv4Gateway} kernel=${KERNEL}`,
+    `-- ${join(import.meta.dirname, "init")}`,
+  ];
+  return [
+    ["qemu-system-x86_64", "-accel", "tcg", "-m", "1G", "-no-reboot"],
+    ["-nodefaults", "-display", "none", "-serial", "stdio"],
+    ["-kernel", join(KERNEL, "vmlinuz"), "-initrd", join(KERNEL, "initrd.cpio")],
+    ["-append", kernelArgs.join(" ")],
+    ["-virtfs", "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"],
+    ...["uplink", "pods"].map((name) => [
+      "-nic",
+      `tap,ifname=tap-${name},model=virtio-net-pci,script=no,downscript=no`,
+    ]),
+  ].flat();
 }
 
 export class Guest {
@@ -89,15 +102,7 @@ export class Guest {
   async boot(): Promise<void> {
     await this.#processes.stop(`kube-proxy-${GUEST}`, 0);
     await this.#bridgeToTaps();
-    const { pid } = this.#start("kernel", [
-      ...KERNEL,
-      "mem=768M",
-      `uml_dir=${labFolder(this.#lab.name).path}`,
-      "eth0=tuntap,tap-uplink",
-      "eth1=tuntap,tap-pods",
-      `init=${join(import.meta.dirname, "init")}`,
-      `address=${HOST.pods.ipv4Gateway}`,
-    ]);
+    const { pid } = this.#start("kernel", qemuArgv());
     grantCpuRequest(pid);
     this.#start("probe", ["socat", "TCP-LISTEN:17472,fork", `TCP:${HOST.pods.ipv4Gateway}:17472`]);
     await eventually(() => this.run("true"), { ...WITHIN, what: "the guest to boot" });
@@ -176,11 +181,16 @@ export class Guest {
     );
   }
 
-  /** Starts kube-proxy with these flags, in place of the one that runs, and waits for its rules. */
-  async startKubeProxy(...flags: string[]): Promise<void> {
+  /** Stops kube-proxy. Its rules stay. */
+  async stopKubeProxy(): Promise<void> {
     await this.#processes.stop(`kube-proxy-${GUEST}`, 0);
     const isGone = "if pidof kube-proxy; then false; fi";
     await eventually(() => this.run(isGone), { ...WITHIN, what: "kube-proxy to end" });
+  }
+
+  /** Starts kube-proxy with these flags, in place of the one that runs, and waits for its rules. */
+  async startKubeProxy(...flags: string[]): Promise<void> {
+    await this.stopKubeProxy();
     this.#start("kube-proxy", [
       ...ENTER,
       ...kubeProxyArgv(labFolder(this.#lab.name), GUEST),

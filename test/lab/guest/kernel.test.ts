@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, describe, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, onTestFinished, test } from "vitest";
 import { BACKEND_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT } from "../../../lab/lab.ts";
@@ -55,7 +55,7 @@ function urlOf(address: string): string {
   return address.includes(":") ? `http://[${address}]/` : `http://${address}/`;
 }
 
-const LAB = { name: "kernel", nodes: 3, connectionDraining: true } as const;
+const LAB = { name: "kernel", nodes: 3, usesNftables: true } as const;
 
 describeWithGuest("a node", LAB, (lab, guest) => {
   const until = <T>(what: string, assertion: () => Promise<T>): Promise<T> =>
@@ -105,6 +105,35 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     }
   }
 
+  async function talk(): Promise<Conversations> {
+    const conversations = await Conversations.open(lab(), [...VIPS.web, ...VIPS.local]);
+    onTestFinished(() => conversations.close());
+    return conversations;
+  }
+
+  /** Moves web and local, and waits until the other node is ready to take them back. */
+  async function moveBothTo(node: string, other: string): Promise<void> {
+    const names = ["web", "local"] as const;
+    for (const name of names) await advertise(name, { nodeSelectors: [nodeNamed(node)] });
+    for (const name of names) {
+      await untilLeads(node, name);
+      await untilConnects(name);
+      await untilCached(name, await lab().nodeMac(node));
+    }
+    const list = "nft list map ip herald latest; nft list map ip6 herald latest";
+    const entry = new RegExp(`250[.:][12] [^,}]* : \\S+1${node.at(-1)}\\b`, "g");
+    await until(`${other} to forward to ${node}`, async () => {
+      const maps =
+        other === GUEST
+          ? await guest().run(list)
+          : (await lab().exec(other, ["sh", "-c", list])).stdout;
+      assert.equal(maps.match(entry)?.length, 4, maps);
+    });
+  }
+
+  const ping = async (address: string): Promise<string> =>
+    (await lab().exec(CLIENT, ["ping", "-c", "1", "-W", "2", address])).stdout;
+
   async function expectFailover(): Promise<void> {
     await moveWebTo(GUEST);
     await pullCable();
@@ -125,7 +154,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
   beforeAll(async () => {
     const manifests = [
       deployment({ name: "web", replicas: 1, nodeName: BACKEND_HOST }),
-      deployment({ name: "local", replicas: 1, nodeName: GUEST }),
+      deployment({ name: "local", replicas: 3 }),
       poolAndService("web"),
       poolAndService("local", { backend: "local", externalTrafficPolicy: "Local" }),
       poolAndService("pinned"),
@@ -176,6 +205,8 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     beforeAll(async () => {
       await guest().startKubeProxy("--proxy-mode=ipvs", "--ipvs-strict-arp");
     });
+    // The other tests only need its rules, and its syncs would slow them down.
+    afterAll(() => guest().stopKubeProxy());
 
     test("is silent while another node leads", async () => {
       await moveWebTo("node2");
@@ -184,7 +215,7 @@ describeWithGuest("a node", LAB, (lab, guest) => {
     test("takes over a VIP, and loses it with its cable", expectFailover);
 
     test("keeps the client's address with the policy Local", async () => {
-      await advertise("local");
+      await advertise("local", ONLY_GUEST);
       await untilServes(GUEST, "local");
       for (const [index, address] of VIPS.local.entries()) {
         const answer = await until("an answer", () => lab().curl(CLIENT, urlOf(address)));
@@ -199,23 +230,45 @@ describeWithGuest("a node", LAB, (lab, guest) => {
       assert.deepEqual(log.match(/.*notForwarded.*/g), null);
     });
 
-    test("keeps its connections when another node drains them", async () => {
-      await moveWebTo(GUEST);
-      const conversations = await Conversations.open(lab(), VIPS.web);
-      onTestFinished(() => conversations.close());
-      // As a new leader, this node would forward the connections that conntrack doesn't know.
-      assert.match(await guest().run(`conntrack -L -d ${VIPS.web[0]}`), /ESTABLISHED.*ASSURED/);
-      await moveWebTo("node2");
-      await conversations.expectToContinue();
-    });
-
     // The tests above have moved VIPs to this node.
-    test("can't drain connections without nftables, and doctor says why", async () => {
+    test("can't drain connections without the modules, and doctor says why", async () => {
       await until("doctor's warning", async () => {
         const text = (await lab().herald(["doctor"])).stdout.replaceAll(/\s+/g, " ");
         assert.match(text, /draining doesn't work on node node1, because nft failed.*nft_dup_ipv4/);
         assert.doesNotMatch(text, /draining doesn't work on node node2/);
       });
+    });
+
+    test("keeps connections from A to B to A, as A and as B, with both policies", async () => {
+      await guest().run("modprobe --all nft_dup_ipv4 nft_dup_ipv6");
+      await moveBothTo("node2", GUEST);
+      const onOther = await talk();
+      await moveBothTo(GUEST, "node2");
+      await onOther.expectToContinue();
+      const onGuest = await talk();
+      await moveBothTo("node2", GUEST);
+      await Promise.all([onOther.expectToContinue(), onGuest.expectToContinue()]);
+      await moveBothTo(GUEST, "node2");
+      await Promise.all([onOther.expectToContinue(), onGuest.expectToContinue()]);
+    });
+
+    test("answers ping only for the VIPs that it leads", async () => {
+      await moveWebTo(GUEST);
+      for (const address of VIPS.web) {
+        await until(`a reply from ${address}`, async () =>
+          assert.match(await ping(address), /ttl=/),
+        );
+      }
+      await moveWebTo("node2");
+      const mac = await lab().nodeMac(GUEST);
+      for (const address of VIPS.web) {
+        const neighbor = (verb: string): Promise<unknown> =>
+          lab().exec(CLIENT, ["ip", "neighbor", verb, address, "dev", "eth0", "lladdr", mac]);
+        await neighbor("replace");
+        onTestFinished(async () => void (await neighbor("delete")));
+        // The VIP is still on kube-ipvs0, but kube-proxy rejects the request.
+        await until("an error", async () => assert.match(await ping(address), /Port unreachable/i));
+      }
     });
 
     test("gets no other complaint from doctor", async () => {
