@@ -8,7 +8,7 @@ import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { ListedPeer } from "../../speaker/election/election-protocol.ts";
 import type { PacketThreadMessage } from "../../speaker/io/packet/table-queue.ts";
 import type { Instant } from "../../speaker/machine.ts";
-import type { NodeId } from "./events.ts";
+import { type NodeId, nodeName } from "./events.ts";
 
 /** Minimum time for the list after a start. */
 const LIST_MS = 50;
@@ -25,6 +25,10 @@ interface View {
   /** The process has listed everything, since its start. */
   hasListed: boolean;
   isFresh: boolean;
+  /** A broadcast didn't reach the node. */
+  hasMissed: boolean;
+  /** When it last received the broadcasts that it lacked. */
+  listedAt: Instant;
   /** Version of the node's rows. */
   version: number;
   /** Number of starts and outages. Events from before are ignored. */
@@ -48,6 +52,9 @@ export class ApiServer {
   #pods: readonly ListedPeer[];
   /** The last broadcast of each kind, for speakers that start or reconnect. */
   readonly #lists = new Map<string, PacketThreadMessage>();
+  readonly #readinessChanges = new Map<NodeId, readonly Instant[]>();
+  /** The result of `rows`, until a row changes. Checkers ask for it in every tick. */
+  #present: readonly AddressRow[] | undefined;
   #version = 0;
   #changedAt: Instant = 0;
 
@@ -60,6 +67,8 @@ export class ApiServer {
       isHung: false,
       hasListed: false,
       isFresh: false,
+      hasMissed: false,
+      listedAt: 0,
       version: 0,
       epoch: 0,
     }));
@@ -71,7 +80,8 @@ export class ApiServer {
   }
 
   rows(): readonly AddressRow[] {
-    return [...this.#rows.values()].flatMap(({ row }) => (row === undefined ? [] : [row]));
+    this.#present ??= [...this.#rows.values()].flatMap(({ row }) => row ?? []);
+    return this.#present;
   }
 
   row(address: string): AddressRow | undefined {
@@ -82,6 +92,27 @@ export class ApiServer {
   isCurrent(node: NodeId): boolean {
     const view = this.#view(node);
     return view.hasListed && view.isFresh && view.version === this.#version;
+  }
+
+  /** When the node's process last caught up, after its start or an outage. */
+  listedAt(node: NodeId): Instant {
+    return this.#view(node).listedAt;
+  }
+
+  /** The times of `toggleReadiness`, in order. */
+  readinessChanges(node: NodeId): readonly Instant[] {
+    return this.#readinessChanges.get(node) ?? [];
+  }
+
+  isReady(node: NodeId): boolean {
+    return this.readinessChanges(node).length % 2 === 0;
+  }
+
+  /** The Node becomes NotReady, or Ready again. That excuses no gap, so `changedAt` stays. */
+  toggleReadiness(node: NodeId, now: Instant): void {
+    this.#readinessChanges.set(node, [...this.readinessChanges(node), now]);
+    const notReady = [...this.#readinessChanges.keys()].filter((id) => !this.isReady(id));
+    this.#tellAll({ kind: "notReady", nodes: notReady.map(nodeName) }, now);
   }
 
   setLag(node: NodeId, lagMs: number): void {
@@ -104,11 +135,8 @@ export class ApiServer {
 
   /** Tells all running speakers, as a change of Nodes or pods does. */
   broadcast(message: PacketThreadMessage, now: Instant): void {
-    this.#lists.set(message.kind, message);
     this.#changedAt = now;
-    for (const [node, { isAway, isHung }] of this.#views.entries()) {
-      if (!isAway && !isHung) this.#options.feed(node, message, now);
-    }
+    this.#tellAll(message, now);
   }
 
   /** The node's process starts. */
@@ -144,8 +172,17 @@ export class ApiServer {
     this.#syncLater(node, now, view.lagMs);
   }
 
+  #tellAll(message: PacketThreadMessage, now: Instant): void {
+    this.#lists.set(message.kind, message);
+    for (const [node, view] of this.#views.entries()) {
+      if (view.isAway || view.isHung) view.hasMissed = true;
+      else this.#options.feed(node, message, now);
+    }
+  }
+
   #change(address: string, row: AddressRow | undefined, now: Instant): void {
     this.#version += 1;
+    this.#present = undefined;
     this.#changedAt = now;
     this.#rows.set(address, { row, version: this.#version });
     for (const [node, view] of this.#views.entries()) {
@@ -169,7 +206,11 @@ export class ApiServer {
     if (!view.hasListed) {
       feed({ kind: "peers", peers: this.#pods.filter((_, index) => index !== node) });
     }
-    if (!view.isFresh) for (const message of this.#lists.values()) feed(message);
+    if (!view.isFresh || view.hasMissed) {
+      for (const message of this.#lists.values()) feed(message);
+      view.hasMissed = false;
+      view.listedAt = now;
+    }
     const upsert: AddressRow[] = [];
     const remove: string[] = [];
     for (const [address, { row, version }] of this.#rows) {

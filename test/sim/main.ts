@@ -160,6 +160,8 @@ function printResult(result: RunResult, tookMs: number): void {
   const figures = [
     `${result.nodes} nodes`,
     `${result.groups} groups`,
+    `failback ${result.failback}`,
+    `${result.readinessChanges} changes of readiness`,
     `${(result.virtualMs / 1000).toFixed(0)} s in ${tookMs.toFixed(0)} ms`,
     `${result.moves} moves`,
     `longest overlap ${result.longestOverlapMs.toFixed(0)} ms`,

@@ -7,7 +7,16 @@ import { allCheckers } from "./checkers/all.ts";
 import { Cluster, type MachineFactory } from "./cluster.ts";
 import { describeEvent } from "./events.ts";
 import type { LinkCounters } from "./links.ts";
-import { addQuirks, groupsOf, isBareIn, scheduleFaults, nodesOf, START_UP_MS } from "./schedule.ts";
+import {
+  addQuirks,
+  failbackOf,
+  groupsOf,
+  isBareIn,
+  nodesOf,
+  scheduleFaults,
+  scheduleReadiness,
+  START_UP_MS,
+} from "./schedule.ts";
 import { type FaultKind, Violation } from "./world.ts";
 
 export interface RunOptions {
@@ -28,6 +37,8 @@ export interface RunResult {
   readonly groups: number;
   /** The nodes have no default route, and the other hosts only listen. */
   readonly isBare: boolean;
+  readonly failback: Cluster["failback"];
+  readonly readinessChanges: number;
   readonly virtualMs: Instant;
   readonly moves: number;
   readonly takeovers: number;
@@ -56,6 +67,7 @@ export function runSeed({
   isClear = false,
 }: RunOptions): RunResult {
   const random = seededRandom(seed ^ 0x5ced);
+  const orderRandom = seededRandom(seed ^ 0x0bde);
   const nodes = wanted ?? nodesOf(seed, random);
   const keys = !isClear && seed % ENCRYPTED_EVERY === 3 && nodes <= 16 ? [KEY] : [];
   const rules = allCheckers(keys);
@@ -67,6 +79,7 @@ export function runSeed({
     checkers: Object.values(rules),
     keys,
     isBare: isBareIn(seed),
+    failback: failbackOf(orderRandom),
   });
   addQuirks(cluster, random);
   onStart?.(cluster);
@@ -75,6 +88,7 @@ export function runSeed({
   const starting = cluster.fault("rows", "the cluster starts");
   cluster.at(START_UP_MS - 3000, starting);
   const schedule = scheduleFaults(cluster, random);
+  scheduleReadiness(cluster, orderRandom);
   const violation = catchViolation(() => {
     while (cluster.now < schedule.endsAt()) cluster.run(1000);
     cluster.finish();
@@ -88,6 +102,8 @@ export function runSeed({
     nodes,
     groups: groups.length,
     isBare: cluster.isBare,
+    failback: cluster.failback,
+    readinessChanges: cluster.nodes.flatMap(({ id }) => cluster.api.readinessChanges(id)).length,
     virtualMs: cluster.now,
     moves: cluster.counters.moves,
     takeovers: cluster.counters.takeovers,

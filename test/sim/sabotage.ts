@@ -92,6 +92,13 @@ export const canaries: readonly Canary[] = [
       }),
   },
   {
+    name: "no failback",
+    broken: "the leader stays among equals, also with `failback: rank`",
+    rule: "the first node in the order leads in the end",
+    machine: (options, random, wallMs) =>
+      election({ ...options, failback: "sticky" }, random, wallMs),
+  },
+  {
     name: "returners first",
     broken: "a returning node gets all addresses",
     rule: "a flapping link moves only its node's addresses",

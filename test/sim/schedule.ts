@@ -6,7 +6,7 @@
 import type { AddressRow } from "../../lib/placement/address-table.ts";
 import type { Instant, Random } from "../../speaker/machine.ts";
 import type { Cluster } from "./cluster.ts";
-import { between, groupRows, shuffled } from "./draw.ts";
+import { between, groupRows, pick, shuffled } from "./draw.ts";
 import { nodeName } from "./events.ts";
 import { phases, QUIET_PHASES } from "./phases.ts";
 
@@ -32,9 +32,17 @@ const REST_MS = 5000;
 export const TWO_NODES_EVERY = 6;
 export const BARE_EVERY = 4;
 
+/** Shares of the seeds with `failback: rank`, and with Nodes that become NotReady. */
+const RANK_SHARE = 0.3;
+const NOT_READY_SHARE = 0.5;
+
 /** Whether the seed's network has no default route, and no host that sends ARP. */
 export function isBareIn(seed: number): boolean {
   return seed % BARE_EVERY === 1;
+}
+
+export function failbackOf(random: Random): Cluster["failback"] {
+  return random.next() < RANK_SHARE ? "rank" : "sticky";
 }
 
 export function nodesOf(seed: number, random: Random): number {
@@ -55,6 +63,26 @@ export function addQuirks(cluster: Cluster, random: Random): void {
   if (random.next() < 0.3) quirks.proxies.add(cluster.gateway);
   if (random.next() < 0.3) for (const { id } of cluster.nodes) quirks.kernelsAnswer.add(id);
   if (random.next() < 0.3) quirks.rewrittenMacs.set(0, "02:aa:bb:cc:dd:ee");
+}
+
+/**
+ * Makes some or all Nodes NotReady: for good, for a while, or again and again. They still forward
+ * traffic. The effects come 15 to 60 s later, so this goes on beside the phases, and doesn't count
+ * as a failure that suspends a rule.
+ */
+export function scheduleReadiness(cluster: Cluster, random: Random): void {
+  if (random.next() >= NOT_READY_SHARE) return;
+  const ids = cluster.nodes.map(({ id }) => id);
+  const count = Math.ceil(ids.length * random.next() ** 2);
+  for (const node of shuffled(random, ids).slice(0, count)) {
+    const changes = pick(random, [1, 1, 2, 2, Infinity]);
+    const longestMs = changes === 2 ? 30_000 : 10_000;
+    let at = 25_000 * random.next();
+    for (let done = 0; done < changes && at < RUN_MS; done++) {
+      cluster.at(at, (now) => cluster.api.toggleReadiness(node, now));
+      at += 500 + longestMs * random.next();
+    }
+  }
 }
 
 /** Services of a cluster: rows by group. */

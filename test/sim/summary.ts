@@ -37,6 +37,8 @@ export class Summary {
       "seeds with 50 nodes or more": result.nodes >= 50 ? 1 : 0,
       "seeds with two nodes": result.nodes === 2 ? 1 : 0,
       "seeds with nodes alone": result.isBare ? 1 : 0,
+      "seeds with failback rank": result.failback === "rank" ? 1 : 0,
+      "changes of readiness": result.readinessChanges,
       nodes: result.nodes,
       "virtual seconds": result.virtualMs / 1000,
       moves: result.moves,

@@ -49,6 +49,7 @@ export interface World {
   readonly api: ApiServer;
   readonly gateway: HostId;
   readonly client: HostId;
+  readonly failback: "sticky" | "rank";
   /** When a failure last began or ended. */
   readonly changedAt: Instant;
   /** Nodes that own the address, including paused and silent ones. */

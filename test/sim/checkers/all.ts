@@ -5,6 +5,7 @@ import { Explained } from "./explained.ts";
 import { Flap } from "./flap.ts";
 import { Growth } from "./growth.ts";
 import { OneLeader } from "./one-leader.ts";
+import { Order } from "./order.ts";
 import { Overlap } from "./overlap.ts";
 import { Served } from "./served.ts";
 import { Sticky } from "./sticky.ts";
@@ -18,6 +19,7 @@ export interface AllCheckers {
   readonly sticky: Sticky;
   readonly cutOff: CutOff;
   readonly flap: Flap;
+  readonly order: Order;
 }
 
 export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
@@ -30,5 +32,6 @@ export function allCheckers(keys: readonly Uint8Array[] = []): AllCheckers {
     sticky: new Sticky(),
     cutOff: new CutOff(),
     flap: new Flap(),
+    order: new Order(),
   };
 }

@@ -16,9 +16,12 @@ export class CutOff implements Checker {
 
   tick(world: World): void {
     const quietSince = world.quietSince(["inbound", "flap", "blackout"]) ?? Infinity;
-    for (const { id, state } of world.nodes) {
-      if (state !== "running" || !world.receivesNothing(id) || world.now < quietSince + REST_MS) {
+    for (const { id, state, receivedAt } of world.nodes) {
+      if (state !== "running" || world.now < quietSince + REST_MS) {
         this.#since.delete(id);
+      } else if (!world.receivesNothing(id)) {
+        // The node can't notice a gap between two failures in which nothing arrives.
+        if (receivedAt > (this.#since.get(id) ?? 0) + world.transitMs) this.#since.delete(id);
       } else if (!this.#since.has(id) && world.now === world.changedAt) {
         this.#since.set(id, world.now);
         this.applied += 1;
@@ -27,7 +30,7 @@ export class CutOff implements Checker {
   }
 
   event(event: SimEvent, world: World): void {
-    if (event.kind !== "leads" || !event.taken) return;
+    if (event.kind !== "leads" || !event.taken || !world.receivesNothing(event.node)) return;
     const silentMs = world.now - (this.#since.get(event.node) ?? -Infinity);
     const isLed = [...world.leaders(event.address)].some((node) => node !== event.node);
     if (silentMs >= PROFILES.default.holdMs || !isLed) return;

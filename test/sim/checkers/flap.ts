@@ -2,6 +2,7 @@
 
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
+import { mayPreempt } from "./order.ts";
 
 /** Time after the flap in which it can still cause moves. */
 const AFTER_MS = 4000;
@@ -44,6 +45,8 @@ export class Flap implements Checker {
     if (this.#flapper === undefined || this.#hasOtherFault) return;
     if (event.kind !== "lost" || event.node === this.#flapper) return;
     if (event.reason === "Removed" || this.#leader.get(event.address) !== event.node) return;
+    const successors = [...world.leaders(event.address)];
+    if (successors.some((node) => mayPreempt(world, event.address, node, event.node))) return;
     const afterMs = (world.now - this.#beganAt).toFixed(0);
     world.fail(
       this.rule,

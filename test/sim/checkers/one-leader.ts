@@ -5,18 +5,26 @@
  */
 
 import type { AddressRow } from "../../../lib/placement/address-table.ts";
-import { type NodeId, nodeIdOf, nodeName } from "../events.ts";
+import { type NodeId, nodeIdOf, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 import { SERVED_WITHIN_MS } from "./served.ts";
 
 /** Time after the last failure, the last start of a process, and the last change of a row. */
 export const SETTLE_MS = 3000;
+/** In a handover, both nodes answer until the successor's claim arrives. */
+const CLAIM_MS = 50;
 
 export class OneLeader implements Checker {
   readonly rule = "one leader";
   /** Number of checked groups. */
   applied = 0;
   #unsettledAt = 0;
+  readonly #handedOverAt = new Map<string, number>();
+
+  event(event: SimEvent): void {
+    if (event.kind !== "leads" || event.reason !== "HandedOver" || !event.taken) return;
+    this.#handedOverAt.set(event.address, event.at);
+  }
 
   tick(world: World): void {
     const quietSince = world.quietSince(["order"]);
@@ -31,12 +39,12 @@ export class OneLeader implements Checker {
     const isLastNode = world.nodes.filter(({ state }) => state !== "off").length === 1;
     const settleMs = isLastNode ? SERVED_WITHIN_MS : SETTLE_MS;
     if (world.now - Math.max(quietSince, this.#unsettledAt) < settleMs) return;
-    const groups = new Map<string, AddressRow[]>();
-    for (const row of world.rows()) groups.set(row.group, [...(groups.get(row.group) ?? []), row]);
+    const groups = Map.groupBy(world.rows(), ({ group }) => group);
     for (const [group, rows] of groups) this.#checkGroup(world, group, rows);
   }
 
   #checkGroup(world: World, group: string, rows: readonly AddressRow[]): void {
+    if (world.now - (this.#handedOverAt.get(group) ?? -Infinity) < CLAIM_MS) return;
     this.applied += 1;
     const leaders = new Set<NodeId>();
     for (const { address, candidates } of rows) {

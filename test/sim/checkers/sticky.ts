@@ -1,10 +1,12 @@
 /**
  * Only a failed node loses its addresses. Nothing moves when speakers pause, crash, or are
  * replaced, when machines pause for up to 900 ms, or when the switch forwards nothing for a while.
+ * Only a node that comes earlier in the order may take a VIP then.
  */
 
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
+import { mayPreempt } from "./order.ts";
 
 /** Longest pause of a machine that moves nothing, with the default profile. */
 export const SHORT_MACHINE_PAUSE_MS = 900;
@@ -45,6 +47,7 @@ export class Sticky implements Checker {
     const before = this.#leader.get(event.address);
     this.#leader.set(event.address, event.node);
     if (before === undefined || before === event.node || !this.#holds(world)) return;
+    if (mayPreempt(world, event.address, event.node, before)) return;
     world.fail(
       this.rule,
       `${nodeName(event.node)} takes ${event.address} from ${nodeName(before)} (${event.reason})`,

@@ -1,0 +1,100 @@
+/**
+ * At the end of a run, each VIP is on the first node in the order. The keys are those of
+ * docs/contributing/leadership.md, and don't come from the speakers' comparator.
+ */
+
+import type { AddressRow } from "../../../lib/placement/address-table.ts";
+import { rank } from "../../../lib/placement/rank.ts";
+import { HANDOVER_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
+import { type NodeId, nodeName } from "../events.ts";
+import type { Checker, World } from "../world.ts";
+
+/** A change of readiness has its effect after this time. A pause or a handover can delay it. */
+const COUNTS_AFTER_MS = READINESS_DELAY_MS + 2 * HANDOVER_MS;
+
+export class Order implements Checker {
+  readonly rule = "the first node in the order leads in the end";
+  /** Number of checked leaders. */
+  applied = 0;
+
+  end(world: World): void {
+    for (const row of world.rows()) {
+      for (const leader of world.leaders(row.address)) {
+        this.applied += 1;
+        const first = world.nodes.find(({ id }) => mustPreempt(world, row, id, leader));
+        if (first === undefined) continue;
+        world.fail(this.rule, `${nodeName(leader)} leads ${row.address} instead of ${first.name}`);
+      }
+    }
+  }
+}
+
+/** A recent change of readiness counts in favor of the leader. */
+function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId): boolean {
+  const { api, now } = world;
+  const isRecent = (id: NodeId): boolean => {
+    const last = api.readinessChanges(id).at(-1);
+    return last !== undefined && now - Math.max(last, api.listedAt(leader)) < COUNTS_AFTER_MS;
+  };
+  return (
+    world.nodes[node]?.isSettled === true &&
+    comesBefore(
+      row,
+      { id: node, isReady: api.isReady(node) && !isRecent(node) },
+      { id: leader, isReady: api.isReady(leader) || isRecent(leader) },
+      world.failback === "rank",
+    )
+  );
+}
+
+/**
+ * Whether the order lets the node take the VIP from a live leader long after the last failure. It
+ * does with `failback: rank`, and when a change of readiness begins to count.
+ */
+export function mayPreempt(world: World, address: string, node: NodeId, leader: NodeId): boolean {
+  const { api, now } = world;
+  const row = world.row(address);
+  const hasChanged = (id: NodeId): boolean =>
+    // The nodes' clocks can be a little fast.
+    api.readinessChanges(id).some((at) => now - at > 0.999 * READINESS_DELAY_MS);
+  // A Node that flaps can change again during the handover.
+  const isChanging = (id: NodeId): boolean =>
+    api.readinessChanges(id).some((at) => now - at < HANDOVER_MS);
+  // Most VIPs of a run are in their first minute, so a Node that is Ready again gets them by rank.
+  const byRank = world.failback === "rank" || hasChanged(node);
+  return (
+    row !== undefined &&
+    (byRank || hasChanged(leader)) &&
+    comesBefore(
+      row,
+      { id: node, isReady: api.isReady(node) || isChanging(node) },
+      { id: leader, isReady: api.isReady(leader) && !isChanging(leader) },
+      byRank,
+    )
+  );
+}
+
+interface Contender {
+  readonly id: NodeId;
+  readonly isReady: boolean;
+}
+
+/** @param byRank among equals, the rank decides. Otherwise, the leader stays. */
+function comesBefore(
+  { group, candidates }: AddressRow,
+  node: Contender,
+  leader: Contender,
+  byRank: boolean,
+): boolean {
+  const ranked = byRank ? rank(group, candidates) : [];
+  const [keys, leaderKeys] = [node, leader].map(({ id, isReady }) => {
+    const candidate = candidates.find((each) => each.node === nodeName(id));
+    if (candidate === undefined) return undefined;
+    const { interfaces, isCordoned, score } = candidate;
+    const fitness = [interfaces !== undefined, isReady, isCordoned !== true].map(Number);
+    return [...fitness, score, -ranked.indexOf(candidate.node)];
+  });
+  if (keys === undefined || leaderKeys === undefined) return keys !== undefined;
+  const differences = keys.map((key, index) => key - (leaderKeys[index] ?? 0));
+  return (differences.find((difference) => difference !== 0) ?? 0) > 0;
+}
