@@ -166,12 +166,16 @@ describeWithGuest("a node", LAB, (lab, guest) => {
       "link add vlan50 up link br0 type vlan id 50",
       "address add 192.168.50.1/24 dev vlan50",
     );
+    await guest().startKubeProxy("--proxy-mode=ipvs", "--ipvs-strict-arp");
   });
 
   describe("with kube-proxy in IPVS mode, without strictARP,", () => {
+    // strictARP only changes these two settings, and a second start of kube-proxy takes a minute.
     beforeAll(async () => {
-      await guest().startKubeProxy("--proxy-mode=ipvs");
+      const strict = await guest().run("sysctl net.ipv4.conf.all.arp_{ignore,announce}");
+      await guest().run("sysctl net.ipv4.conf.all.arp_{ignore,announce}=0");
       await untilAnswerFrom(lab(), VIPS.web[0], GUEST);
+      return () => guest().run(`sysctl --load=- <<<'${strict}'`);
     });
 
     test("doesn't keep another node from leading", async () => {
@@ -202,9 +206,6 @@ describeWithGuest("a node", LAB, (lab, guest) => {
   });
 
   describe("with kube-proxy in IPVS mode, with strictARP,", () => {
-    beforeAll(async () => {
-      await guest().startKubeProxy("--proxy-mode=ipvs", "--ipvs-strict-arp");
-    });
     // The other tests only need its rules, and its syncs would slow them down.
     afterAll(() => guest().stopKubeProxy());
 
