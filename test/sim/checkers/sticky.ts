@@ -59,13 +59,15 @@ export class Sticky implements Checker {
    * a node without a speaker.
    */
   #lost({ address, node, reason }: Extract<SimEvent, { kind: "lost" }>, world: World): void {
-    const [other] = world.leaders(address);
+    const [other, third] = world.leaders(address);
     const isRemoved = world.row(address) === undefined;
     if (!isRemoved && this.#leader.get(address) !== node) return;
     if (!isRemoved && reason !== "HandedOver" && this.#holds(world)) {
       world.fail(this.rule, `${nodeName(node)} loses ${address} (${reason})`);
     }
-    if (!isRemoved && other !== undefined) this.#leader.set(address, other);
+    // After a blackout, several nodes can have a provisional claim. Any of them may win.
+    if (third !== undefined) this.#leader.delete(address);
+    else if (!isRemoved && other !== undefined) this.#leader.set(address, other);
     else if (isRemoved || reason === "BetterClaim") this.#leader.delete(address);
   }
 
