@@ -134,7 +134,7 @@ export class Vips {
     else this.#scheduler.touchAll();
   }
 
-  /** Whether these lack an interface that is usable now or one of its subnets, and add no subnet. */
+  /** Whether these lack an interface or a subnet that is usable now, and add no subnet. */
   wouldOnlyLose(interfaces: readonly NetworkInterface[]): boolean {
     const before = this.#context.own.info.interfaces;
     const after = describeInterfaces(interfaces).interfaces;
