@@ -151,15 +151,23 @@ export class ServiceReconciler {
     const byClaim = Map.groupBy(byAge, claimOf);
     for (const service of CLAIMS.flatMap((claim) => byClaim.get(claim) ?? [])) {
       this.#adopt(service);
-      this.#noteRequest(service);
+      this.#note(service);
     }
   }
 
-  #noteRequest(service: Service): void {
+  /**
+   * Tells the allocator what the Service requests, uses, and shows. This can't wait for the
+   * Service's turn, because others get addresses in the meantime.
+   */
+  #note(service: Service): void {
     const { allocator, lbClass } = this.#options;
+    const key = keyOf(service);
     const parsed = readServiceRequest(service, lbClass, {});
-    allocator.noteRequest(keyOf(service), parsed.kind === "wanted" ? parsed.request.addresses : []);
-    allocator.noteOtherUse(keyOf(service), externalIpsOf(service));
+    allocator.noteRequest(key, parsed.kind === "wanted" ? parsed.request.addresses : []);
+    allocator.noteOtherUse(key, externalIpsOf(service));
+    if (parsed.kind !== "foreign" && !this.#isOutdated(key, service)) {
+      allocator.guard(key, statusAddresses(service));
+    }
   }
 
   /** Their keys by age, but requests for an address first: the others can take any address. */
@@ -246,7 +254,7 @@ export class ServiceReconciler {
       this.extendGracePeriods();
     }
     if (kind !== "deleted") {
-      this.#noteRequest(object);
+      this.#note(object);
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
       this.#queue.add(key);
       return;

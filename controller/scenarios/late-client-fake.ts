@@ -21,8 +21,8 @@ export class LateClient implements KubeClient {
   readonly probe: KubeClient["probe"];
   readonly closeIdleConnections = (): void => {};
   readonly closeConnections = (): void => {};
-  /** Called after each patch, before its answer. */
-  onPatched: (name: ObjectName, plural: string) => void = () => {};
+  /** Called after each patch, before its answer. `before`: the object without the patch. */
+  onPatched: (name: ObjectName, plural: string, before: KubeObject | undefined) => void = () => {};
   /** The error that a patch ends with when its answer gets lost. */
   lostAnswer = new KubeError({ code: 0, reason: "Unreachable", message: "the answer got lost" });
   /** Number of answers to patches of Services that will get lost. The patches take effect. */
@@ -68,8 +68,9 @@ export class LateClient implements KubeClient {
     options?: PatchOptions,
   ): Promise<T> {
     await this.#wait(`change ${type.plural}`);
+    const before = this.#inner.peek(type, name);
     const answer = await this.#inner.patch(type, name, patch, options);
-    this.onPatched(name, type.plural);
+    this.onPatched(name, type.plural, before);
     if (type.plural === "services" && this.answersToLose-- > 0) throw this.lostAnswer;
     await this.#wait(`patch ${type.plural}`);
     return answer;

@@ -214,6 +214,21 @@ it.each([
 );
 
 describe("what lags or comes late", () => {
+  it("a Service whose turn hasn't come keeps others off the address that it shows", async () => {
+    const world = oneAddress("first", "waiting", "copy");
+    const client = new WatchfulClient(world);
+    await world.lead({ client });
+    // After a change by the user, Services that show an address wait for a second.
+    world.change("copy", (service) => {
+      service.metadata.labels = { restored: "true" };
+      service.status = { loadBalancer: { ingress: [{ ip: "10.0.0.1" }] } };
+    });
+    world.drop("first");
+    await world.settle(5000);
+    expect(client.doubled).toEqual([]);
+    expect([world.ip("waiting"), world.ip("copy")].filter(Boolean)).toEqual(["10.0.0.1"]);
+  });
+
   it("a change of the pools gives no address back that another Service has now", async () => {
     const world = oneAddress("former");
     const client = new WatchfulClient(world);

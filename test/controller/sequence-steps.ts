@@ -73,7 +73,8 @@ const anyShape = fc.record({
 /** The request of a Service. */
 export type Shape = typeof anyShape extends fc.Arbitrary<infer S> ? S : never;
 
-const PLAIN: Shape = {
+/** A Service that takes any IPv4 address. */
+export const PLAIN: Shape = {
   stack: "v4",
   key: "",
   ports: [80],
