@@ -228,7 +228,7 @@ describe("an interface", () => {
   test("that is replaced by one with the same name gets the VIP", () => {
     const interfaces = [{ ...linkOf("a"), index: 9 }];
     const cluster = FakeCluster.settled("a").tell("a", { kind: "interfaces", interfaces });
-    expect(cluster.runUntil(5_000).moves()).toEqual(["3900 a leads InterfacesChanged"]);
+    expect(cluster.runUntil(5_000).moves()).toEqual(["3000 a leads InterfacesChanged"]);
   });
 });
 

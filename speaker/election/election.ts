@@ -55,6 +55,8 @@ export class Election implements Elector {
   #majoritySince: Instant | undefined;
   #haveMembersChanged = false;
   #wasCutOff = false;
+  /** When this node returned from an absence, until it has announced its VIPs again. */
+  #returnedAt: Instant = Infinity;
   /** Interfaces that replace the present ones, unless a lost one returns in time. */
   #degraded: { readonly interfaces: readonly NetworkInterface[]; at: Instant } | undefined;
   #now: Instant = -Infinity;
@@ -167,9 +169,9 @@ export class Election implements Elector {
       case "datagram":
         return this.#receive(input.from, input.bytes, now);
       case "frame":
-        return this.#detector.received(now);
+        return this.#received(now);
       case "kernelAlive":
-        this.#detector.received(now);
+        this.#received(now);
         this.#detector.kernelAnswered(input.address);
         return this.#reports.kernelAnswered(input.address, now);
       case "peers":
@@ -194,9 +196,13 @@ export class Election implements Elector {
   #timeout(now: Instant): void {
     const isNewInterval = this.#detector.timeout(now);
     this.#updateQuorum(now, isNewInterval);
-    // Another node may have announced the VIPs meanwhile, or this node's announcements were lost.
-    if (this.#wasCutOff && !this.isCutOff) this.#vips.announceAgain();
+    if (this.#wasCutOff && !this.isCutOff) this.#vips.reconnected();
     this.#wasCutOff = this.isCutOff;
+    // Another node may have announced the VIPs meanwhile, or this node's announcements were lost.
+    if (now >= this.#returnedAt + CATCH_UP_MS && !this.isCutOff) {
+      this.#returnedAt = Infinity;
+      this.#vips.announceAgain();
+    }
     const degraded = this.#degraded;
     if (degraded !== undefined && now >= degraded.at && !this.isCutOff) {
       this.#vips.setInterfaces(degraded.interfaces, now);
@@ -219,9 +225,13 @@ export class Election implements Elector {
       if (reason === "otherKey" || reason === "notEncrypted") this.#reports.otherKey(from);
       return;
     }
-    this.#detector.received(now);
-    this.#gossip.merge(sender, message.records, now);
+    this.#received(now);
+    if (this.#gossip.merge(sender, message.records, now)) this.#returnedAt = now;
     this.#read(sender, message, now);
+  }
+
+  #received(now: Instant): void {
+    if (this.#detector.received(now)) this.#returnedAt = now;
   }
 
   #read(sender: Member, { body, records }: Message, now: Instant): void {
@@ -320,10 +330,12 @@ export class Election implements Elector {
       interfaces.some(({ usable }) => usable),
       now,
     );
-    if (this.#vips.wouldOnlyLose(interfaces)) {
+    const lost = this.#vips.lostIn(interfaces);
+    if (lost.length > 0) {
       const at = this.#degraded?.at ?? now + this.#options.profile.outageMs;
+      const others = interfaces.filter(({ name }) => lost.every((each) => each.name !== name));
       this.#degraded = { interfaces, at };
-      return;
+      return this.#vips.setInterfaces([...lost, ...others], now);
     }
     // The flap has ended the schedules of gratuitous ARP.
     if (now < (this.#degraded?.at ?? -Infinity)) this.#vips.announceAgain();

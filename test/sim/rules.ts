@@ -173,6 +173,21 @@ const SILENCE: readonly Rule[] = [
     off: [MACHINE, "&& !view.isCutOff", "&& false"],
   },
   {
+    name: "Without reception, a node overrules no leader",
+    scenario: "overruled after a blackout",
+    off: [VIEW, "isSynced || this.isCutOff", "isSynced"],
+  },
+  {
+    name: "It does that when reception returns",
+    scenario: "overruled after a blackout",
+    off: ["election.ts", "this.#wasCutOff && !this.isCutOff", "false"],
+  },
+  {
+    name: "Without reception, no handover begins",
+    scenario: "hands no VIP to the nodes",
+    off: [MACHINE, "undefined || view.isCutOff", "undefined"],
+  },
+  {
     name: "Without reception, one gratuitous ARP",
     scenario: "a deaf node",
     off: ["../layer2/announcer.ts", "step > 0", "false"],
@@ -180,7 +195,7 @@ const SILENCE: readonly Rule[] = [
   {
     name: "The loss of a link counts later",
     scenario: "a carrier loss under 0.9 s",
-    off: ["election.ts", "this.#vips.wouldOnlyLose(interfaces)", "false"],
+    off: ["election.ts", "lost.length > 0", "false"],
   },
   {
     name: "And not without reception",
@@ -190,12 +205,12 @@ const SILENCE: readonly Rule[] = [
   {
     name: "The loss of a subnet counts later",
     scenario: "loses its address for a moment",
-    off: ["vip/vips.ts", "|| hasOtherNetwork(before, after)", ""],
+    off: ["vip/vips.ts", "|| hasOtherNetwork(before, after.interfaces)", ""],
   },
   {
-    name: "Unless the node joins another one",
+    name: "Other interfaces change at once",
     scenario: "uses a new link",
-    off: ["vip/vips.ts", "&& !hasOtherNetwork(after, before)", ""],
+    off: ["election.ts", "this.#vips.setInterfaces([...lost, ...others], now)", ""],
   },
   {
     name: "A short flap repeats announcements",
@@ -203,9 +218,18 @@ const SILENCE: readonly Rule[] = [
     off: ["election.ts", "now < (this.#degraded?.at ?? -Infinity)", "false"],
   },
   {
-    name: "So does the end of a silence",
+    name: "So does the end of a long silence",
+    scenario: "the last of 3 nodes announces what it took",
+    off: [
+      "election.ts",
+      "if (this.#detector.received(now))",
+      "if (this.#detector.received(now) && false)",
+    ],
+  },
+  {
+    name: "So does a node that was taken for dead",
     scenario: "back from provisional claims",
-    off: ["election.ts", "this.#wasCutOff && !this.isCutOff", "false"],
+    off: ["gossip.ts", "return hasRefuted", "return false"],
   },
   {
     name: "So does a member that returns",

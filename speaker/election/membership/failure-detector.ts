@@ -69,7 +69,7 @@ export class FailureDetector {
   #deadTurn = 0;
   #nextInterval: Instant = -Infinity;
   #receivedAt: Instant = -Infinity;
-  /** When a silence ended that was long enough for verdicts, of this node or of others. */
+  /** When a silence ended that was long enough for verdicts. */
   #reconnectedAt: Instant = -Infinity;
   /** Since when this node has a usable interface. Infinity without one. */
   #linkSince: Instant = -Infinity;
@@ -112,16 +112,17 @@ export class FailureDetector {
     this.#linkSince = hasLink ? Math.min(this.#linkSince, now) : Infinity;
   }
 
-  /** Something arrived from another host. */
-  received(now: Instant): void {
+  /** Something arrived from another host. Returns true if that ends a silence of `holdMs`. */
+  received(now: Instant): boolean {
     if (!this.isReceiving(now)) {
       for (const probe of this.#probes.values()) this.#restart(probe, now);
       const silentMs = now - this.#receivedAt;
-      if (silentMs >= this.#options.profile.outageMs && silentMs < Infinity) {
+      if (silentMs >= this.#options.profile.holdMs && silentMs < Infinity) {
         this.#reconnectedAt = now;
       }
     }
     this.#receivedAt = now;
+    return this.#reconnectedAt === now;
   }
 
   /** This process didn't run for this time, so it couldn't receive anything. */

@@ -86,6 +86,11 @@ describe.each([BACKUP, probing, conflict])("in the state $kind, a node", (state)
     });
   });
 
+  test("1. doesn't resume a claim that another one beats", () => {
+    const view = { inheritedTerm: 7, rival, isBeaten: () => true };
+    expect(evaluate(state, view)).toEqual({ state: BACKUP });
+  });
+
   test("2. takes a VIP that is handed over with a new term, and waits for the data plane", () => {
     expect(evaluate(state, { rival, isSuccessor: true })).toEqual({
       state: {

@@ -153,7 +153,9 @@ export function transition(
 function follow(view: VipView, now: Instant): VipState | undefined {
   // 1. Its node led the VIP before the speaker started, or as part of another group.
   const inherited = view.inheritedTerm;
-  if (inherited !== undefined) return becomeLeader(view, now, "Resumed", inherited);
+  if (inherited !== undefined && !view.isBeaten("leader", inherited)) {
+    return becomeLeader(view, now, "Resumed", inherited);
+  }
   if (view.rival !== undefined) {
     // 2. The leader hands over to this node. 3. Another node leads.
     return view.isSuccessor && view.isEligible ? becomeLeader(view, now, "HandedOver") : BACKUP;
@@ -224,9 +226,9 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
   const state = { ...before, staysUntil, term: view.termAboveOverruled(before.term) };
   // 11. Another member's claim wins.
   if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
-  // 12. It isn't first in the order.
+  // 12. It isn't first in the order. A node that is cut off can't know that.
   const { newUntil = -Infinity, term } = state;
-  const stays = staysUntil !== undefined && view.isEligible;
+  const stays = (staysUntil !== undefined || view.isCutOff) && view.isEligible;
   const successor = stays ? undefined : view.successor(now < newUntil);
   if (successor !== undefined) {
     return { state: { kind: "releasing", term, successor, deadline: now + HANDOVER_MS } };

@@ -134,13 +134,13 @@ export class Vips {
     else this.#scheduler.touchAll();
   }
 
-  /** Whether these lack an interface or a subnet that is usable now, and add no subnet. */
-  wouldOnlyLose(interfaces: readonly NetworkInterface[]): boolean {
-    const before = this.#context.own.info.interfaces;
-    const after = describeInterfaces(interfaces).interfaces;
-    const usable = new Set(interfaces.filter((each) => each.usable).map(({ index }) => index));
-    const losesLink = this.#announcements.interfaces.some(({ index }) => !usable.has(index));
-    return (losesLink || hasOtherNetwork(before, after)) && !hasOtherNetwork(after, before);
+  /** The interfaces in use that these lack, or of which they lack a subnet. */
+  lostIn(interfaces: readonly NetworkInterface[]): NetworkInterface[] {
+    return this.#announcements.interfaces.filter((old) => {
+      const before = describeInterfaces([old]).interfaces;
+      const after = describeInterfaces(interfaces.filter(({ name }) => name === old.name));
+      return after.interfaces.length === 0 || hasOtherNetwork(before, after.interfaces);
+    });
   }
 
   setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
@@ -193,6 +193,11 @@ export class Vips {
   /** Clients may have missed announcements, or have seen those of another node. */
   announceAgain(): void {
     this.#scheduler.contestAll();
+  }
+
+  /** This node is no longer cut off, so it may displace leaders again. */
+  reconnected(): void {
+    this.#scheduler.touchAll();
   }
 
   #touchClaimsOf(node: string): void {

@@ -4,9 +4,12 @@ import { PROFILES } from "../../../speaker/election/timing.ts";
 import type { Instant } from "../../../speaker/machine.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
+import { mayPreempt } from "./order.ts";
 
 /** After other failures, takeovers can still be under way for this time. */
 const REST_MS = 2400;
+/** A node can't notice a shorter silence, so it still takes what the order gives it. */
+const UNNOTICED_MS = 450;
 
 export class CutOff implements Checker {
   readonly rule = "a node that receives nothing takes no address at first";
@@ -32,8 +35,9 @@ export class CutOff implements Checker {
   event(event: SimEvent, world: World): void {
     if (event.kind !== "leads" || !event.taken || !world.receivesNothing(event.node)) return;
     const silentMs = world.now - (this.#since.get(event.node) ?? -Infinity);
-    const isLed = [...world.leaders(event.address)].some((node) => node !== event.node);
-    if (silentMs >= PROFILES.default.holdMs || !isLed) return;
+    const leader = [...world.leaders(event.address)].find((node) => node !== event.node);
+    if (silentMs >= PROFILES.default.holdMs || leader === undefined) return;
+    if (silentMs <= UNNOTICED_MS && mayPreempt(world, event.address, event.node, leader)) return;
     world.fail(
       this.rule,
       `${nodeName(event.node)} has received nothing for ${silentMs.toFixed(0)} ms ` +

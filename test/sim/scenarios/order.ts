@@ -231,6 +231,19 @@ const restartWhileNotReady: Scenario = {
   },
 };
 
+const overruledDuringRestart: Scenario = {
+  name: "a speaker that was overruled while it restarted doesn't announce its former VIP",
+  run(seed, machine) {
+    const { stage, leader } = oneVip(seed, machine);
+    stage.setNotReady(leader);
+    stage.run(READINESS_DELAY_MS - 500);
+    const begin = stage.cluster.now;
+    faults.restart(stage.cluster, leader, 1_500, "update");
+    stage.run(6_000);
+    assert.equal(stage.movesSince(begin).length, 1);
+  },
+};
+
 const notReadyWhileOtherFlaps: Scenario = {
   name: "a NotReady leader hands over in time although the readiness of another Node flaps",
   run(seed, machine) {
@@ -330,6 +343,7 @@ export const orderScenarios: readonly Scenario[] = [
   notReady,
   unwillingSuccessor,
   restartWhileNotReady,
+  overruledDuringRestart,
   notReadyWhileOtherFlaps,
   onlyFlappingSuccessor,
   controlPlaneReturns,

@@ -75,8 +75,10 @@ const EVENTS: Readonly<Record<string, (stage: Stage, leader: NodeId) => void>> =
     const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader);
     const heal = faults.partition(cluster, [leader, cluster.gateway, cluster.client], others);
     stage.run(40_000);
+    // The new speaker doesn't know that the others were dead, so they have nothing to refute.
+    faults.restart(cluster, leader, 500);
     heal();
-    stage.run(3_000);
+    stage.run(4_000);
     faults.powerOffForGood(cluster, leader);
   },
 };

@@ -1,7 +1,8 @@
 /** A node that receives nothing can't know whether it's the last one, deaf, or without a switch. */
 
 import { strict as assert } from "node:assert";
-import { NEW_VIP_MS } from "../../../speaker/election/timing.ts";
+import { mock } from "node:test";
+import { NEW_VIP_MS, READINESS_DELAY_MS } from "../../../speaker/election/timing.ts";
 import { type NodeId, nodeName } from "../events.ts";
 import * as faults from "../faults.ts";
 import { requestOf } from "../frames.ts";
@@ -13,6 +14,13 @@ const LAST_NODE_MS = 4_600;
 
 function allNodes({ cluster }: Stage): NodeId[] {
   return cluster.nodes.map(({ id }) => id);
+}
+
+/** A client asks for an unrelated address, which is a frame for every node. */
+function askEvery({ cluster }: Stage, gapMs: number, forMs: number): void {
+  for (let at = gapMs; at < forMs; at += gapMs) {
+    cluster.at(cluster.now + at, () => cluster.resolve("203.0.113.1"));
+  }
 }
 
 /** A cluster whose VIPs aren't on their first nodes, so that a new election would move them. */
@@ -37,13 +45,42 @@ const rareFrames: Scenario = {
   run(seed, machine) {
     for (const gapMs of [600, 900, 2_000, 3_900]) {
       const stage = new Stage({ seed, nodes: 2, isBare: true, machine });
-      const { cluster } = stage;
-      faults.powerOffForGood(cluster, 1);
-      for (let at = gapMs; at < 10_000; at += gapMs) {
-        cluster.at(cluster.now + at, () => cluster.resolve("203.0.113.1"));
-      }
+      faults.powerOffForGood(stage.cluster, 1);
+      askEvery(stage, gapMs, 10_000);
       stage.expectServed(LAST_NODE_MS + 1_000);
     }
+  },
+};
+
+const staysQuiet: Scenario = {
+  name: "rare frames don't make the last node announce its VIPs again and again",
+  seeds: [1],
+  run(seed, machine) {
+    for (const gapMs of [600, 1_000, 2_000]) {
+      const stage = new Stage({ seed, nodes: 2, groups: 1, isBare: true, machine });
+      const { cluster } = stage;
+      faults.powerOffForGood(cluster, 1);
+      askEvery(stage, gapMs, 60_000);
+      stage.run(40_000);
+      const learn = mock.method(cluster.network.quirks, "learn");
+      stage.run(20_000);
+      assert.ok(learn.mock.callCount() <= 1, `${learn.mock.callCount()} gratuitous ARPs`);
+    }
+  },
+};
+
+const onlyArpReturns: Scenario = {
+  name: "a split brain ends if only ARP passes, and frames are rare",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, groups: 2, isBare: true, machine });
+    const { cluster } = stage;
+    cluster.fault("partition", "a firewall drops all IP between the nodes");
+    for (const { id } of cluster.nodes) cluster.network.ipLost.add(id);
+    faults.blackout(cluster, 10_000);
+    faults.pauseProcess(cluster, 0, 1_500);
+    askEvery(stage, 1_000, 25_000);
+    stage.run(25_000);
+    for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
   },
 };
 
@@ -207,6 +244,21 @@ const unrelatedAddress: Scenario = {
   },
 };
 
+const newSubnetDuringFlap: Scenario = {
+  name: "no VIP moves if a node joins another subnet while its link flaps",
+  seeds: [1],
+  run(...run) {
+    const stage = withTwoInterfaces(run, "10.0.9.", { interfaces: ["eth2"], members: [] });
+    const { cluster } = stage;
+    const [node, begin] = [cluster.node(stage.aLeader()), cluster.now];
+    cluster.at(cluster.now + 500, faults.unplug(cluster, node.id, { carrier: true }));
+    stage.run(100);
+    node.setCarrier(true, cluster.now, SECOND.interface);
+    stage.expectServed(500);
+    stage.expectNoMoves(begin);
+  },
+};
+
 const addressBlip: Scenario = {
   name: "no VIP moves if a node loses its address for a moment, as with netplan apply",
   seeds: [1],
@@ -305,6 +357,37 @@ const deafNode: Scenario = {
   },
 };
 
+const deafInLargeCluster: Scenario = {
+  name: "a deaf node hands no VIP to the nodes that it still takes for alive",
+  seeds: [1],
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 18, groups: 18, failback: "rank", machine });
+    faults.dropInbound(stage.cluster, 0);
+    stage.run(1_500);
+    const outageMs = stage.outageMs(10_000);
+    assert.ok(outageMs <= 20, `clients were misled for ${outageMs} ms`);
+  },
+};
+
+const overrulesLater: Scenario = {
+  name: "a leader that can't yield is overruled after a blackout, and not as it begins",
+  seeds: [1],
+  run(seed, machine) {
+    for (const ms of [2_000, 10_000]) {
+      const stage = new Stage({ seed, nodes: 3, machine });
+      const { cluster } = stage;
+      faults.loseApi(cluster, [0], 60_000, "away");
+      stage.setNotReady(0);
+      stage.run(READINESS_DELAY_MS + 500 - ms);
+      faults.blackout(cluster, ms);
+      stage.run(1_990);
+      for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
+      stage.run(ms + 1_000);
+      assert.deepEqual(stage.led(0), []);
+    }
+  },
+};
+
 const flapDuringTakeover: Scenario = {
   name: "a node whose link flaps as it takes a VIP announces it afterwards",
   run(seed, machine) {
@@ -381,6 +464,8 @@ const largeFailover: Scenario = {
 export const silenceScenarios: readonly Scenario[] = [
   ...lastNode,
   rareFrames,
+  staysQuiet,
+  onlyArpReturns,
   ...switchReboots,
   hearsNeighbors,
   clientsSwitch,
@@ -388,6 +473,7 @@ export const silenceScenarios: readonly Scenario[] = [
   bothPorts,
   movedCable,
   unrelatedAddress,
+  newSubnetDuringFlap,
   addressBlip,
   cableReturns,
   returnsDuringTakeover,
@@ -395,6 +481,8 @@ export const silenceScenarios: readonly Scenario[] = [
   confirmed,
   standIn,
   deafNode,
+  deafInLargeCluster,
+  overrulesLater,
   flapDuringTakeover,
   downWhateverCameBefore,
   largeMinority,
