@@ -15,7 +15,7 @@ import { formatIpAddress, type IpAddress } from "../lib/net/ip-address.ts";
 import { STATUS_CONTESTED } from "../lib/placement/contested-services.ts";
 import { externalIpsOf } from "../lib/placement/external-ips.ts";
 import { warningOf } from "../lib/placement/network-faults.ts";
-import { type Clock, rfc3339Seconds } from "../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds, type Timer } from "../lib/runtime/clock.ts";
 import type { Logger } from "../lib/runtime/log.ts";
 import type { Random } from "../lib/runtime/random.ts";
 import type { Allocator } from "./allocator/allocator.ts";
@@ -41,6 +41,9 @@ const MAX_IN_FLIGHT = 32;
  * queued.
  */
 const MAX_QUEUED_CORRECTIONS = 100;
+
+/** Refusals are checked again at most this often (milliseconds). */
+const REVIEW_MS = 250;
 
 /**
  * Another program can overwrite each status that we write. So each Service gets at most MAX_WRITES
@@ -98,6 +101,11 @@ export class ServiceReconciler {
   /** Waiting Services for which an address may have become free, in serving order. */
   readonly #unserved = new Set<string>();
   #isServing = false;
+  /** Services whose plan has `dependsOnHolders`. */
+  readonly #dependents = new Set<string>();
+  /** The allocator's version at the last `#reviewRefusals`. */
+  #reviewedVersion = 0;
+  #reviewTimer: Timer | undefined;
   readonly #turns: Turns;
   readonly #writes = new Map<string, Writes>();
   /** When each Service's grace period started (monotonic milliseconds). */
@@ -126,13 +134,16 @@ export class ServiceReconciler {
 
   /** Starts to work on the queue. Call it once, after the first `adoptAll`. */
   run(): void {
-    this.#queue.run((key) => this.#process(key), { concurrency: MAX_IN_FLIGHT });
+    this.#queue.run((key) => this.#process(key).finally(() => this.#reviewRefusals()), {
+      concurrency: MAX_IN_FLIGHT,
+    });
   }
 
   /** Resolves when the patches in flight have ended. */
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#unserved.clear();
-    return this.#queue.stop();
+    await this.#queue.stop();
+    this.#reviewTimer?.cancel();
   }
 
   /** Whether Services wait to be planned or written. */
@@ -262,7 +273,9 @@ export class ServiceReconciler {
     this.#changedAt.delete(key);
     this.#gracePeriods.delete(key);
     this.#waiting.delete(key);
+    this.#dependents.delete(key);
     this.#afterFreeing(this.#options.allocator.release(key));
+    this.#reviewRefusals();
   }
 
   /** Whether the cache doesn't have our last write yet. */
@@ -400,6 +413,8 @@ export class ServiceReconciler {
     else this.#gracePeriods.delete(key);
     if (plan.waiting === undefined) this.#waiting.delete(key);
     else this.#waiting.set(key, { ...plan.waiting, service });
+    if (plan.dependsOnHolders === true) this.#dependents.add(key);
+    else this.#dependents.delete(key);
     const after = allocator.holding(key);
     if (after === before) return plan;
     for (const pool of new Set([before?.pool, after?.pool])) {
@@ -453,6 +468,22 @@ export class ServiceReconciler {
       for (const holder of allocator.occupantsOf(address, 1)) this.#queue.add(holder);
     }
     if (freed.length > 0) void this.#serveWaiting();
+  }
+
+  /**
+   * A refusal is based on who held which address. So after any change of that, all refusals are
+   * checked again. This waits until the queue is empty, so that many changes cause one check.
+   */
+  #reviewRefusals(): void {
+    const { allocator, clock } = this.#options;
+    if (allocator.version === this.#reviewedVersion) return;
+    this.#reviewTimer ??= clock.after(REVIEW_MS, () => {
+      this.#reviewTimer = undefined;
+      if (this.isBusy) return;
+      this.#reviewedVersion = allocator.version;
+      void this.#serveWaiting();
+      for (const key of this.#dependents) this.#queue.add(key);
+    });
   }
 
   /** Gives the waiting Services what has become free. */

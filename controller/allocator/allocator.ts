@@ -67,6 +67,11 @@ export class Allocator {
     return this.#pools.pools;
   }
 
+  /** Grows whenever a Service takes or leaves an address, or changes its sharing terms. */
+  get version(): number {
+    return this.#occupancy.version;
+  }
+
   /** Undefined when there is no such pool. */
   count(name: string, family: IpFamily): AddressCount | undefined {
     const pool = this.pools.get(name);

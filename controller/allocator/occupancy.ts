@@ -9,6 +9,12 @@ export class Occupancy {
   readonly #occupants = new Map<string, string | Occupants>();
   /** The shared addresses, by sharing key and then by their text. */
   readonly #shared = new Map<string, Map<string, IpAddress>>();
+  #version = 0;
+
+  /** Grows with each change of the Services on an address. */
+  get version(): number {
+    return this.#version;
+  }
 
   /** Counts the addresses in use in new pools, whose counters must be zero. */
   setPools(pools: PoolSet): void {
@@ -56,6 +62,7 @@ export class Occupancy {
     const occupants = this.on(address);
     const { key: keyBefore = "", size: sizeBefore } = occupants;
     edit(occupants);
+    this.#version += 1;
     const { key = "", size } = occupants;
     if (size > 0) this.#occupants.set(text, occupants.soleOwner ?? occupants);
     else this.#occupants.delete(text);

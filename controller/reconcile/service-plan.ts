@@ -51,6 +51,11 @@ export interface ServicePlan {
   /** A refused request that may succeed when another Service gives up an address. */
   readonly waiting?: WaitingRequest;
   /**
+   * Who holds the requested addresses affects this plan in a way that `waiting` doesn't cover: the
+   * Service may get one of two, or be refused for another reason.
+   */
+  readonly dependsOnHolders?: true;
+  /**
    * The Service keeps an address that it shouldn't have. The next change of another object may
    * solve this.
    */
@@ -130,7 +135,13 @@ function planWanted(
     if (held === undefined) allocateOneOfTwo(allocator, request);
     const problem: Problem = { ...(violation ?? result), event: "AllocationFailed" };
     const plan = planKeeping(service, context, { ...request, pool: undefined }, problem);
-    return WAITS.has(result.reason) ? { ...plan, waiting: { request, refusal: result } } : plan;
+    const waits = WAITS.has(result.reason);
+    const dependsOnHolders = waits ? request.addresses.length > 1 : request.addresses.length > 0;
+    return {
+      ...plan,
+      ...(waits ? { waiting: { request, refusal: result } } : {}),
+      ...(dependsOnHolders ? { dependsOnHolders } : {}),
+    };
   }
   const plan = conclude(service, context, undefined, request);
   if (result.addresses.length === request.families.length) return plan;
@@ -158,6 +169,7 @@ function requestsOtherAddress(allocator: Allocator, request: AllocationRequest):
 function allocateOneOfTwo(allocator: Allocator, request: AllocationRequest): void {
   if (!request.oneIsEnough || request.addresses.length < 2) return;
   for (const address of request.addresses) {
+    if (!request.families.includes(address.family)) continue;
     const single = { ...request, addresses: [address], families: [address.family] };
     if (allocator.allocate(single).kind === "assigned") return;
   }

@@ -77,3 +77,45 @@ it("a Service whose pool loses one family keeps the address of the other one", a
   await world.settle(60_000);
   expect(world.ip("s")).toBe("10.0.0.1");
 });
+
+it.each([
+  ["is in no pool", "fd00::6"],
+  ["is in use", "fd00::1"],
+])("a Service gets a requested address that is released, if its other one %s", async (_, other) => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1/32", "fd00::1/128"]);
+  world.service("four");
+  world.service("six", { spec: { clusterIPs: ["fd01::8"], ipFamilies: ["IPv6"] } });
+  await world.lead();
+  world.service("s", {
+    annotations: { "metallb.io/loadBalancerIPs": `${other},10.0.0.1` },
+    spec: {
+      clusterIPs: ["10.96.0.9", "fd01::9"],
+      ipFamilies: ["IPv4", "IPv6"],
+      ipFamilyPolicy: "PreferDualStack",
+    },
+  });
+  await world.settle();
+  expect(world.ip("s")).toBeUndefined();
+  world.drop("four");
+  await world.settle();
+  expect([world.ip("s"), world.condition("s")]).toEqual(["10.0.0.1", "True RequestRefused"]);
+});
+
+it("a refused Service reports it when another one takes the address that it requests", async () => {
+  const world = new World();
+  world.pool("p", ["10.0.0.1/32"]);
+  world.service("s", {
+    annotations: { "metallb.io/loadBalancerIPs": "10.0.0.1" },
+    spec: {
+      clusterIPs: ["10.96.0.9", "fd01::9"],
+      ipFamilies: ["IPv4", "IPv6"],
+      ipFamilyPolicy: "RequireDualStack",
+    },
+  });
+  await world.lead();
+  expect(world.condition("s")).toBe("False PoolHasNoSuchFamily");
+  world.service("other");
+  await world.settle();
+  expect(world.condition("s")).toBe("False AddressInUse");
+});
