@@ -225,10 +225,20 @@ describe("an interface", () => {
     expect(cluster.runUntil(5_000).moves()).toEqual(["3000 a leads InterfacesChanged"]);
   });
 
+  test("that is replaced for only a moment stays the only one that announces", () => {
+    const bridge = { ...linkOf("a"), name: "br0", index: 9 };
+    const cluster = FakeCluster.settled("a").tell("a", {
+      kind: "interfaces",
+      interfaces: [bridge],
+    });
+    cluster.runUntil(3_500).tell("a", { kind: "interfaces", interfaces: [linkOf("a")] });
+    expect(cluster.runUntil(5_000).moves()).toEqual([]);
+  });
+
   test("that is replaced by one with the same name gets the VIP", () => {
     const interfaces = [{ ...linkOf("a"), index: 9 }];
     const cluster = FakeCluster.settled("a").tell("a", { kind: "interfaces", interfaces });
-    expect(cluster.runUntil(5_000).moves()).toEqual(["3000 a leads InterfacesChanged"]);
+    expect(cluster.runUntil(5_000).moves()).toEqual(["3900 a leads InterfacesChanged"]);
   });
 });
 

@@ -40,6 +40,14 @@ type Phase =
   | { readonly kind: "serving" }
   | { readonly kind: "stopped" };
 
+/** Interfaces that replace the present ones at this time, unless a lost one returns before. */
+interface Degraded {
+  readonly interfaces: readonly NetworkInterface[];
+  readonly at: Instant;
+  /** All but the lost ones are in use already. */
+  readonly isPartlyApplied: boolean;
+}
+
 export class Election implements Elector {
   readonly #options: ElectionOptions;
   readonly #envelopes: Envelopes;
@@ -55,10 +63,9 @@ export class Election implements Elector {
   #majoritySince: Instant | undefined;
   #haveMembersChanged = false;
   #wasCutOff = false;
-  /** When this node returned from an absence, until it has announced its VIPs again. */
-  #returnedAt: Instant = Infinity;
-  /** Interfaces that replace the present ones, unless a lost one returns in time. */
-  #degraded: { readonly interfaces: readonly NetworkInterface[]; at: Instant } | undefined;
+  /** This node was cut off for so long that another one may have announced its VIPs. */
+  #wasAbsent = false;
+  #degraded: Degraded | undefined;
   #now: Instant = -Infinity;
   #outputs: ElectionOutput[] = [];
 
@@ -153,9 +160,8 @@ export class Election implements Elector {
     const phase = this.#phase;
     if (phase.kind === "stopped") return undefined;
     if (this.#haveMembersChanged || this.#gossip.hasWork) return this.#now;
-    const degradedAt = this.#degraded?.at ?? Infinity;
     const next = Math.min(
-      degradedAt > this.#now ? degradedAt : Infinity,
+      this.#degraded?.isPartlyApplied === false ? this.#degraded.at : Infinity,
       this.#detector.nextTimeout(),
       this.#own.info.hasQuorum ? Infinity : (this.#majoritySince ?? Infinity) + CATCH_UP_MS,
       phase.kind === "joining" ? phase.until : Infinity,
@@ -198,16 +204,12 @@ export class Election implements Elector {
     this.#updateQuorum(now, isNewInterval);
     if (this.#wasCutOff && !this.isCutOff) this.#vips.reconnected();
     this.#wasCutOff = this.isCutOff;
-    // Another node may have announced the VIPs meanwhile, or this node's announcements were lost.
-    if (now >= this.#returnedAt + CATCH_UP_MS && !this.isCutOff) {
-      this.#returnedAt = Infinity;
+    if (this.#wasAbsent && !this.isCutOff) {
+      this.#wasAbsent = false;
       this.#vips.announceAgain();
     }
     const degraded = this.#degraded;
-    if (degraded !== undefined && now >= degraded.at && !this.isCutOff) {
-      this.#vips.setInterfaces(degraded.interfaces, now);
-      this.#degraded = undefined;
-    }
+    if (degraded !== undefined && now >= degraded.at) this.#degrade(degraded, now);
     if (this.#phase.kind === "joining" && isDue(this.#phase.until, now)) this.#serve();
     if (this.#phase.kind === "serving") this.#vips.step(now);
     this.#gossip.flush();
@@ -226,12 +228,12 @@ export class Election implements Elector {
       return;
     }
     this.#received(now);
-    if (this.#gossip.merge(sender, message.records, now)) this.#returnedAt = now;
+    this.#gossip.merge(sender, message.records, now);
     this.#read(sender, message, now);
   }
 
   #received(now: Instant): void {
-    if (this.#detector.received(now)) this.#returnedAt = now;
+    if (this.#detector.received(now)) this.#wasAbsent = true;
   }
 
   #read(sender: Member, { body, records }: Message, now: Instant): void {
@@ -320,27 +322,30 @@ export class Election implements Elector {
     this.#majoritySince = undefined;
   }
 
-  /**
-   * The loss of a link or a subnet counts like the silence of a member, so a short one moves
-   * nothing. While nothing arrives, there is no client to answer, and the switch may only be
-   * rebooting.
-   */
+  /** A short loss of a link or a subnet moves nothing, like a short silence of a member. */
   #setInterfaces(interfaces: readonly NetworkInterface[], now: Instant): void {
     this.#detector.setLink(
       interfaces.some(({ usable }) => usable),
       now,
     );
-    const lost = this.#vips.lostIn(interfaces);
-    if (lost.length > 0) {
+    if (this.#vips.lostIn(interfaces).length > 0) {
       const at = this.#degraded?.at ?? now + this.#options.profile.outageMs;
-      const others = interfaces.filter(({ name }) => lost.every((each) => each.name !== name));
-      this.#degraded = { interfaces, at };
-      return this.#vips.setInterfaces([...lost, ...others], now);
+      this.#degraded = { interfaces, at, isPartlyApplied: false };
+      return;
     }
     // The flap has ended the schedules of gratuitous ARP.
     if (now < (this.#degraded?.at ?? -Infinity)) this.#vips.announceAgain();
     this.#degraded = undefined;
     this.#vips.setInterfaces(interfaces, now);
+  }
+
+  /** A node that is cut off keeps what it has lost, because the switch may only be rebooting. */
+  #degrade(degraded: Degraded, now: Instant): void {
+    if (this.isCutOff && degraded.isPartlyApplied) return;
+    const kept = this.isCutOff ? this.#vips.lostIn(degraded.interfaces) : [];
+    const others = degraded.interfaces.filter((each) => kept.every((k) => k.index !== each.index));
+    this.#vips.setInterfaces([...kept, ...others], now);
+    this.#degraded = this.isCutOff ? { ...degraded, isPartlyApplied: true } : undefined;
   }
 
   /** Takes back what this node led before, and tells the others that it's alive. */

@@ -126,19 +126,13 @@ export class Gossip {
     }
   }
 
-  /**
-   * Takes the records of a message, and pulls the claims that this node lacks.
-   *
-   * @returns whether this node had to refute its death
-   */
-  merge(from: Member, records: readonly MemberRecord[], now: Instant): boolean {
+  /** Takes the records of a message, and pulls the claims that this node lacks. */
+  merge(from: Member, records: readonly MemberRecord[], now: Instant): void {
     const { membership, own, verify } = this.#options;
-    let hasRefuted = false;
     for (const record of records) {
       const result = membership.merge(record);
       const member = membership.get(record.node);
       if (result === "refuted") this.broadcast(membership.node);
-      hasRefuted ||= result === "refuted";
       if (result === "verify" && member !== undefined) verify(member, record, now);
       const isOvertaken = record.node === membership.node && record.version > own.version;
       // An earlier process had a clock that was ahead, and this one learned that too late.
@@ -147,7 +141,6 @@ export class Gossip {
     const lacking = records.filter(({ node, version }) => this.#lacks(node, version));
     const publishers = lacking.map(({ node }) => node);
     this.#pull(from, publishers, now);
-    return hasRefuted;
   }
 
   /** Takes claims. If earlier changes are missing, pulls them all. */

@@ -155,12 +155,17 @@ const SILENCE: readonly Rule[] = [
   {
     name: "So is one in the second after that",
     scenario: "as the nodes take over",
-    off: [DETECTOR, "this.#reconnectedAt = now", "void 0"],
+    off: [DETECTOR, "|| now < this.#reconnectedAt + CATCH_UP_MS", ""],
   },
   {
     name: "In that second, only claims decide",
     scenario: "as the nodes take over",
-    off: ["vip/vips.ts", "&& !this.#context.isCutOff()", ""],
+    off: [MACHINE, "now < yieldsAt", "false"],
+  },
+  {
+    name: "But only for a second",
+    scenario: "only ARP passes",
+    off: [MACHINE, "state.yieldsAt ?? ", ""],
   },
   {
     name: "A provisional claim isn't defended",
@@ -195,12 +200,12 @@ const SILENCE: readonly Rule[] = [
   {
     name: "The loss of a link counts later",
     scenario: "a carrier loss under 0.9 s",
-    off: ["election.ts", "lost.length > 0", "false"],
+    off: ["election.ts", "this.#vips.lostIn(interfaces).length > 0", "false"],
   },
   {
     name: "And not without reception",
     scenario: "an idle second interface",
-    off: ["election.ts", "degraded.at && !this.isCutOff", "degraded.at"],
+    off: ["election.ts", "kept = this.isCutOff", "kept = false"],
   },
   {
     name: "The loss of a subnet counts later",
@@ -208,9 +213,9 @@ const SILENCE: readonly Rule[] = [
     off: ["vip/vips.ts", "|| hasOtherNetwork(before, after.interfaces)", ""],
   },
   {
-    name: "Other interfaces change at once",
+    name: "But other changes count then too",
     scenario: "uses a new link",
-    off: ["election.ts", "this.#vips.setInterfaces([...lost, ...others], now)", ""],
+    off: ["election.ts", "[...kept, ...others]", "kept.length > 0 ? kept : others"],
   },
   {
     name: "A short flap repeats announcements",
@@ -218,18 +223,9 @@ const SILENCE: readonly Rule[] = [
     off: ["election.ts", "now < (this.#degraded?.at ?? -Infinity)", "false"],
   },
   {
-    name: "So does the end of a long silence",
-    scenario: "the last of 3 nodes announces what it took",
-    off: [
-      "election.ts",
-      "if (this.#detector.received(now))",
-      "if (this.#detector.received(now) && false)",
-    ],
-  },
-  {
-    name: "So does a node that was taken for dead",
+    name: "So does the end of a silence",
     scenario: "back from provisional claims",
-    off: ["gossip.ts", "return hasRefuted", "return false"],
+    off: ["election.ts", "this.#wasAbsent = true", "void 0"],
   },
   {
     name: "So does a member that returns",

@@ -269,7 +269,13 @@ describe("a node that is cut off", () => {
       detector.received(now);
       return detector.isCutOff(now);
     };
-    expect([3_999, 8_000, 8_999, 9_000].map(isCutOffAt)).toEqual([false, true, true, false]);
+    expect([899, 1_800, 2_200, 2_799, 2_800].map(isCutOffAt)).toEqual([
+      false,
+      true,
+      true,
+      true,
+      false,
+    ]);
   });
 
   test("doesn't count its own stall as silence", () => {

@@ -69,7 +69,7 @@ export class FailureDetector {
   #deadTurn = 0;
   #nextInterval: Instant = -Infinity;
   #receivedAt: Instant = -Infinity;
-  /** When a silence ended that was long enough for verdicts. */
+  /** When a silence ended that was long enough for verdicts, of this node or of others. */
   #reconnectedAt: Instant = -Infinity;
   /** Since when this node has a usable interface. Infinity without one. */
   #linkSince: Instant = -Infinity;
@@ -112,12 +112,12 @@ export class FailureDetector {
     this.#linkSince = hasLink ? Math.min(this.#linkSince, now) : Infinity;
   }
 
-  /** Something arrived from another host. Returns true if that ends a silence of `holdMs`. */
+  /** Something arrived from another host. Returns true if that ends a silence of `outageMs`. */
   received(now: Instant): boolean {
     if (!this.isReceiving(now)) {
       for (const probe of this.#probes.values()) this.#restart(probe, now);
       const silentMs = now - this.#receivedAt;
-      if (silentMs >= this.#options.profile.holdMs && silentMs < Infinity) {
+      if (silentMs >= this.#options.profile.outageMs && silentMs < Infinity) {
         this.#reconnectedAt = now;
       }
     }

@@ -11,6 +11,7 @@ import { type Instant, isDue } from "../../machine.ts";
 import type { LeadReason, LostReason } from "../election-protocol.ts";
 import {
   ARP_PROBE_INTERVAL_MS,
+  CATCH_UP_MS,
   HANDOVER_MS,
   NEW_VIP_MS,
   PAUSE_MS,
@@ -81,6 +82,8 @@ interface Leader {
   /** The last rival that has announced the VIP. It gets the probes too. */
   readonly suspectMac?: string | undefined;
   readonly defendedAt: Instant;
+  /** While it's cut off: until then, it waits for the claims of a rival that has replied. */
+  readonly yieldsAt?: Instant | undefined;
   /** For the first leader of a VIP: the end of its first minute. */
   readonly newUntil?: Instant | undefined;
   /** After a handover: until then, it yields only if it isn't eligible. */
@@ -223,7 +226,8 @@ function withHost(state: Probing, host: Host, now: Instant): Probing {
 
 function lead(before: Leader, view: VipView, now: Instant): Transition {
   const staysUntil = isDue(before.staysUntil, now) ? undefined : before.staysUntil;
-  const state = { ...before, staysUntil, term: view.termAboveOverruled(before.term) };
+  const yieldsAt = view.isCutOff ? before.yieldsAt : undefined;
+  const state = { ...before, staysUntil, yieldsAt, term: view.termAboveOverruled(before.term) };
   // 11. Another member's claim wins.
   if (view.isBeaten("leader", state.term)) return stepDown("BetterClaim");
   // 12. It isn't first in the order. A node that is cut off can't know that.
@@ -249,8 +253,11 @@ function lead(before: Leader, view: VipView, now: Instant): Transition {
 }
 
 function defend(state: Leader, event: VipEvent, view: VipView, now: Instant): Transition {
-  // 16. It loses the tie-break against a leader that it exchanges no messages with.
+  // 16. It loses the tie-break against a leader that it exchanges no messages with. After a
+  // silence, the rival is probably a member whose claims are on their way.
   if (event.kind === "liveLeader" && event.yields) {
+    const yieldsAt = view.isCutOff ? (state.yieldsAt ?? now + CATCH_UP_MS) : now;
+    if (now < yieldsAt) return { state: { ...state, yieldsAt, probeAt: yieldsAt } };
     return { state: conflictWith(event.mac, view, now) };
   }
   if (event.kind !== "rivalSeen") return { state };

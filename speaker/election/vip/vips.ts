@@ -138,7 +138,7 @@ export class Vips {
   lostIn(interfaces: readonly NetworkInterface[]): NetworkInterface[] {
     return this.#announcements.interfaces.filter((old) => {
       const before = describeInterfaces([old]).interfaces;
-      const after = describeInterfaces(interfaces.filter(({ name }) => name === old.name));
+      const after = describeInterfaces(interfaces.filter(({ index }) => index === old.index));
       return after.interfaces.length === 0 || hasOtherNetwork(before, after.interfaces);
     });
   }
@@ -212,9 +212,9 @@ export class Vips {
     const state = this.#scheduler.stateOf(vip);
     const { kind } = state;
     if (kind === "leader" && leader !== undefined) {
-      // Between members, the claims decide. After a silence, the rival is probably one.
+      // Between members, the claims decide.
       const isMember = this.#context.membership.get(responder.node ?? "")?.state === "alive";
-      const yields = !isMember && !this.#context.isCutOff() && yieldsTo(this.identity, leader);
+      const yields = !isMember && yieldsTo(this.identity, leader);
       this.#scheduler.dispatch(vip, { kind: "liveLeader", mac, yields }, now);
     }
     // A leader with a quorum probes only for rivals, so this host has replied late, or is one.

@@ -23,6 +23,13 @@ function askEvery({ cluster }: Stage, gapMs: number, forMs: number): void {
   }
 }
 
+/** Each node receives a frame, even in a blackout. */
+function receiveFrame({ cluster }: Stage): void {
+  const [from, address] = [cluster.client, "203.0.113.1"];
+  const request = { kind: "probe", from, address, bytes: requestOf(from, address) } as const;
+  for (const node of cluster.nodes) node.receive(request, cluster.now);
+}
+
 /** A cluster whose VIPs aren't on their first nodes, so that a new election would move them. */
 function afterFailover(...[seed, machine]: Parameters<Scenario["run"]>): Stage {
   const stage = new Stage({ seed, nodes: 3, machine });
@@ -70,15 +77,14 @@ const staysQuiet: Scenario = {
 };
 
 const onlyArpReturns: Scenario = {
-  name: "a split brain ends if only ARP passes, and frames are rare",
+  name: "a split brain ends if only ARP passes, in a silent network",
   run(seed, machine) {
     const stage = new Stage({ seed, nodes: 2, groups: 2, isBare: true, machine });
     const { cluster } = stage;
     cluster.fault("partition", "a firewall drops all IP between the nodes");
+    cluster.perform({ kind: "close", protocols: ["udp", "tcp"] });
     for (const { id } of cluster.nodes) cluster.network.ipLost.add(id);
     faults.blackout(cluster, 10_000);
-    faults.pauseProcess(cluster, 0, 1_500);
-    askEvery(stage, 1_000, 25_000);
     stage.run(25_000);
     for (const address of stage.addresses()) assert.equal(cluster.leaders(address).size, 1);
   },
@@ -118,16 +124,45 @@ const hearsNeighbors: Scenario = {
     const stage = afterFailover(seed, machine);
     const { cluster } = stage;
     const before = stage.map();
-    // Other virtual machines on each hypervisor ask for the gateway.
-    const [from, address] = [cluster.client, "203.0.113.1"];
-    const request = { kind: "probe", from, address, bytes: requestOf(from, address) } as const;
     cluster.fault("partition", "each node is alone with its neighbors");
     faults.blackout(cluster, 10_000);
     for (let ms = 0; ms < 13_000; ms += 250) {
-      for (const node of cluster.nodes) node.receive(request, cluster.now);
+      // From other virtual machines on each hypervisor.
+      receiveFrame(stage);
       stage.run(250);
     }
     assert.deepEqual(stage.map(), before);
+  },
+};
+
+const strayFrame: Scenario = {
+  name: "no VIP moves at the reboot of a switch that sends a frame before its ports forward",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 2, machine });
+    const before = stage.map();
+    stage.cluster.fault("partition", "the switch reboots");
+    faults.blackout(stage.cluster, 20_000);
+    stage.run(18_000);
+    receiveFrame(stage);
+    stage.run(7_000);
+    assert.deepEqual(stage.map(), before);
+  },
+};
+
+const hiccupDuringFailover: Scenario = {
+  name: "a failover reaches the router although the switch drops its links just then",
+  seeds: [1],
+  run(seed, machine) {
+    for (let ms = 800; ms <= 1_200; ms += 100) {
+      const stage = new Stage({ seed, nodes: 3, groups: 4, machine });
+      const { cluster } = stage;
+      faults.powerOffForGood(cluster, stage.aLeader());
+      stage.run(ms);
+      for (const id of allNodes(stage)) {
+        cluster.at(cluster.now + 2_000, faults.unplug(cluster, id, { carrier: true }));
+      }
+      stage.expectServed(3_700, 0);
+    }
   },
 };
 
@@ -195,8 +230,8 @@ const idleInterface: Scenario = {
   },
 };
 
-const bothPorts: Scenario = {
-  name: "no VIP moves at the reboot of a switch that has both ports of each node",
+const bothPorts = [2, 10].map((seconds): Scenario => ({
+  name: `no VIP moves if a switch that has both ports of each node is gone for ${seconds} s`,
   seeds: [1],
   run(...run) {
     const stage = withTwoInterfaces(run, SECOND.prefix);
@@ -205,7 +240,7 @@ const bothPorts: Scenario = {
     cluster.fault("partition", "the switch reboots");
     const plugs = allNodes(stage).map((id) => faults.unplug(cluster, id, { carrier: true }));
     for (const node of cluster.nodes) node.setCarrier(false, cluster.now, SECOND.interface);
-    stage.run(10_000);
+    stage.run(seconds * 1000);
     for (const plug of plugs) plug();
     for (const node of cluster.nodes) {
       node.setCarrier(true, cluster.now, SECOND.interface);
@@ -214,7 +249,7 @@ const bothPorts: Scenario = {
     stage.run(6_000);
     assert.deepEqual(stage.map(), before);
   },
-};
+}));
 
 const movedCable: Scenario = {
   name: "a node that receives nothing uses a new link, although it has lost another",
@@ -468,9 +503,11 @@ export const silenceScenarios: readonly Scenario[] = [
   onlyArpReturns,
   ...switchReboots,
   hearsNeighbors,
+  strayFrame,
+  hiccupDuringFailover,
   clientsSwitch,
   idleInterface,
-  bothPorts,
+  ...bothPorts,
   movedCable,
   unrelatedAddress,
   newSubnetDuringFlap,
