@@ -111,6 +111,14 @@ describe("a record", () => {
     expect(pulls).toMatchObject([[pullOfB], [], [pullOfB]]);
   });
 
+  test("causes a pull from another member also just after one from its own node", () => {
+    const node = new Node();
+    for (const from of ["b", "a"]) {
+      node.gossip.merge(node.member(from), [record("b", { version: 2 })], 0);
+    }
+    expect(node.sent()).toHaveLength(2);
+  });
+
   test("of a dead or unknown node causes no pull", () => {
     const node = new Node({ a: {}, b: { state: "dead" } });
     node.gossip.merge(node.member(), [record("b", { version: 2 }), record("x")], 0);

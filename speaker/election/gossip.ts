@@ -39,7 +39,8 @@ export interface GossipOptions {
 
 export class Gossip {
   readonly #options: GossipOptions;
-  readonly #pulledAt = new Map<string, Instant>();
+  /** When each node's claims were last pulled from that node, and from another one. */
+  readonly #pulledAt = { direct: new Map<string, Instant>(), relayed: new Map<string, Instant>() };
   /** The lists that others have pulled, by requester. */
   readonly #outbox = new Map<string, Set<string>>();
   #former: ListUpdate | undefined;
@@ -66,7 +67,8 @@ export class Gossip {
   }
 
   forget(node: string): void {
-    this.#pulledAt.delete(node);
+    this.#pulledAt.direct.delete(node);
+    this.#pulledAt.relayed.delete(node);
     this.#outbox.delete(node);
   }
 
@@ -195,11 +197,14 @@ export class Gossip {
     return peers.lacks(node, version, isRunning(member));
   }
 
+  /** Direct pulls don't hold back relayed ones, because a link can work in only one direction. */
   #pull(from: Member, nodes: readonly string[], now: Instant): void {
     const repeatBefore = now - this.#options.profile.retryIntervalMs;
-    const due = nodes.filter((node) => (this.#pulledAt.get(node) ?? -Infinity) <= repeatBefore);
+    const timesOf = (node: string): Map<string, Instant> =>
+      this.#pulledAt[node === from.node ? "direct" : "relayed"];
+    const due = nodes.filter((node) => (timesOf(node).get(node) ?? -Infinity) <= repeatBefore);
     if (due.length === 0) return;
-    for (const node of due) this.#pulledAt.set(node, now);
+    for (const node of due) timesOf(node).set(node, now);
     this.#post([from], { kind: "pull", publishers: due });
   }
 
