@@ -1,10 +1,11 @@
 /**
  * Terms only grow. The terms that one process gives an address grow unless its clock was set back.
  * The term of a new claim is higher than all known ones, unless a network failure hid them.
- * A provisional claim has no term yet.
+ * A provisional claim has no term yet. Nobody remembers the terms of a VIP that was removed.
  */
 
 import { PROVISIONAL_TERM } from "../../../speaker/election/vip/vip-machine.ts";
+import type { SimEvent } from "../events.ts";
 import type { SimNode } from "../node.ts";
 import { Wiretap } from "../wiretap.ts";
 import type { Checker, FaultKind, World } from "../world.ts";
@@ -53,6 +54,10 @@ export class Growth implements Checker {
 
   constructor(keys: readonly Uint8Array[]) {
     this.#wiretap = new Wiretap(keys);
+  }
+
+  event(event: SimEvent): void {
+    if (event.kind === "lost" && event.reason === "Removed") this.#byLeader.delete(event.address);
   }
 
   sent(node: SimNode, bytes: Uint8Array, world: World): void {
