@@ -49,7 +49,8 @@ function mustPreempt(world: World, row: AddressRow, node: NodeId, leader: NodeId
 
 /**
  * Whether the order lets the node take the VIP from a live leader long after the last failure. It
- * does with `failback: rank`, and when a change of readiness begins to count.
+ * does with `failback: rank`, when a change of readiness begins to count, and if a preferred node
+ * had no speaker at the last handover.
  */
 export function mayPreempt(world: World, address: string, node: NodeId, leader: NodeId): boolean {
   const { api, now } = world;
@@ -62,13 +63,13 @@ export function mayPreempt(world: World, address: string, node: NodeId, leader: 
     api.readinessChanges(id).some((at) => now - at < HANDOVER_MS);
   // Most VIPs of a run are in their first minute, so a Node that is Ready again gets them by rank.
   const byRank = world.failback === "rank" || hasChanged(node);
+  const counts = byRank || hasChanged(leader);
   return (
     row !== undefined &&
-    (byRank || hasChanged(leader)) &&
     comesBefore(
       row,
       { id: node, isReady: api.isReady(node) || isChanging(node) },
-      { id: leader, isReady: api.isReady(leader) && !isChanging(leader) },
+      { id: leader, isReady: !counts || (api.isReady(leader) && !isChanging(leader)) },
       byRank,
     )
   );
