@@ -63,7 +63,8 @@ export class Sticky implements Checker {
     const [other, third] = world.leaders(address);
     const isRemoved = world.row(address) === undefined;
     if (!isRemoved && this.#leader.get(address) !== node) return;
-    if (!isRemoved && reason !== "HandedOver" && this.#holds(world)) {
+    const isPreempted = other !== undefined && mayPreempt(world, address, other, node);
+    if (!isRemoved && reason !== "HandedOver" && !isPreempted && this.#holds(world)) {
       world.fail(this.rule, `${nodeName(node)} loses ${address} (${reason})`);
     }
     // After a blackout, several nodes can have a provisional claim. Any of them may win.
