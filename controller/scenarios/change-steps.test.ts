@@ -190,7 +190,8 @@ it("keeps addresses that both configurations have, in any order of changes", asy
         await world.settle(pause);
         expect(lost, `after the change of ${name}`).toEqual([]);
       }
-      await world.settle(40_000);
+      // A controller that has seen no pool yet waits for ten minutes.
+      await world.settle(nextPools.size === 0 ? 660_000 : 40_000);
       expect([lost, shown(lasting)]).toEqual([[], expected(lasting)]);
       const others = [...services.keys()].filter((name) => !lasting.includes(name));
       expect(others.filter((name) => world.ip(name) === addressOf(name))).toEqual([]);
