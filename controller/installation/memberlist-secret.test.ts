@@ -7,6 +7,7 @@ import { silentLogger } from "../../lib/runtime/log.ts";
 import { ensureMemberlistSecret } from "./memberlist-secret.ts";
 
 const NAME = { namespace: "metallb-system", name: "memberlist" };
+const METALLB = { apiVersion: "apps/v1", kind: "Deployment", name: "controller", uid: "u1" };
 
 function ensure(client: FakeKubeClient, clock = new FakeClock()): Promise<void> {
   return ensureMemberlistSecret({
@@ -75,9 +76,8 @@ describe("the membership protocol's Secret", () => {
   test("comes back with the same key if it's deleted with MetalLB's Deployment", async () => {
     const client = new FakeKubeClient();
     const clock = new FakeClock();
-    const owner = { apiVersion: "apps/v1", kind: "Deployment", name: "controller", uid: "u1" };
     const data = { secretkey: "b2xk" };
-    client.put(secrets, { metadata: { ...NAME, ownerReferences: [owner] }, data });
+    client.put(secrets, { metadata: { ...NAME, ownerReferences: [METALLB] }, data });
     const ensured = ensure(client, clock);
     await clock.advance(60_000);
     await client.delete(secrets, NAME);
@@ -85,6 +85,17 @@ describe("the membership protocol's Secret", () => {
     await ensured;
     expect(client.peek(secrets, NAME)?.data).toEqual(data);
     expect(client.peek(secrets, NAME)?.metadata.ownerReferences).toBeUndefined();
+  });
+
+  test("is read once a minute if MetalLB's Deployment still owns it after an hour", async () => {
+    const client = new FakeKubeClient();
+    const clock = new FakeClock();
+    client.put(secrets, { metadata: { ...NAME, ownerReferences: [METALLB] } });
+    void ensure(client, clock);
+    await clock.advance(3_600_000);
+    const before = client.calls.length;
+    await clock.advance(600_000);
+    expect(client.calls.length - before).toBe(10);
   });
 
   test("is left alone when it is there", async () => {

@@ -4,6 +4,7 @@
  */
 import { isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
+import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 
@@ -35,11 +36,14 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
   const { clock, log, name } = options;
   let logged: string | undefined;
   let data: Secret["data"];
+  const startedAt = clock.now();
   for (;;) {
+    let pauseMs = RETRY_MS;
     try {
       const found = await ensureOnce(options, data);
       if (found?.metadata.ownerReferences?.[0]?.kind !== "Deployment") return;
       data = found.data;
+      pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       if (reason !== logged) {
@@ -53,7 +57,7 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       }
       logged = reason;
     }
-    await sleep(clock, RETRY_MS);
+    await sleep(clock, pauseMs);
   }
 }
 

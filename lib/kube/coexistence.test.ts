@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FakeClock } from "../runtime/clock-fake.ts";
+import { silentLogger } from "../runtime/log.ts";
 import { findMetalLb, waitForMetalLbToStop } from "./coexistence.ts";
 import type { EventRecorder } from "./event-recorder.ts";
 import { FakeKubeClient } from "./fake/client-fake.ts";
@@ -73,5 +74,21 @@ test("waits for MetalLB to stop, records an event, and retries during an outage"
   expect(warnings).toStrictEqual(["metalLbUnknown"]);
   client.outage(false);
   await clock.advance(2_000);
+  await waiting;
+});
+
+test("checks once a minute if MetalLB still runs after an hour", async () => {
+  const clock = new FakeClock();
+  pod("controller-x");
+  const options = { client, clock, log: silentLogger, recorder: { event() {} }, namespace };
+  const waiting = waitForMetalLbToStop({ ...options, podName: "" });
+  await clock.advance(3_600_000);
+  const before = client.calls.length;
+  await clock.advance(600_000);
+  // A check is one list for each set of labels.
+  expect(client.calls.length - before).toBe(2 * 10);
+
+  client.remove(pods, { namespace, name: "controller-x" });
+  await clock.advance(60_000);
   await waiting;
 });

@@ -9,13 +9,14 @@ import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { isMetalLb } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
+import { pollPauseMs } from "./poll-pause.ts";
 
 /** Labels of MetalLB's controller: from its Helm chart, and from its manifests. */
 const CONTROLLER_LABELS = [
   "app.kubernetes.io/name=metallb,app.kubernetes.io/component=controller",
   "app=metallb,component=controller",
 ] as const;
-/** Time between two checks (milliseconds). */
+/** Time between two checks at first, and after a failure (milliseconds). */
 const POLL_INTERVAL_MS = 1_000;
 
 /**
@@ -58,12 +59,15 @@ export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise
   const { client, clock, log, namespace } = options;
   let isReported = false;
   let isWarned = false;
+  const startedAt = clock.now();
   for (;;) {
+    let pauseMs = POLL_INTERVAL_MS;
     try {
       const found = await findMetalLb(client, namespace);
       if (found === undefined) return;
       if (!isReported) await reportWaiting(options, found);
       isReported = true;
+      pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: POLL_INTERVAL_MS });
     } catch (error) {
       log[isWarned ? "debug" : "warn"]("metalLbUnknown", {
         msg: "Couldn't check whether MetalLB's controller is running; trying again",
@@ -71,7 +75,7 @@ export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise
       });
       isWarned = true;
     }
-    await sleep(clock, POLL_INTERVAL_MS);
+    await sleep(clock, pauseMs);
   }
 }
 

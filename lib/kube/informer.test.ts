@@ -363,6 +363,18 @@ describe("Informer", () => {
     await informer.stop();
   });
 
+  test("lists at most twice a minute if its CRD is still missing after an hour", async () => {
+    const { client, clock, informer } = setUp();
+    const error = new KubeError({ code: 404, reason: "NotFound", message: "no such kind" });
+    client.failNext({ verb: "list", times: Infinity, error });
+    informer.start();
+    await clock.advance(3_600_000);
+    const before = client.calls.length;
+    await clock.advance(600_000);
+    expect(client.calls.length - before).toBeLessThanOrEqual(20);
+    await informer.stop();
+  });
+
   test("the informers of one client share a warning about an outage", async () => {
     const reported: string[] = [];
     const note = (event: string): void => void reported.push(event);

@@ -23,6 +23,7 @@ import {
   type WatchOptions,
 } from "./client.ts";
 import { keyOf, type KubeObject, type ResourceType } from "./objects.ts";
+import { pollPauseMs } from "./poll-pause.ts";
 import { stripFor } from "./strip.ts";
 
 /** A change, reported after the cache has applied it. `previous` is the former content. */
@@ -55,7 +56,10 @@ export interface InformerOptions<T extends KubeObject> extends InformerListener<
   readonly log: Logger;
 }
 
-/** Exponential backoff after a failure. Half of each delay is jitter. */
+/**
+ * Exponential backoff after a failure. Half of each delay is jitter. The limit rises if the
+ * failures last for more than ten minutes, as they do while a CRD is missing.
+ */
 const baseBackoffMs = 200;
 const maxBackoffMs = 10_000;
 /**
@@ -318,7 +322,9 @@ export class Informer<T extends KubeObject> {
     if (this.#failures > 0) this.#stopFollowing();
     const { clock, random, log, type } = this.#options;
     const longestMs = Math.max(OUTAGE_RETRY_MS, backoffShare * (clock.now() - this.#outageAt));
-    const backoffMs = Math.min(maxBackoffMs, longestMs, baseBackoffMs * 2 ** this.#failures);
+    const waitedMs = clock.now() - this.#failingSince;
+    const limitMs = pollPauseMs({ waitedMs, shortestMs: maxBackoffMs });
+    const backoffMs = Math.min(limitMs, longestMs, baseBackoffMs * 2 ** this.#failures);
     const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random.next();
     const waitMs = Math.max(jitteredMs, retryAfterMs(error));
     this.#failures += 1;
