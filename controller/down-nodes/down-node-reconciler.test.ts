@@ -327,6 +327,17 @@ describe("a node that doesn't answer", () => {
     expect(await cluster.laterRequests()).toBeLessThan(20);
   });
 
+  test("causes no endless polling if the controller may not read its pods", async () => {
+    const cluster = clusterWith("a1", "b1");
+    const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
+    cluster.client.failNext({ verb: "get", plural: "pods", times: Infinity, error });
+    await cluster.takeDownA();
+    cluster.setNode("a", "Unknown");
+    await cluster.clock.advance(610_000);
+    expect(cluster.warnings).toEqual([expect.stringContaining("a request failed")]);
+    expect(await cluster.laterRequests()).toBeLessThan(30);
+  });
+
   test("is marked without waiting for its Lease", async () => {
     const cluster = clusterWith("a1", "b1");
     const get = cluster.client.get.bind(cluster.client);

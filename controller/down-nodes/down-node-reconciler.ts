@@ -6,7 +6,7 @@
  * anew. It runs in every replica, because the node that is down may have run the active replica.
  */
 import type { Counter, Registry } from "prom-client";
-import type { KubeClient } from "../../lib/kube/client.ts";
+import { isOutage, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer } from "../../lib/kube/informer.ts";
 import {
@@ -235,6 +235,21 @@ export class DownNodeReconciler {
 
   /** @throws KubeError */
   async #reconcile(): Promise<WorkResult> {
+    try {
+      return await this.#runPass();
+    } catch (error) {
+      // A refusal, as for a missing permission, can last for as long as the node is off.
+      if (isOutage(error) || !this.#areReportsOld) throw error;
+      return { kind: "retryAfter", ms: INTERVAL_MS.notReady };
+    }
+  }
+
+  get #areReportsOld(): boolean {
+    return this.#options.clock.now() > this.#reportedAt + VERDICT_MS;
+  }
+
+  /** @throws KubeError */
+  async #runPass(): Promise<WorkResult> {
     const { clock, marksPods } = this.#options;
     if (!this.#reports().some(isConclusive)) return "done";
     const startedAt = clock.now();
@@ -253,7 +268,7 @@ export class DownNodeReconciler {
 
   /** The time until the next pass. Undefined if only a new report can change anything. */
   #intervalMs(cluster: Cluster): number | undefined {
-    if (this.#options.clock.now() > this.#reportedAt + VERDICT_MS) return INTERVAL_MS.notReady;
+    if (this.#areReportsOld) return INTERVAL_MS.notReady;
     const ready = new Set(cluster.nodes.filter((node) => !isNotReady(node)).map(nameOf));
     if (!ready.isDisjointFrom(this.#down)) return INTERVAL_MS.down;
     // A speaker that isn't ready has no vote, but can get one without writing a new report.
