@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import {
   endpoints,
   pendingService,
+  reportsDown,
   resource,
   service,
   session,
@@ -76,6 +77,12 @@ describe("kubectl herald explain", () => {
     for (const { message, nextStep, command = "" } of findings) {
       for (const text of [message, nextStep, command]) expect(explained).toContain(text);
     }
+  });
+
+  test("says which pods of a node that is down wait for Kubernetes", async () => {
+    const speakerStatuses = [reportsDown("node1", "node2"), reportsDown("node3", "node2")];
+    expect(await explain({ speakerStatuses })).toMatch(/Pods: .* StatefulSet.* until Kubernetes/);
+    expect(await explain({})).not.toContain("StatefulSet");
   });
 
   test("shows a pin, also that of a Service with the same address", async () => {

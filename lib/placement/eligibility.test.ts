@@ -320,6 +320,16 @@ describe("who may announce", () => {
     expect(names(evaluate(parts))).toEqual(candidates);
   });
 
+  test("includes a last resort that has the only pods of a Service with the policy Local", () => {
+    const labels = { [EXCLUDE_LABEL]: "", [CONTROL_PLANE_LABEL]: "" };
+    const eligibility = evaluate({
+      service: service({ localTraffic: true }),
+      endpoints: [{ nodeName: "node1", ready: true }],
+      nodes: [node("node1", { labels }), node("node2")],
+    });
+    expect(eligibility).toMatchObject({ candidates: [{ node: "node1", isLastResort: true }] });
+  });
+
   test("adds up the weights of all advertisements that cover a node", () => {
     const ssd = { weight: 40, preference: label("disk", "ssd") };
     const rackA = { weight: 2, preference: label("rack", "a") };

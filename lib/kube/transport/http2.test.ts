@@ -6,11 +6,13 @@ import http2, { type ServerHttp2Session, type ServerHttp2Stream } from "node:htt
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import tls from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FakeClock } from "../../runtime/clock-fake.ts";
 import { nodes } from "../objects.ts";
 import { createKubeClient, type HttpClient } from "./http-client.ts";
+import { Http2Channel } from "./http2-channel.ts";
 
 /** Without key identifiers, as in clusters that are older than Go 1.15. */
 const CERTIFICATES = `
@@ -43,6 +45,7 @@ const name = { name: "n" };
 const POLL = { timeout: 20_000 };
 
 interface Http2Fixture {
+  readonly url: URL;
   readonly client: HttpClient;
   readonly sessions: ServerHttp2Session[];
   readonly requests: string[];
@@ -70,11 +73,12 @@ async function connect(
     else onRequest(stream);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = new URL(`https://127.0.0.1:${(server.address() as AddressInfo).port}`);
   const kubeConfig = new KubeConfig();
   kubeConfig.loadFromClusterAndUser(
     {
       name: "c",
-      server: `https://127.0.0.1:${(server.address() as AddressInfo).port}`,
+      server: url.origin,
       caData: Buffer.from(ca).toString("base64"),
       skipTLSVerify: false,
       ...(options.tlsServerName === undefined ? {} : { tlsServerName: options.tlsServerName }),
@@ -86,7 +90,7 @@ async function connect(
     client.close();
     server.close();
   });
-  return { client, sessions, requests };
+  return { url, client, sessions, requests };
 }
 
 function answer(stream: ServerHttp2Stream): void {
@@ -146,6 +150,24 @@ test("a POST is repeated if the server refused it, but not if the connection bro
   await expect(client.create(nodes, { metadata: name })).rejects.toMatchObject({ code: 0 });
   expect(requests).toHaveLength(2);
   await client.create(nodes, { metadata: name });
+});
+
+test("the data of a response counts as a sign of life", async () => {
+  const opened = Promise.withResolvers<ServerHttp2Stream>();
+  const { url } = await connect({ onRequest: opened.resolve });
+  const address = { host: url.hostname, port: Number(url.port) };
+  const socket = tls.connect({ ...address, rejectUnauthorized: false, ALPNProtocols: ["h2"] });
+  await once(socket, "secureConnect");
+  const channel = await Http2Channel.open(url, socket, new AbortController().signal);
+  onTestFinished(() => channel.close());
+  const responding = channel.send({ method: "GET", path: "/" });
+  const stream = await opened.promise;
+  stream.respond();
+  const { body } = await responding;
+  const before = channel.received;
+  stream.write("x");
+  await once(body, "data");
+  expect(channel.received).toBeGreaterThan(before);
 });
 
 test("a response that is larger than the flow control windows arrives whole", async () => {

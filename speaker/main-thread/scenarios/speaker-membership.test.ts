@@ -1,10 +1,12 @@
 import { afterEach, describe, expect, test } from "vitest";
+import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../../lib/config/service-conditions.ts";
 import {
   events,
   nodes,
   type Pod,
   pods,
   serviceL2Statuses,
+  services,
   speakerStatuses,
 } from "../../../lib/kube/objects.ts";
 import { addService, Cluster, namespace } from "./cluster-fake.ts";
@@ -56,6 +58,25 @@ describe("Speaker with membership", () => {
     expect(threads.get("node1")?.told).toContainEqual({ kind: "synced", isSynced: true });
     expect(threads.get("node1")?.told).toHaveLength(2);
     expect(await metricLines("node1", "herald_api_fresh")).toEqual(["herald_api_fresh 1"]);
+  });
+
+  test("tells the election which IPs the controller would replace after a conflict", async () => {
+    const { api, clock, threads } = await started({ membership: true });
+    const ip = "172.20.255.201";
+    const common = { reason: "", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" };
+    const conditions = [
+      { ...common, type: ADDRESS_ASSIGNED, status: "True" },
+      { ...common, type: ANNOUNCED, status: "False" },
+    ] as const;
+    addService(api, "new", "172.20.255.202");
+    api.put(services, {
+      metadata: { namespace: "default", name: "new" },
+      spec: { type: "LoadBalancer" },
+      status: { loadBalancer: { ingress: [{ ip }] }, conditions: [...conditions] },
+    });
+    await clock.advance(1_000);
+    const rows = [...(threads.get("node1")?.rows.values() ?? [])];
+    expect(rows.map(({ isReplaceable }) => isReplaceable)).toEqual([undefined, true]);
   });
 
   test("is ready only when it knows its peers, because a rollout continues then", async () => {
