@@ -434,6 +434,10 @@ export class Lab {
     return this.cluster.stopApiServer();
   }
 
+  stallApiServer(ms: number): Promise<void> {
+    return this.cluster.stallApiServer(ms);
+  }
+
   startApiServer(): Promise<void> {
     return this.cluster.startApiServer();
   }

@@ -185,6 +185,14 @@ export class Cluster {
     await stopApiServer(this.processes);
   }
 
+  /** Pauses the API server for this time. Its kernel still accepts connections. */
+  async stallApiServer(ms: number): Promise<void> {
+    const record = this.processes.find("apiserver");
+    if (!record || !signalProcess(record, "SIGSTOP")) throw new Error("no API server runs");
+    await pause(ms);
+    signalProcess(record, "SIGCONT");
+  }
+
   async startApiServer(): Promise<void> {
     await startApiServer(this.folder, this.state, this.processes);
     startControllerManager(this.folder, this.state, this.processes);

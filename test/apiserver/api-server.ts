@@ -54,8 +54,6 @@ export interface ApiServer {
   /** Pauses etcd, so that requests to kube-apiserver hang. */
   pauseEtcd(): Promise<void>;
   resumeEtcd(): void;
-  /** Pauses kube-apiserver for this time. Its kernel still accepts connections. */
-  stall(ms: number): Promise<void>;
   /** Stops everything and removes the directory. Calling it again has no effect. */
   stop(): Promise<void>;
 }
@@ -167,12 +165,6 @@ class LocalApiServer implements ApiServer {
   async stopServer(): Promise<void> {
     // Killed, because a clean stop waits for watches to end. The data is in etcd.
     await this.#server?.stop({ kill: true });
-  }
-
-  async stall(ms: number): Promise<void> {
-    await this.#server?.pause();
-    await new Promise((resolve) => setTimeout(resolve, ms));
-    this.#server?.resume();
   }
 
   async pauseEtcd(): Promise<void> {

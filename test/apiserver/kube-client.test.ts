@@ -1,18 +1,8 @@
 /** Our client on a real API server: the compliance tests, and those that the fake can't run. */
 import { readFileSync } from "node:fs";
-import tls from "node:tls";
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
 import { load } from "js-yaml";
-import {
-  afterAll,
-  beforeAll,
-  describe,
-  expect,
-  onTestFailed,
-  onTestFinished,
-  test,
-  vi,
-} from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
 import { LeaderElector } from "../../controller/leader-election/lease.ts";
 import { EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { Informer } from "../../lib/kube/informer.ts";
@@ -108,36 +98,6 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
       expect(
         (await client.get(leases, { namespace: "default", name: "elected" })).spec,
       ).toMatchObject({ holderIdentity: "", leaseDurationSeconds: 1 });
-    });
-
-    test("a stall of 5 s causes no list, and few TLS handshakes", async () => {
-      const stalling = server ?? expect.unreachable();
-      const dial = vi.spyOn(tls, "connect");
-      // As many as on three nodes: speakers, controllers, their webhooks, and a term.
-      const clients = Array.from({ length: 8 }, () => connect(stalling));
-      const lists = clients.map((each) => vi.spyOn(each, "list"));
-      const common = { clock: systemClock, random: systemRandom, log: silentLogger };
-      const informers = clients.flatMap((each) =>
-        Array.from({ length: 9 }, () => new Informer({ ...common, client: each, type: nodes })),
-      );
-      onTestFinished(async () => {
-        dial.mockRestore();
-        await Promise.all(informers.map((informer) => informer.stop()));
-        for (const each of clients) each.close();
-      });
-      for (const informer of informers) informer.start();
-      await expect.poll(() => informers.every(({ isFollowing }) => isFollowing)).toBe(true);
-      for (const spy of [dial, ...lists]) spy.mockClear();
-
-      await stalling.stall(5_000);
-      const name = `stalled-${Date.now()}`;
-      await clients[0]?.create(nodes, { metadata: { name } });
-      await expect.poll(() => informers.every((informer) => informer.get(name))).toBe(true);
-
-      expect(lists.flatMap(({ mock }) => mock.calls)).toEqual([]);
-      const handshakes = dial.mock.results.filter(({ value }) => value.authorized === true);
-      console.log(`${dial.mock.calls.length} dials, ${handshakes.length} TLS handshakes`);
-      expect(handshakes.length).toBeLessThanOrEqual(15);
     });
 
     test("events of a Service and of a Node are taken, and counted on repeat", async () => {

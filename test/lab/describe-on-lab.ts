@@ -14,6 +14,8 @@ export interface OnLabOptions {
   readonly nodes: number;
   /** Time until a silent Node becomes NotReady. The default is 20. */
   readonly nodeGraceSeconds?: number;
+  /** More flags for kube-apiserver. */
+  readonly apiServerArgs?: readonly string[];
   readonly podNetwork?: PodNetwork;
   /** Hosts, pods, and Services have no IPv4 addresses. */
   readonly ipv6Only?: boolean;

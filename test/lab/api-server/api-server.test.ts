@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, test } from "vitest";
+import { afterAll, afterEach, test } from "vitest";
+import { AuditLog } from "../../../bench/scaling/audit-log.ts";
+import { CONTROL_HOST } from "../../../lab/cluster/hosts.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
@@ -25,14 +28,48 @@ const CONFIGURATION =
   pool("main", ["172.20.250.10-172.20.250.60"]) + advertisement("all") + "---\n";
 /** Duration of the outage: longer than the time for which a controller stays active. */
 const OUTAGE_MS = 31_000;
+const STALL_MS = 5_000;
+/** In a line of tcpdump: the sender, the receiver, the flags, and the bytes of data. */
+const TCP_SEGMENT = / (\S+) > (\S+): Flags \[(\S+)\].* length (\d+)$/;
+
+const auditFolder = mkdtempSync(join(tmpdir(), "herald-audit-"));
+afterAll(() => rmSync(auditFolder, { recursive: true }));
+const audit = new AuditLog(auditFolder, []);
 
 describeOnLab(
   "the API server goes away and comes back",
-  { name: "outage", nodes: 3, herald: { controllers: 2 } },
+  {
+    name: "outage",
+    nodes: 3,
+    apiServerArgs: audit.apiServerArgs,
+    herald: { controllers: 2, controllerArgs: ["--webhook-mode=enabled"] },
+  },
   (lab) => {
     afterEach(async () => {
       await lab().startApiServer();
       await clear(lab());
+    });
+
+    test("a stall of 5 s causes no list, and at most 15 TLS handshakes in all", async () => {
+      await lab().apply(CONFIGURATION + app({ name: "before" }));
+      await expectAnswersMatchStatus(lab(), ["before"]);
+      const capture = await lab().capture(CONTROL_HOST, "tcp port 6443");
+      const stalledAt = Date.now();
+
+      await lab().stallApiServer(STALL_MS);
+      // A new Service shows that the watches work, and gives a late reaction time to appear.
+      await lab().apply(service({ name: "after", backend: "before" }));
+      await expectAnswersMatchStatus(lab(), ["before", "after"]);
+
+      const { dials, handshakes } = countConnections(await capture.stop());
+      const requests = await audit.since(stalledAt);
+      const own = requests.filter(({ agent }) => agent.startsWith("herald-"));
+      const lists = own.filter(({ verb }) => verb === "list");
+      console.log(`${dials} dials, ${handshakes} TLS handshakes, ${lists.length} lists`);
+      assert.ok(own.length > 0, "the audit log has Herald's requests");
+      assert.ok(dials > 0, "the capture has Herald's dials");
+      assert.deepEqual(lists, []);
+      assert.ok(handshakes <= 15, `${handshakes} TLS handshakes`);
     });
 
     test("ARP is answered throughout, no VIP moves, and new Services work afterwards", async () => {
@@ -173,6 +210,24 @@ describeOnLab(
     });
   },
 );
+
+/**
+ * Counts the new connections in a capture of the API server's port. In TLS 1.3, a handshake is
+ * complete when the client replies to the server's first data.
+ */
+function countConnections(frames: readonly string[]): { dials: number; handshakes: number } {
+  const dialed = new Set<string>();
+  const greeted = new Set<string>();
+  const completed = new Set<string>();
+  for (const frame of frames) {
+    const [, from = "", to = "", flags, length] = TCP_SEGMENT.exec(frame) ?? [];
+    if (flags === "S") dialed.add(from);
+    if (length === "0") continue;
+    if (dialed.has(to)) greeted.add(to);
+    if (greeted.has(from)) completed.add(from);
+  }
+  return { dials: dialed.size, handshakes: completed.size };
+}
 
 /** A manifest of empty ConfigMaps. Each one advances the revision of etcd. */
 function configMaps(count: number): string {

@@ -5,8 +5,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { silenceSwitch } from "../../../lab/cluster/link-faults.ts";
-import { ProcessTable, signalProcess } from "../../../lab/cluster/processes.ts";
-import { labFolder } from "../../../lab/cluster/state.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab } from "../../../lab/lab.ts";
 import { ClientProgram } from "../../../lab/observers/client-program.ts";
@@ -47,7 +45,7 @@ export async function playScenario(testbed: Testbed): Promise<Harm> {
   try {
     const before = await podsOf(lab);
     for (const node of ORIGINAL_NODES) await pauseNode(testbed, node);
-    await stallApiServer(lab);
+    await lab.stallApiServer(PAUSE_MS);
     for (const node of ORIGINAL_NODES) {
       await testbed.deleteSpeakerPods(node);
       await testbed.untilSpeakersReady([node]);
@@ -129,13 +127,6 @@ async function pauseNode(testbed: Testbed, node: string): Promise<void> {
   testbed.signalSpeakers([node], "SIGCONT");
   // The next node pauses after the cluster has recovered.
   await pause(PAUSE_MS);
-}
-
-async function stallApiServer(lab: Lab): Promise<void> {
-  const server = new ProcessTable(labFolder(lab.name).path).find("apiserver");
-  assert.ok(server !== undefined && signalProcess(server, "SIGSTOP"), "the API server runs");
-  await pause(PAUSE_MS);
-  signalProcess(server, "SIGCONT");
 }
 
 /** By name and UID of each pod on the original nodes: its condition Ready, and since when. */
