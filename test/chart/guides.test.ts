@@ -90,7 +90,8 @@ describe.each([
 
   test("installs, upgrades, rotates the key, rolls back, and uninstalls", async () => {
     const installation = open("install", { " --wait": "" });
-    const guide = open("upgrade-and-uninstall", {
+    const guide = open("upgrade-and-uninstall", WITHOUT_PODS);
+    const rotation = open("rotate-the-key", {
       ...WITHOUT_PODS,
       // kubectl refuses two restarts within a second.
       "kubectl -n metallb-system rollout restart":
@@ -113,7 +114,7 @@ describe.each([
     const firstKey = await key();
     await guide.run("Upgrade");
     expect(await key()).toBe(firstKey);
-    await guide.run("Rotate the speakers' encryption key");
+    await rotation.run("Rotate the encryption key");
     const rotatedKey = await key();
     expect(rotatedKey).not.toBe(firstKey);
 
