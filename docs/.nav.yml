@@ -7,8 +7,8 @@ nav:
       - guides/install-on-k3s.md
       - guides/install-on-talos.md
       - guides/gitops.md
-      - guides/platforms.md
       - get-started.md
+      - guides/platforms.md
   - Switch from MetalLB:
       - guides/migrate-from-metallb.md
       - guides/migrate-with-gitops.md
