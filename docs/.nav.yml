@@ -43,4 +43,8 @@ nav:
       - reference/compatibility.md
       - reference/support.md
       - reference/*
-  - contributing
+  - Contributing:
+      - contributing/architecture.md
+      - contributing/writing.md
+      - contributing/lab.md
+      - contributing/*
