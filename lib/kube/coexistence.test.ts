@@ -19,24 +19,33 @@ function pod(
   {
     labels = CHART,
     args = ["--port=7472"],
+    image = "mirror.example/lb",
     phase = "Running",
     ...metadata
   }: {
     labels?: Record<string, string>;
     args?: string[];
+    image?: string;
     phase?: string;
     deletionTimestamp?: string;
   } = {},
 ): void {
   client.put(pods, {
     metadata: { name, namespace, labels, ...metadata },
-    spec: { containers: [{ name: "controller", args }] },
+    spec: { containers: [{ name: "controller", image, args }] },
     status: { phase },
   });
 }
 
 test.each([CHART, MANIFESTS])("finds MetalLB's controller by %j", async (labels) => {
   pod("controller-x", { labels });
+  expect((await findMetalLb(client, namespace))?.metadata.name).toBe("controller-x");
+});
+
+test("finds it by its image if nameOverride has changed the label", async () => {
+  const labels = { ...CHART, "app.kubernetes.io/name": "lb" };
+  pod("a-proxy", { labels, image: "registry.k8s.io/ingress-nginx/controller:v1.12.0" });
+  pod("controller-x", { labels, image: "quay.io/metallb/controller:v0.15.2" });
   expect((await findMetalLb(client, namespace))?.metadata.name).toBe("controller-x");
 });
 

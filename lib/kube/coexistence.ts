@@ -7,15 +7,10 @@ import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
-import { isMetalLb } from "./metallb-pods.ts";
+import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
 import { pollPauseMs } from "./poll-pause.ts";
 
-/** Labels of MetalLB's controller: from its Helm chart, and from its manifests. */
-const CONTROLLER_LABELS = [
-  "app.kubernetes.io/name=metallb,app.kubernetes.io/component=controller",
-  "app=metallb,component=controller",
-] as const;
 /** Time between two checks at first, and after a failure (milliseconds). */
 const POLL_INTERVAL_MS = 1_000;
 
@@ -31,7 +26,9 @@ export async function findMetalLb(
 ): Promise<Pod | undefined> {
   const scope = namespace === undefined ? {} : { namespace };
   const lists = await Promise.all(
-    CONTROLLER_LABELS.map((labelSelector) => client.list(pods, { ...scope, labelSelector })),
+    metalLbSelectors("controller").map((labelSelector) =>
+      client.list(pods, { ...scope, labelSelector }),
+    ),
   );
   return lists.flatMap(({ items }) => items).find((pod) => !isTerminated(pod) && isMetalLb(pod));
 }

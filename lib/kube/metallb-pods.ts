@@ -1,10 +1,30 @@
 /** Tells MetalLB's pods from Herald's. During a switch, both are in the same namespace. */
 import type { Pod } from "./objects.ts";
 
-/** Whether the pod is a controller or a speaker of MetalLB, from its chart or its manifests. */
+/** For example quay.io/metallb/speaker, or bitnami/metallb-speaker. */
+const METALLB_IMAGE = /metallb.(controller|speaker)/;
+
+/**
+ * Label selectors that find MetalLB's pods: from its chart, and from its manifests. They can match
+ * other pods too, so check each with `isMetalLb`.
+ */
+export function metalLbSelectors(component: "controller" | "speaker"): string[] {
+  return [
+    `app.kubernetes.io/name!=herald,app.kubernetes.io/component=${component}`,
+    `app=metallb,component=${component}`,
+  ];
+}
+
+/**
+ * Whether the pod is a controller or a speaker of MetalLB, from its chart or its manifests. The
+ * chart's value `nameOverride` can change the label, and a mirror can rename the image, so either
+ * one is enough.
+ */
 export function isMetalLb(pod: Pod): boolean {
   const { app, "app.kubernetes.io/name": name } = pod.metadata.labels ?? {};
-  return [app, name].includes("metallb") && !isHerald(pod);
+  const hasLabel = [app, name].includes("metallb");
+  const hasImage = (pod.spec?.containers ?? []).some(({ image = "" }) => METALLB_IMAGE.test(image));
+  return (hasLabel || hasImage) && !isHerald(pod);
 }
 
 /** Whether the pod is a speaker of MetalLB. */

@@ -89,7 +89,9 @@ function stripPod(object: KubeObject): object {
   const kept: Pick<Pod, "spec" | "status"> = {};
   if (spec !== undefined) {
     kept.spec = defined(spec, ["nodeName", "hostNetwork"]);
-    const containers = spec.containers?.map((container) => defined(container, ["name", "args"]));
+    const containers = spec.containers?.map((container) =>
+      defined(container, ["name", "image", "args"]),
+    );
     if (containers !== undefined) kept.spec.containers = containers;
   }
   if (status !== undefined) {

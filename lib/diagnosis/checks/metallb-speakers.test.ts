@@ -26,6 +26,13 @@ test.each([CHART, MANIFESTS])("says to delete replaced speakers with the labels 
   expect(advice([...HERALD, metalLb("node1", labels)])).toEqual({ MetalLBSpeakersRun: DELETE });
 });
 
+test("recognizes them by their image if nameOverride has changed the label", () => {
+  const containers = [{ name: "speaker", image: "quay.io/metallb/speaker:v0.15.2" }];
+  const renamed = metalLb("node1", { ...CHART, "app.kubernetes.io/name": "lb" });
+  const pods = [...HERALD, { ...renamed, spec: { nodeName: "node1", containers } }];
+  expect(advice(pods)).toEqual({ MetalLBSpeakersRun: DELETE });
+});
+
 test("says to keep them while a node has only MetalLB's, which doesn't count as Herald's", () => {
   const others = HERALD.filter(({ spec }) => spec?.nodeName !== "node3");
   expect(advice([...others, metalLb("node1"), metalLb("node3")])).toEqual({

@@ -38,9 +38,10 @@ const CHART_LABELS = {
 const MANIFEST_LABELS = { app: "metallb", component: "speaker" };
 
 function metalLbSpeaker(nodeName: string, labels: Record<string, string>): Pod {
+  const image = "quay.io/metallb/speaker:v0.15.2";
   return {
     metadata: { name: `metallb-${nodeName}`, namespace, labels },
-    spec: { nodeName, containers: [{ name: "speaker", args: ["--port=7472"] }] },
+    spec: { nodeName, containers: [{ name: "speaker", image, args: ["--port=7472"] }] },
     status: { phase: "Running" },
   };
 }
@@ -153,7 +154,7 @@ describe("Speaker with membership", () => {
   test("tells on which nodes MetalLB's speakers run, and doesn't count its own", async () => {
     const { api, clock, threads } = await started({ membership: true });
     const told = threads.get("node1")?.told;
-    api.put(pods, metalLbSpeaker("node3", CHART_LABELS));
+    api.put(pods, metalLbSpeaker("node3", { ...CHART_LABELS, "app.kubernetes.io/name": "lb" }));
     api.put(pods, metalLbSpeaker("node2", MANIFEST_LABELS));
     api.put(pods, { ...metalLbSpeaker("node1", CHART_LABELS), status: { phase: "Failed" } });
     await clock.advance(100);

@@ -1,12 +1,8 @@
 /** Finds the nodes on which a speaker of MetalLB runs, during a migration. */
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
+import { isMetalLb, metalLbSelectors } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 
-/** Labels of MetalLB's speakers: as its chart has them, and as its manifests have them. */
-const SPEAKER_LABELS = [
-  "app.kubernetes.io/name=metallb,app.kubernetes.io/component=speaker",
-  "app=metallb,component=speaker",
-] as const;
 const NOT_RUNNING: readonly (string | undefined)[] = ["Pending", "Succeeded", "Failed"];
 
 export interface MetalLbSpeakersOptions extends Pick<
@@ -30,7 +26,7 @@ export class MetalLbSpeakers {
   constructor({ onNodes, ...options }: MetalLbSpeakersOptions) {
     this.#onNodes = onNodes;
     const onChange = (): void => this.#reportNodes();
-    this.#informers = SPEAKER_LABELS.map(
+    this.#informers = metalLbSelectors("speaker").map(
       (labelSelector) => new Informer({ ...options, type: pods, labelSelector, onChange }),
     );
   }
@@ -59,11 +55,5 @@ export class MetalLbSpeakers {
 
 /** A pod that is being deleted counts, because it answers until its process ends. */
 function runsMetalLb(pod: Pod): boolean {
-  return !NOT_RUNNING.includes(pod.status?.phase) && !isHerald(pod);
-}
-
-/** With the chart's value `nameOverride`, Herald's own pods can have MetalLB's labels. */
-function isHerald({ spec }: Pod): boolean {
-  const args = (spec?.containers ?? []).flatMap((container) => container.args ?? []);
-  return args.some((word) => word.endsWith("speaker.mjs"));
+  return !NOT_RUNNING.includes(pod.status?.phase) && isMetalLb(pod);
 }

@@ -24,7 +24,11 @@ function pod(
       labels,
       ...(deletionTimestamp === undefined ? {} : { deletionTimestamp }),
     },
-    spec: { nodeName, hostNetwork: true },
+    spec: {
+      nodeName,
+      hostNetwork: true,
+      containers: [{ name: "speaker", args: ["/opt/herald/speaker.mjs"] }],
+    },
     status: { phase, ...(podIP === undefined ? {} : { podIP }) },
   };
 }
@@ -212,4 +216,19 @@ describe("peersOf", () => {
     ]);
     expect(peersOf([{ ...early, spec: { nodeName: "node3" } }], own)).toEqual([]);
   });
+});
+
+test("leaves out a speaker of MetalLB that has the same labels", async () => {
+  const { client, clock, peers, told } = setUp("app.kubernetes.io/name=lb");
+  const labels = { ...chart, "app.kubernetes.io/name": "lb" };
+  const containers = [{ name: "speaker", image: "quay.io/metallb/speaker:v0.15.2" }];
+  client.put(pods, pod("ours", "node2", "10.0.0.2", { labels }));
+  client.put(pods, {
+    ...pod("theirs", "node3", "10.0.0.3", { labels }),
+    spec: { nodeName: "node3", containers },
+  });
+  peers.start();
+  await clock.advance(100);
+  expect([told, peers.mayRun("node3")]).toEqual([[["node2 10.0.0.2"]], false]);
+  await peers.stop();
 });

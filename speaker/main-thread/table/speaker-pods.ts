@@ -5,6 +5,7 @@
 import { compareText } from "../../../lib/compare-text.ts";
 import type { KubeClient } from "../../../lib/kube/client.ts";
 import { Informer } from "../../../lib/kube/informer.ts";
+import { isMetalLb } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
@@ -70,13 +71,13 @@ export class SpeakerPods {
     const startsSince = this.#options.clock.wallMs() - UNREACHABLE_AFTER_MS.absent;
     const isStarting = ({ metadata }: Pod): boolean =>
       Date.parse(metadata.creationTimestamp ?? "") > startsSince;
-    const onNode = this.#informer.list().filter((pod) => pod.spec?.nodeName === node);
+    const onNode = this.#pods().filter((pod) => pod.spec?.nodeName === node);
     return onNode.some((pod) => !isNotReady(pod) || isStarting(pod));
   }
 
   /** Whether the node has a speaker pod, in any state. */
   has(node: string): boolean {
-    return this.#informer.list().some((pod) => pod.spec?.nodeName === node);
+    return this.#pods().some((pod) => pod.spec?.nodeName === node);
   }
 
   /** The address at which the other speakers look for the one in this pod. */
@@ -91,10 +92,15 @@ export class SpeakerPods {
     return pod?.metadata.deletionTimestamp !== undefined;
   }
 
+  /** During a switch with the chart's value `nameOverride`, MetalLB's pods have the same labels. */
+  #pods(): Pod[] {
+    return this.#informer.list().filter((pod) => !isMetalLb(pod));
+  }
+
   #reportPeers(): void {
     if (!this.#informer.isSynced) return;
     const { node, family, onPeers, log } = this.#options;
-    const peers = peersOf(this.#informer.list(), { node, family });
+    const peers = peersOf(this.#pods(), { node, family });
     const text = JSON.stringify(peers);
     if (text === this.#lastSent) return;
     this.#lastSent = text;
