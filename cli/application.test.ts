@@ -11,6 +11,7 @@ import {
   speakerStatus,
   unreadyEndpoints,
 } from "../lib/diagnosis/cluster/snapshot-fake.ts";
+import type { Snapshot } from "../lib/diagnosis/cluster/snapshot.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import { FakeKubeClient } from "../lib/kube/fake/client-fake.ts";
 import {
@@ -161,6 +162,41 @@ describe("kubectl herald doctor", () => {
     expect(out).toMatch(/^No problems found\. .* 1 is announced but unverified/);
     expect(out).not.toContain("FRR");
     expect((await herald("explain web", overBgp)).out).toMatch(/^Check: [^]*FRR\s+discards/m);
+  });
+
+  test("says that it didn't test the UDP port of a Service that it calls reachable", async () => {
+    const ports = [{ port: 80 }, { port: 53, protocol: "UDP" as const }];
+    const { out } = await herald("doctor", { services: [service("web", "10.0.0.1", { ports })] });
+    expect(out).toMatch(/1 of 1 Service is reachable.*Only\s+TCP\s+ports\s+were\s+tested/s);
+  });
+
+  describe("with a Service that has the ports 80 and 443", () => {
+    function withSilent(silent: number[], policy: "Cluster" | "Local"): Partial<Snapshot> {
+      const tested = l2Status("web", "node1", "FirstInRank", "Silence");
+      Object(tested.status).test.ports = silent;
+      const spec = { ports: [{ port: 80 }, { port: 443 }], externalTrafficPolicy: policy };
+      return { services: [service("web", "10.0.0.1", spec)], l2Statuses: [tested] };
+    }
+
+    test.each([
+      ["the policy Cluster", withSilent([443], "Cluster")],
+      ["the policy Local", withSilent([443], "Local")],
+      [
+        "a BGP route",
+        { ...withSilent([443], "Cluster"), bgpStatuses: [bgpStatus("web", "node1", "router")] },
+      ],
+    ])("warns if only one of them drops packets, with %s", async (_, changes) => {
+      const { code, out } = await herald("doctor", changes);
+      expect(code).toBe(0);
+      expect(out.replaceAll(/\s+/g, " ")).toMatch(
+        /^WARNING Service default\/web: .* connected to port 80, but got no answer from port 443/,
+      );
+    });
+
+    test("only mentions it if both do, because a NetworkPolicy may block the nodes", async () => {
+      const { out } = await herald("doctor", withSilent([80, 443], "Local"));
+      expect(out).toMatch(/^No problems found\..*unverified.*no answer from default\/web/s);
+    });
   });
 
   test("names Services with pods on only one node as advice, and so does simulate", async () => {

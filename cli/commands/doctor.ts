@@ -21,7 +21,7 @@ import {
   type WatchFlag,
   watchFlag,
 } from "../input/cluster-flags.ts";
-import { paragraph, sections } from "../output/blocks.ts";
+import { type Block, paragraph, sections } from "../output/blocks.ts";
 import { describeFinding, describeHeadline } from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
 import {
@@ -59,7 +59,7 @@ function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterVie
   const { problems, singleNodeServices } = report;
   const singleNodeControllers = singleNodeControllersOf(view.snapshot);
   const findings = findingsOf(problems, view);
-  const checked = describeChecks(report, read);
+  const checked = describeChecks(report, read) + describeOtherProtocols(report, view);
   const untested = untestedOverBgp(report.services).map(({ service }) => service);
   const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
   const headline = describeHeadline(findings);
@@ -70,12 +70,41 @@ function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterVie
     blocks: sections(
       isWell ? paragraph([headline, " ", summaryOf(report)]) : [],
       ...findings.map(describeFinding),
+      describeUnanswered(report),
       describeSingleNodeControllers(singleNodeControllers),
       describeSingleNodeServices(singleNodeServices),
       paragraph(isWell ? checked : [headline, " ", checked]),
     ),
     exitCode: findings[0]?.severity === "error" ? PROBLEMS_FOUND : inconclusive,
   };
+}
+
+/** Names the Services whose test got no answer, although they have no finding. */
+function describeUnanswered({ services, problems }: ClusterReport): Block[] {
+  const reported = new Set(
+    problems
+      .filter(({ reason }) => reason === "ConnectionTimeout")
+      .map(({ subject }) => `${subject.namespace}/${subject.name}`),
+  );
+  const names = services
+    .filter(({ service, proof }) => proof === "silent" && !reported.has(service))
+    .map(({ service }) => service);
+  if (names.length === 0) return [];
+  return [
+    paragraph(
+      `The connection test got no answer from ${listOf(names)}. ` +
+        "That's normal if a NetworkPolicy allows only your clients, so try it from a client.",
+    ),
+  ];
+}
+
+/** A sentence if a Service counts as reachable, although it has ports that no test covers. */
+function describeOtherProtocols({ services }: ClusterReport, view: ClusterView): string {
+  const hasUntestedPorts = services
+    .filter(({ state }) => state === "reachable")
+    .flatMap(({ service }) => view.services.get(service) ?? [])
+    .some(({ ports, tcpPorts }) => ports.length > tcpPorts.length);
+  return hasUntestedPorts ? " Only TCP ports were tested." : "";
 }
 
 function describeChecks(

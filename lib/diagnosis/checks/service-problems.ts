@@ -5,6 +5,10 @@ import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
 /** Services without an address, or with one that isn't reachable. */
 import type { ClusterView } from "../view/cluster-view.ts";
 
+const CHECK_THE_PORT =
+  "Try the silent port from a client. If that works, only the nodes are blocked, and nothing is " +
+  "wrong. Otherwise, check that NetworkPolicies and firewalls allow that port and its targetPort.";
+
 export function serviceProblems(view: ClusterView, reports: readonly ServiceReport[]): Problem[] {
   return [...reachabilityProblems(view, reports), ...refusedRequests(view)];
 }
@@ -21,16 +25,17 @@ function reachabilityProblems(
       if (problem !== undefined) {
         return [{ severity: isOnPurpose(problem) ? "warning" : "error", subject, ...problem }];
       }
-      // A test without an answer is no problem with the policy Local. Pods then see the addresses
+      // With the policy Local, it's no problem if all ports are silent. Pods then see the addresses
       // of clients, so a NetworkPolicy may allow the clients and block the testing node.
-      if (proof === "silent" && services.get(service)?.info.localTraffic !== true) {
+      const isLocal = services.get(service)?.info.localTraffic === true;
+      if (proof === "partlySilent" || (proof === "silent" && !isLocal)) {
         return [
           {
             severity: "warning",
             subject,
             reason: "ConnectionTimeout",
             message: summary,
-            nextStep: CHECK_POD_NETWORK,
+            nextStep: proof === "silent" ? CHECK_POD_NETWORK : CHECK_THE_PORT,
             command: `kubectl get networkpolicies --namespace ${namespace}`,
           },
         ];

@@ -360,7 +360,8 @@ describe("a Service with several ports", () => {
     ["Refused", [443], "degraded", "refuse connections to port 443."],
     ["Refused", [80, 443], "unreachable", "refuse connections to ports 80 and 443."],
     ["NotForwarded", [443], "degraded", "doesn't forward connections on port 443"],
-    ["Silence", [443], "announced", "no answer from port 443."],
+    ["Silence", [443], "announced", "connected to port 80, but got no answer from port 443."],
+    ["Silence", [80, 443], "announced", "node2 got no answer from ports 80 and 443."],
     ["NoHost", [80], "unreachable", "got no ARP or NDP reply"],
   ])("with %s for %j is %s", (result, tested, state, words) => {
     const object = l2Status("web", "node1", "FirstInRank", result);
