@@ -8,11 +8,22 @@ choose_container_tool() {
     if "$tool" info >/dev/null 2>&1; then
       # The package podman-docker installs Podman under the name docker.
       if [[ $("$tool" --version 2>/dev/null) == podman* ]]; then tool=podman; fi
+      if [[ $tool == docker ]]; then check_buildkit; fi
       return
     fi
   done
   echo "The image can't be built, because ${CONTAINER_TOOL:-Docker or Podman} doesn't answer." \
-    "Start it, or install Docker from docs.docker.com/get-docker." >&2
+    "Start it, or install Docker from docs.docker.com/get-docker. If it's running," \
+    "'docker info' or 'podman info' says what is wrong, such as a missing permission." >&2
+  exit 2
+}
+
+# The Dockerfile needs BuildKit. Since Docker 23, that takes the plugin buildx, without which even
+# this command fails: processBuilder in cmd/docker/builder.go of github.com/docker/cli.
+check_buildkit() {
+  if DOCKER_BUILDKIT=1 docker build --help >/dev/null 2>&1; then return; fi
+  echo "The image can't be built, because Docker's plugin buildx is missing or broken. Install" \
+    "the package docker-buildx or docker-buildx-plugin, or set CONTAINER_TOOL=podman." >&2
   exit 2
 }
 
@@ -28,8 +39,8 @@ build_image() {
     # Podman 4 doesn't set this argument for FROM, and would need an emulator.
     options+=(--build-arg "BUILDPLATFORM=$(podman info --format 'linux/{{.Host.Arch}}')")
   fi
-  # The Dockerfile needs BuildKit. With attestations, the result would be a list of images, which
-  # `docker manifest` can't add to another list.
+  # With attestations, the result would be a list of images, which `docker manifest` can't add to
+  # another list.
   DOCKER_BUILDKIT=1 BUILDX_NO_DEFAULT_ATTESTATIONS=1 "$tool" build "${options[@]}" . >&2
 }
 

@@ -59,6 +59,7 @@ function make(args: string, env: { NODES?: string; FAILING?: string } = {}): Res
 test.each([
   { nodes: "arm64 arm64", built: ["linux/arm64"] },
   { nodes: "arm64 amd64 arm64", built: ["linux/amd64", "linux/arm64"] },
+  { nodes: "arm arm64", built: ["linux/arm64"] },
 ])("deploy builds for the nodes $nodes, and installs the digest", ({ nodes, built }) => {
   const { status, said, calls } = make("deploy REGISTRY=example.org/me VALUES=mine.yaml", {
     NODES: nodes,
@@ -77,11 +78,19 @@ test.each([
   { step: "the push", FAILING: "push example.org", advice: "docker login example.org" },
   { step: "the push of the list", FAILING: "manifest push", advice: "docker login example.org" },
   { step: "the container tool", FAILING: "info", advice: "Start it" },
+  { step: "Docker's BuildKit", FAILING: "build --help", advice: "buildx is missing" },
 ])("deploy changes nothing in the cluster if $step fails", ({ FAILING, advice }) => {
   const { status, said, calls } = make("deploy REGISTRY=example.org/me", { FAILING });
   expect(status).not.toBe(0);
   expect(said).toContain(advice);
   expect(calls).not.toMatch(/create namespace|^helm (?!.*--dry-run)/m);
+});
+
+test("deploy builds nothing for a cluster with only 32-bit nodes", () => {
+  const { status, said, calls } = make("deploy REGISTRY=example.org/me", { NODES: "arm" });
+  expect(status).not.toBe(0);
+  expect(said).toContain("no image for your arm nodes");
+  expect(calls).not.toMatch(/--platform|^helm/m);
 });
 
 test.each([
