@@ -98,3 +98,22 @@ test("Services get IPs even if the Nodes can't be read", async () => {
   await world.settle(2_000);
   expect(world.ip("shop")).toBe("10.0.0.1");
 });
+
+test("a TCP and a UDP Service that request one IP are told how to share it", async () => {
+  const world = withPool();
+  const annotations = { "metallb.io/loadBalancerIPs": "10.0.0.2" };
+  for (const protocol of ["TCP", "UDP"] as const) {
+    world.service(protocol.toLowerCase(), {
+      annotations,
+      spec: { ports: [{ port: 53, protocol }] },
+    });
+  }
+  await world.lead();
+  expect(world.events("udp").at(-1)).toContain("set the same metallb.io/allow-shared-ip value");
+
+  for (const name of ["tcp", "udp"]) {
+    world.change(name, ({ metadata }) => Object.assign(metadata.annotations ?? {}, SHARING));
+  }
+  await world.settle(20_000);
+  expect([world.ip("tcp"), world.ip("udp")]).toEqual(["10.0.0.2", "10.0.0.2"]);
+});

@@ -102,6 +102,14 @@ test.each(["host", "leader", "owner"] as const)("a %s is a conflict unless it's 
   expect(seen).toEqual([CONFLICT]);
 });
 
+test("a leftover copy of the VIP on a node is to be removed from that node", () => {
+  const { events, seen } = subject();
+  events.onThreadMessage(inUse("owner", { node: "node2", blocks: true }));
+  expect(seen).toEqual([
+    expect.stringMatching(/AddressConflict: Node node2 has 10\.0\.0\.1 .* remove it from node2\./),
+  ]);
+});
+
 test("a reply that may come from a switch's cache is no lasting conflict", async () => {
   const { clock, events, seen, updates } = subject();
   events.onThreadMessage(inUse("host", { isUnconfirmed: true }));

@@ -1,0 +1,27 @@
+/** Nobody can run GitHub's workflows beforehand, so publishing must depend on little. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { load } from "js-yaml";
+import { expect, test } from "vitest";
+import { CHECKOUT } from "../lab/programs.ts";
+
+interface Job {
+  readonly needs?: string | readonly string[];
+  readonly uses?: string;
+  readonly steps?: readonly { readonly run?: string }[];
+}
+
+function jobsOf(file: string): Readonly<Record<string, Job>> {
+  const workflow = load(readFileSync(join(CHECKOUT, file), "utf8"));
+  return (workflow as { jobs: Record<string, Job> }).jobs;
+}
+
+test("the image, the charts, and a release wait only for `make test`", () => {
+  const { test: gate, publish, release } = jobsOf(".github/workflows/publish.yaml");
+  expect([gate?.needs, publish?.needs, release?.needs]).toEqual([undefined, "test", "publish"]);
+
+  const commands = Object.values(jobsOf(gate?.uses ?? ""))
+    .flatMap(({ steps = [] }) => steps)
+    .flatMap(({ run }) => run ?? []);
+  expect(commands).toEqual([expect.stringMatching(/ make test$/)]);
+});
