@@ -32,11 +32,13 @@ for (let number = 1; number <= Number(count); number++) {
     timer = setInterval(request, REQUEST_INTERVAL_MS);
     if (open === Number(count)) print(["open", open]);
   });
-  connection.on("data", () => undefined);
-  connection.setTimeout(SILENCE_MS, () => connection.destroy(new Error("no answer for 10 s")));
+  // The socket's own timeout would never end, because each request restarts it.
+  const silence = setTimeout(() => connection.destroy(new Error("no answer for 10 s")), SILENCE_MS);
+  connection.on("data", () => silence.refresh());
   connection.on("error", (error: NodeJS.ErrnoException) => (code = error.code ?? error.message));
   connection.on("close", () => {
     clearInterval(timer);
+    clearTimeout(silence);
     if (!ending) print(["closed", number, code]);
   });
 }

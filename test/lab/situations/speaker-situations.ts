@@ -31,7 +31,8 @@ export const SPEAKER_SITUATIONS: readonly Situation[] = [
         if (wasInTime) assert.ok(closed.length === 0, `${closed.length} connections closed`);
       };
     },
-    watchSeconds: 6,
+    // A connection counts as closed after 10 seconds without an answer.
+    watchSeconds: 15,
   },
   {
     name: "clean-stop",
