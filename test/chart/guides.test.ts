@@ -136,7 +136,12 @@ describe.each([
   if (name === "Helm 3") return;
 
   test("replaces MetalLB's release and returns to it, with every step repeated", async () => {
-    const guide = open("migrate-step-by-step", STEP_BY_STEP);
+    const guide = open("migrate-step-by-step", {
+      ...STEP_BY_STEP,
+      "daemonset/metallb-speaker": "daemonset/lb-speaker",
+      // Without a garbage collector, the DaemonSet would keep its finalizer.
+      " --cascade=orphan": "",
+    });
     await installMetalLbChart();
     const before = await objectsWith("app.kubernetes.io/instance=metallb");
 

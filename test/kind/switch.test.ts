@@ -82,9 +82,10 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
     const longestMs = longestOf(await restarts.stop());
     console.log(`the longest restart of a speaker took ${Math.round(longestMs)} ms`);
     if (longestMs < RESTART_LIMIT_MS) expectUndisturbed(upgraded);
-    await observe("the way back", addresses, () =>
+    const undone = await observe("the way back", addresses, () =>
       lab.changeRelease(() => guide.run("Undo the steps")),
     );
+    expectServed(undone);
     await expectSameAddresses();
   });
 
