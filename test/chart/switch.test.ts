@@ -150,6 +150,31 @@ test.each(HELMS)("can be canceled with $name, also after --atomic has failed", a
   }
 });
 
+test("has a way back after Helm has forgotten MetalLB's revision", async () => {
+  const chart = compatibleChart(shell);
+  const guide = new PageCommands(shell, "docs/guides/migrate-from-metallb.md", {
+    ...WITHOUT_PODS,
+    "oci://REGISTRY/compat/metallb": chart,
+    REVISION: "1",
+    "metallb --repo https://metallb.github.io/metallb": metalLbChart(),
+    "metallb-values.yaml": `- <<<'${JSON.stringify(DEFAULTS)}'`,
+  });
+  onTestFinished(() => guide.close());
+  await new Release(shell, "helm upgrade", DEFAULTS).deploy("metallb");
+  await configure();
+  const [objects, resources] = [await objectsOf("metallb"), await usersResources()];
+  await guide.run("Switch to Herald");
+  await shell.run(`helm upgrade metallb ${chart} ${HERE} --history-max 2`);
+
+  const heralds = await objectsOf("herald");
+  await expect(guide.run("Go back to MetalLB")).rejects.toThrow("release has no 1 version");
+  expect(await objectsOf("herald")).toBe(heralds);
+
+  await guide.run("Find MetalLB's last revision");
+  expect(await objectsOf("herald")).toBe("daemonset.apps/metallb-herald-speaker\n");
+  expect([await objectsOf("metallb"), await usersResources()]).toEqual([objects, resources]);
+});
+
 test("leaves CRDs that a release of another name can take over", async () => {
   const helm4 = new LocalTerminal(server, helm4Path());
   await new Release(helm4, "helm upgrade", {}).deploy("herald");
