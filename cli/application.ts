@@ -12,6 +12,7 @@ import {
   run,
   text_en,
 } from "@stricli/core";
+import { messageOf } from "../lib/error-message.ts";
 import { KubeError } from "../lib/kube/client.ts";
 import { heraldVersion } from "../lib/runtime/version.ts";
 import { adviceFor } from "./cluster/read-snapshot.ts";
@@ -27,7 +28,7 @@ import { statusCommand } from "./commands/status.ts";
 import { testCommand } from "./commands/test.ts";
 import { uiCommand } from "./commands/ui.ts";
 import { versionCommand } from "./commands/version.ts";
-import { type CliContext, CliError, COULD_NOT_FIND_OUT, messageOf } from "./context.ts";
+import { type CliContext, CliError, COULD_NOT_FIND_OUT } from "./context.ts";
 import { normalize, normalizePartial, valueOf } from "./input/words.ts";
 import { type Block, command, paragraph } from "./output/blocks.ts";
 import { wrapping } from "./output/help.ts";

@@ -65,8 +65,3 @@ export const COULD_NOT_FIND_OUT = 2;
 
 /** An error that the user can do something about. Its message is all that they need. */
 export class CliError extends Error {}
-
-/** The message of anything that was thrown. */
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

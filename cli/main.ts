@@ -1,5 +1,6 @@
 /** `kubectl herald COMMAND`, for an administrator's own machine. */
 import yoctoSpinner from "yocto-spinner";
+import { messageOf } from "../lib/error-message.ts";
 import { createKubeClient } from "../lib/kube/transport/http-client.ts";
 import { runProgram } from "../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../lib/runtime/clock.ts";
@@ -14,7 +15,6 @@ import {
   CliError,
   type Connection,
   type ConnectionFlags,
-  messageOf,
   type PageFiles,
 } from "./context.ts";
 import { prompt } from "./input/prompt.ts";

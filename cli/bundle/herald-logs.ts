@@ -1,10 +1,10 @@
 /** The logs of Herald's pods, for a bug report. */
 
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
+import { messageOf } from "../../lib/error-message.ts";
 import type { Pod } from "../../lib/kube/objects.ts";
 import { isReady, podsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, numberOf } from "../../lib/status/parse-statuses.ts";
-import { messageOf } from "../context.ts";
 
 /** Most pods whose logs are read. In a large cluster, the speakers log nearly the same. */
 const MAX_PODS = 20;

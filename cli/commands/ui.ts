@@ -1,7 +1,8 @@
 /** `kubectl herald ui`: a live page in the browser, read with the user's own credentials. */
 import { buildCommand } from "@stricli/core";
+import { messageOf } from "../../lib/error-message.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
-import { CliError, type CliContext, messageOf } from "../context.ts";
+import { CliError, type CliContext } from "../context.ts";
 import { clusterAliases, type ClusterFlags, clusterWideFlags } from "../input/cluster-flags.ts";
 import { command, paragraph, sections } from "../output/blocks.ts";
 import { print } from "../output/print.ts";

@@ -6,6 +6,7 @@
  * anew. It runs in every replica, because the node that is down may have run the active replica.
  */
 import type { Counter, Registry } from "prom-client";
+import { messageOf } from "../../lib/error-message.ts";
 import { isOutage, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer } from "../../lib/kube/informer.ts";
@@ -296,7 +297,7 @@ export class DownNodeReconciler {
     try {
       if (this.#down.size > 0) await this.#markAll(cluster);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       for (const node of this.#down) this.#explain(node, `a request failed: ${reason}`);
       throw error;
     }

@@ -1,4 +1,5 @@
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
+import { messageOf } from "../../lib/error-message.ts";
 import { pods, type Service, services } from "../../lib/kube/objects.ts";
 import { ownNamespace } from "../../lib/kube/own-namespace.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
@@ -28,7 +29,7 @@ try {
   const failures = await countFailures();
   exit(failures === 0 ? 0 : 1);
 } catch (error) {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   printOut(`Couldn't read the Services: ${reason}\n`);
   exit(1);
 }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../lib/error-message.ts";
 /**
  * The Secret that encrypts the traffic between speakers. The first controller creates it. It has no
  * owner and no labels, so it outlives workloads that are pruned or recreated.
@@ -45,7 +46,7 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       data = found.data;
       pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       if (reason !== logged) {
         log.error("memberlistSecretNotCreated", {
           msg:

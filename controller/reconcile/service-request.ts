@@ -5,6 +5,7 @@ import {
   readServiceAnnotations,
 } from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
+import { messageOf } from "../../lib/error-message.ts";
 import { keyOf, type Service } from "../../lib/kube/objects.ts";
 import {
   familyOf,
@@ -77,7 +78,7 @@ export function readServiceRequest(
     const { addressPool: pool = "" } = annotations;
     return { kind: "wanted", request: { ...keep, addresses, ...(pool === "" ? {} : { pool }) } };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return {
       kind: "unreadable",
       message: `Herald can't use the requested address: ${reason}. Correct the request.`,

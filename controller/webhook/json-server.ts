@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { Socket } from "node:net";
 import type { SecureContextOptions } from "node:tls";
+import { messageOf } from "../../lib/error-message.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
 import { type HttpServer, listen } from "../../lib/server/http-server.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
@@ -130,7 +131,7 @@ class Responder {
       if (socket.destroyed) return;
       code = error instanceof HttpRefusal ? error.code : 500;
       type = "text/plain; charset=utf-8";
-      text = `${error instanceof Error ? error.message : String(error)}\n`;
+      text = `${messageOf(error)}\n`;
       if (!(error instanceof HttpRefusal)) this.#options.onError?.(path, error);
     }
     this.#busy.delete(socket);
@@ -183,7 +184,7 @@ function parse(body: Buffer): unknown {
   try {
     return JSON.parse(body.toString("utf8"));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     throw new HttpRefusal(400, `the body isn't JSON: ${reason}`);
   }
 }

@@ -4,6 +4,7 @@
  * on a nonResourceURL). Only hashes of tokens are kept.
  */
 import { createHash } from "node:crypto";
+import { messageOf } from "../error-message.ts";
 import { isForbidden, type KubeClient } from "../kube/client.ts";
 import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
 import { type Clock, sleep } from "../runtime/clock.ts";
@@ -130,7 +131,7 @@ export class AccessReview {
   }
 
   #describeFailure(error: unknown): string {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     if (isForbidden(error)) {
       return (
         "Herald requires RBAC permission to create tokenreviews and subjectaccessreviews: " + reason

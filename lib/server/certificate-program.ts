@@ -1,3 +1,4 @@
+import { messageOf } from "../error-message.ts";
 /**
  * The child process of `certificates.ts`. It reads a CertificateRequest as JSON from standard
  * input, and writes an IssuedCertificate to standard output. After an error it exits with 1 and a
@@ -13,6 +14,6 @@ try {
   const request = JSON.parse(await readStandardInput()) as CertificateRequest;
   printOut(JSON.stringify(await makeCertificate(request)));
 } catch (error) {
-  printError(error instanceof Error ? error.message : String(error));
+  printError(messageOf(error));
   exit(1);
 }

@@ -1,6 +1,7 @@
 /** The server for health probes, over plain HTTP, and what all of Herald's servers share. */
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { Server, Socket } from "node:net";
+import { messageOf } from "../error-message.ts";
 
 /** Says what is wrong, in a few words, or undefined when all is well. Must not throw. */
 export type HealthCheck = () => string | undefined;
@@ -105,7 +106,7 @@ async function respondTo(request: IncomingMessage, route: Route): Promise<HttpRe
   try {
     return await route(request);
   } catch (error) {
-    return text(500, `${error instanceof Error ? error.message : String(error)}\n`);
+    return text(500, `${messageOf(error)}\n`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** A server's TLS certificate: loaded from a directory, or self-signed. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { messageOf } from "../error-message.ts";
 import { type Clock, sleep } from "../runtime/clock.ts";
 import { readTextFileIfPresent } from "../runtime/files.ts";
 import type { Logger } from "../runtime/log.ts";
@@ -47,7 +48,7 @@ export async function followCertificate({
       problem = undefined;
       if (folder === "") return;
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       // A failure that repeats is logged only once. The last good certificate stays in use.
       if (reason !== problem) {
         const effect =

@@ -16,6 +16,7 @@
 
 import type { PeerAsn } from "../../lib/config/bgp/bgp-peer.ts";
 import { isSameConfig } from "../../lib/config/config.ts";
+import { messageOf } from "../../lib/error-message.ts";
 import type { IpAddress, IpFamily } from "../../lib/net/ip-address.ts";
 import type { Routes } from "../../lib/placement/route.ts";
 import {
@@ -290,7 +291,7 @@ export class BgpSession implements Machine<SessionInput, SessionOutput> {
   }
 
   #onUnexpectedError(error: unknown, now: Instant): void {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     this.#refusal = `Herald ended the session because of an unexpected error: ${message}.`;
     this.#end(this.#refusal, now, Reason.unspecific);
   }

@@ -4,6 +4,7 @@
  */
 
 import { loadAll } from "js-yaml";
+import { messageOf } from "../../lib/error-message.ts";
 
 /** Maximum number of expressions. */
 export const MAX_EXCLUDE_ENTRIES = 1_000;
@@ -24,7 +25,7 @@ export function parseExcludeInterfaces(text: string): string[] {
     // A file with only comments contains no document.
     document = loadAll(text)[0];
   } catch (error) {
-    throw new Error(`not YAML: ${error instanceof Error ? error.message : String(error)}`, {
+    throw new Error(`not YAML: ${messageOf(error)}`, {
       cause: error,
     });
   }

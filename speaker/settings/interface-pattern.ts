@@ -2,6 +2,7 @@
  * Patterns of interface names in Go's syntax for regular expressions, which MetalLB's exclude file
  * uses.
  */
+import { messageOf } from "../../lib/error-message.ts";
 
 /**
  * Matches simple expressions such as `^veth.*`, which mean the same in Go and in JavaScript. Most
@@ -21,7 +22,7 @@ export async function compileInterfacePattern(expression: string): Promise<Pick<
     return RE2JS.compile(expression);
   } catch (error) {
     const quoted = JSON.stringify(expression);
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     const problem = `the file of excluded interfaces has an invalid expression ${quoted}`;
     throw new Error(`${problem}: ${reason}`, { cause: error });
   }

@@ -3,6 +3,7 @@
  * only if both an address to bind and the labels of the speakers' pods are given.
  */
 import { createHash } from "node:crypto";
+import { messageOf } from "../../lib/error-message.ts";
 import {
   AddressError,
   formatIpAddress,
@@ -151,7 +152,7 @@ function readSecret(
     const second = sources.readFile(path.replace(/[^/]*$/, SECOND_KEY_FILE)) ?? "";
     return { kind: "texts", texts: [text, second] };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     return { kind: "error", message: `--ml-secret-key-path: ${path} can't be read: ${reason}` };
   }
 }

@@ -4,6 +4,7 @@
  */
 import http from "node:http";
 import type { KubeConfig } from "@kubernetes/client-node/dist/config.js";
+import { messageOf } from "../../error-message.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { isUnauthorized, KubeError } from "../client.ts";
 import {
@@ -194,7 +195,7 @@ export class HttpConnection {
       throw new KubeError({
         code: 0,
         reason: "Unreachable",
-        message: `no credentials for the API server: ${messageOf(error)}`,
+        message: `no credentials for the API server: ${describeFailure(error)}`,
       });
     }
   }
@@ -270,14 +271,14 @@ export function toKubeError(error: unknown, server: string): KubeError {
   return new KubeError({
     code: 0,
     reason: "Unreachable",
-    message: `API server ${server}: ${messageOf(error)}`,
+    message: `API server ${server}: ${describeFailure(error)}`,
   });
 }
 
-function messageOf(error: unknown): string {
+function describeFailure(error: unknown): string {
   // For a host with several addresses Node collects one error per address, without a message.
   if (error instanceof AggregateError && error.message === "") {
-    return error.errors.map(messageOf).join(", ");
+    return error.errors.map(describeFailure).join(", ");
   }
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../../lib/error-message.ts";
 /** Keeps the rules of one feature and one IP family in the kernel. */
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Nftables } from "./nftables.ts";
@@ -68,6 +69,6 @@ export class RuleReconciler {
 
 /** The first line of an error of `nft`, without the position in the script. */
 function reasonOf(error: unknown): string {
-  const [line = ""] = (error instanceof Error ? error.message : String(error)).split("\n");
+  const [line = ""] = messageOf(error).split("\n");
   return line.replace(/^.*Error: /, "").slice(0, MAX_ERROR_LENGTH);
 }
