@@ -25,9 +25,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   const services = snapshot.services
     .filter(({ spec }) => spec.type === "LoadBalancer" || spec.externalIPs !== undefined)
     .map(withStrippedMetadata);
-  const keys = new Set(
-    services.map(({ metadata }) => `${metadata.namespace ?? ""}/${metadata.name}`),
-  );
+  const keys = new Set(services.map(keyOf));
   const clean = <T extends KubeObject>(objects: readonly T[]): T[] =>
     objects.map(withStrippedMetadata);
   return {

@@ -5,7 +5,7 @@
 import { PREFERRED_NODE } from "../../lib/config/annotations.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import type { KubeClient } from "../../lib/kube/client.ts";
-import { serviceL2Statuses, services as serviceType } from "../../lib/kube/objects.ts";
+import { serviceL2Statuses, services as serviceType, splitKey } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
 import { type CliContext, CliError } from "../context.ts";
@@ -95,7 +95,7 @@ async function prefer(
   node: string | null,
   { client }: HandOverContext,
 ): Promise<void> {
-  const [namespace = "", name = ""] = key.split("/");
+  const { namespace, name } = splitKey(key);
   const annotations = { [PREFERRED_NODE]: node };
   await client.patch(serviceType, { namespace, name }, { metadata: { annotations } });
 }

@@ -9,7 +9,7 @@ import {
 import { isNotFound, type KubeClient, type KubeError } from "../../lib/kube/client.ts";
 import { findMetalLb } from "../../lib/kube/coexistence.ts";
 import { isMetalLb } from "../../lib/kube/metallb-pods.ts";
-import { configurationStates, deployments } from "../../lib/kube/objects.ts";
+import { configurationStates, deployments, namespacedNameOf } from "../../lib/kube/objects.ts";
 import { type Clock, rfc3339Seconds } from "../../lib/runtime/clock.ts";
 import { podsOf } from "../../lib/status/herald-pods.ts";
 import { CliError } from "../context.ts";
@@ -74,7 +74,7 @@ async function findNamespace({ client, preferredNamespace }: SnapshotOptions): P
     states.length > 0
       ? states
       : (await client.list(deployments, { labelSelector: OF_CHART })).items;
-  const found = [...new Set(objects.map(({ metadata }) => metadata.namespace ?? ""))];
+  const found = [...new Set(objects.map(({ metadata }) => namespacedNameOf(metadata).namespace))];
   if (preferredNamespace !== undefined && found.includes(preferredNamespace)) {
     return preferredNamespace;
   }
@@ -90,7 +90,7 @@ async function findNamespace({ client, preferredNamespace }: SnapshotOptions): P
 async function explainAbsence(client: KubeClient): Promise<string> {
   // Ignore errors, because the user may not be allowed to list pods.
   const metalLb = await findMetalLb(client, undefined).catch(() => undefined);
-  if (metalLb !== undefined) return runsMetalLb(metalLb.metadata.namespace ?? "");
+  if (metalLb !== undefined) return runsMetalLb(namespacedNameOf(metalLb.metadata).namespace);
   return (
     "Herald isn't installed in this cluster. " +
     "Install Herald, or name its namespace with --herald-namespace."

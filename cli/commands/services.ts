@@ -8,6 +8,7 @@ import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.t
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
+import { splitKey } from "../../lib/kube/objects.ts";
 import { changesOf, type Cluster, openCluster } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import type { CliContext } from "../context.ts";
@@ -106,7 +107,7 @@ function header({ allNamespaces, output }: ServicesFlags): readonly string[] {
 }
 
 function cells(report: ServiceReport, { allNamespaces, output }: ServicesFlags): Row {
-  const [namespace = "", name = ""] = report.service.split("/");
+  const { namespace, name } = splitKey(report.service);
   const { addresses, pool = "", summary } = report;
   return [
     ...(allNamespaces ? [namespace] : []),

@@ -4,7 +4,12 @@ import {
   type KubeClient,
   type ObjectName,
 } from "../../lib/kube/client.ts";
-import type { KubeObject, OwnerReference, ResourceType } from "../../lib/kube/objects.ts";
+import {
+  apiVersionOf,
+  type KubeObject,
+  type OwnerReference,
+  type ResourceType,
+} from "../../lib/kube/objects.ts";
 
 /**
  * An owner reference to an object, for garbage collection. Undefined if the object doesn't exist,
@@ -20,8 +25,7 @@ export async function ownerReference<T extends KubeObject>(
   try {
     const { uid } = (await client.get(type, name)).metadata;
     if (uid === undefined) return undefined;
-    const apiVersion = type.group === "" ? type.version : `${type.group}/${type.version}`;
-    return { apiVersion, kind: type.kind, name: name.name, uid };
+    return { apiVersion: apiVersionOf(type), kind: type.kind, name: name.name, uid };
   } catch (error) {
     if (isForbidden(error) || isNotFound(error)) return undefined;
     throw error;

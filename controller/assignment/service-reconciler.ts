@@ -8,7 +8,13 @@ import type { Labels } from "../../lib/config/config.ts";
 import { isConflict, isNotFound, isOutage, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, type Informer } from "../../lib/kube/informer.ts";
-import { type EventBody, keyOf, type Service, services } from "../../lib/kube/objects.ts";
+import {
+  type EventBody,
+  keyOf,
+  namespacedNameOf,
+  type Service,
+  services,
+} from "../../lib/kube/objects.ts";
 import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
 import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
@@ -308,12 +314,11 @@ export class ServiceReconciler {
     const { clock, namespaceLabels } = this.#options;
     while (this.#turns.pause !== undefined) await this.#turns.pause;
     const service = this.#options.services.get(key);
-    const labels = namespaceLabels(service?.metadata.namespace ?? "");
+    if (service === undefined) return "done";
+    const labels = namespaceLabels(namespacedNameOf(service.metadata).namespace);
     // The cache may lag behind the last write, or behind the creation of the namespace. The next
     // change queues the Service again.
-    if (service === undefined || labels === undefined || this.#isOutdated(key, service)) {
-      return "done";
-    }
+    if (labels === undefined || this.#isOutdated(key, service)) return "done";
     const now = clock.now();
     const isIntruder = this.#isIntruder(service);
     const isInQuietPeriod = now < this.#quietUntil && statusAddresses(service).length > 0;
@@ -349,7 +354,7 @@ export class ServiceReconciler {
   /** @throws KubeError, and the work queue retries. */
   async #write(service: Service, patch: ServiceStatusPatch): Promise<Service> {
     const { client, log } = this.#options;
-    const { namespace = "", name } = service.metadata;
+    const { namespace, name } = namespacedNameOf(service.metadata);
     try {
       const options = { subresource: "status" } as const;
       const updated = await client.patch(services, { namespace, name }, patch, options);

@@ -11,7 +11,7 @@ import {
   type KubeClient,
   type ObjectName,
 } from "../../lib/kube/client.ts";
-import { type Pod, pods } from "../../lib/kube/objects.ts";
+import { namespacedNameOf, type Pod, pods } from "../../lib/kube/objects.ts";
 import { RequestLimiter } from "../../lib/kube/transport/request-limiter.ts";
 import type { PodOnNode } from "./pods-to-mark.ts";
 
@@ -60,7 +60,7 @@ export async function readPod(
   claim: Omit<PodOnNode, "isReady">,
 ): Promise<Pod | undefined> {
   try {
-    const pod = await client.get(pods, nameOf(claim), { subresource: "status" });
+    const pod = await client.get(pods, namespacedNameOf(claim), { subresource: "status" });
     const { uid, deletionTimestamp } = pod.metadata;
     const isAsClaimed = uid === claim.uid && pod.spec?.nodeName === claim.node;
     return isAsClaimed && deletionTimestamp === undefined ? pod : undefined;
@@ -147,7 +147,7 @@ async function setReady(client: KubeClient, pod: Pod, condition: object): Promis
   };
   try {
     const options = { subresource: "status", type: "strategic" } as const;
-    await client.patch(pods, nameOf(pod.metadata), patch, options);
+    await client.patch(pods, namespacedNameOf(pod.metadata), patch, options);
     return true;
   } catch (error) {
     if (isNotFound(error) || isConflict(error)) return false;
@@ -157,8 +157,4 @@ async function setReady(client: KubeClient, pod: Pod, condition: object): Promis
 
 function isTrue({ status }: Pod, type: string): boolean {
   return (status?.conditions ?? []).some((each) => each.type === type && each.status === "True");
-}
-
-function nameOf({ namespace = "", name }: ObjectName): ObjectName {
-  return { namespace, name };
 }

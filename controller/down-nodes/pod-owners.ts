@@ -4,7 +4,7 @@
  * operator promotes a replica. So this is an allow list.
  */
 import { isForbidden, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
-import { type DaemonSet, daemonSets, type Pod } from "../../lib/kube/objects.ts";
+import { type DaemonSet, daemonSets, namespacedNameOf, type Pod } from "../../lib/kube/objects.ts";
 import type { PodOnNode } from "./pods-to-mark.ts";
 
 /**
@@ -43,7 +43,8 @@ export class PodOwners {
    * @throws KubeError
    */
   async allowMark(pod: Pod): Promise<boolean> {
-    const { namespace = "", ownerReferences = [] } = pod.metadata;
+    const { namespace } = namespacedNameOf(pod.metadata);
+    const { ownerReferences = [] } = pod.metadata;
     const owner = ownerReferences.find(({ controller }) => controller === true);
     if (owner?.apiVersion !== "apps/v1") return false;
     if (owner.kind !== "DaemonSet") return owner.kind === "ReplicaSet";

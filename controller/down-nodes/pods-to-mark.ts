@@ -1,5 +1,11 @@
 /** Selects which pods Herald marks as not ready when their node is down. Pure. */
-import { type Endpoint, type EndpointSlice, keyOf, type Service } from "../../lib/kube/objects.ts";
+import {
+  type Endpoint,
+  type EndpointSlice,
+  keyOf,
+  namespacedNameOf,
+  type Service,
+} from "../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
 import type { Announcer, Workloads } from "./workloads.ts";
 
@@ -144,7 +150,8 @@ function podsOf(slice: EndpointSlice, node: string, ready: boolean): PodOnNode[]
   return endpointsOf(slice, ready).flatMap(({ targetRef, nodeName }) => {
     const { kind, name, uid } = targetRef ?? {};
     if (nodeName !== node || kind !== "Pod" || name === undefined || uid === undefined) return [];
-    return { namespace: slice.metadata.namespace ?? "", name, uid, node, isReady: ready };
+    const { namespace } = namespacedNameOf(slice.metadata);
+    return { namespace, name, uid, node, isReady: ready };
   });
 }
 

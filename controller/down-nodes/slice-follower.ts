@@ -12,6 +12,7 @@ import {
   type EndpointSlice,
   endpointSlices,
   keyOf,
+  namespacedNameOf,
   type Pod,
 } from "../../lib/kube/objects.ts";
 import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
@@ -78,7 +79,8 @@ export class SliceFollower {
 
   async #patch({ metadata }: EndpointSlice, endpoints: readonly Endpoint[]): Promise<boolean> {
     const { client, log } = this.#options;
-    const { namespace = "", name, resourceVersion } = metadata;
+    const { namespace, name } = namespacedNameOf(metadata);
+    const { resourceVersion } = metadata;
     try {
       const patch = { metadata: { resourceVersion }, endpoints };
       await client.patch(endpointSlices, { namespace, name }, patch);

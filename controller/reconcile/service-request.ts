@@ -6,7 +6,7 @@ import {
 } from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
 import { messageOf } from "../../lib/error-message.ts";
-import { keyOf, type Service } from "../../lib/kube/objects.ts";
+import { keyOf, namespacedNameOf, type Service } from "../../lib/kube/objects.ts";
 import {
   familyOf,
   type IpAddress,
@@ -62,7 +62,7 @@ export function readServiceRequest(
   }
   const annotations = readServiceAnnotations(service.metadata);
   const client = {
-    namespace: service.metadata.namespace ?? "",
+    namespace: namespacedNameOf(service.metadata).namespace,
     namespaceLabels,
     labels: service.metadata.labels,
   };

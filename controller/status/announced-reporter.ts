@@ -31,6 +31,7 @@ import {
   keyOf,
   type KubeObject,
   l2Advertisements,
+  namespacedNameOf,
   type Node,
   NOT_HEADLESS,
   type Pod,
@@ -299,7 +300,7 @@ export class AnnouncedReporter {
     const due = Math.min(since + waitMs, wrongSince + Math.max(waitMs, MAX_DELAY_MS));
     if (now < due) return { kind: "retryAfter", ms: due - now };
     try {
-      const { namespace = "", name } = service.metadata;
+      const { namespace, name } = namespacedNameOf(service.metadata);
       const updated = await client.patch(services, { namespace, name }, patch, {
         subresource: "status",
         type: "strategic",

@@ -8,9 +8,10 @@ import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";
 import {
+  apiVersionOf,
+  type CoreEvent,
   type EventBody,
   events,
-  type CoreEvent,
   type KubeObject,
   type ResourceType,
 } from "./objects.ts";
@@ -203,7 +204,7 @@ export function referenceTo<T extends KubeObject>(
 ): ObjectReference {
   const { namespace, name, uid, resourceVersion } = object.metadata;
   return {
-    apiVersion: type.group === "" ? type.version : `${type.group}/${type.version}`,
+    apiVersion: apiVersionOf(type),
     kind: type.kind,
     name,
     ...(namespace === undefined ? {} : { namespace }),

@@ -284,6 +284,28 @@ export function keyOf(object: KubeObject): string {
   return namespace === undefined ? name : `${namespace}/${name}`;
 }
 
+/** The name of an object of a namespaced kind, such as a Service. */
+export interface NamespacedName {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** Only for namespaced kinds. The API server sets the namespace of each of their objects. */
+export function namespacedNameOf({ namespace = "", name }: ObjectMeta): NamespacedName {
+  return { namespace, name };
+}
+
+/** The parts of "namespace/name". */
+export function splitKey(key: string): NamespacedName {
+  const [namespace = "", name = ""] = key.split("/");
+  return { namespace, name };
+}
+
+/** The `apiVersion` of the type's objects. The name of the core group is empty. */
+export function apiVersionOf({ group, version }: ResourceType<KubeObject>): string {
+  return group === "" ? version : `${group}/${version}`;
+}
+
 export interface EventBody {
   readonly type: "Normal" | "Warning";
   /** CamelCase. */

@@ -3,6 +3,8 @@ import { formerPool, PREFERRED_NODE, readServiceAnnotations } from "../config/an
 import { hasReplaceableAddresses } from "../config/service-conditions.ts";
 import {
   type EndpointSlice,
+  keyOf,
+  namespacedNameOf,
   type Node,
   type Pod,
   type Service,
@@ -13,7 +15,7 @@ import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligib
 /** The fields of a Service that placement depends on. */
 export function serviceInfo(service: Service): ServiceInfo {
   return {
-    key: `${service.metadata.namespace ?? ""}/${service.metadata.name}`,
+    key: keyOf(service),
     type: service.spec.type ?? "ClusterIP",
     loadBalancerClass: service.spec.loadBalancerClass,
     labels: service.metadata.labels ?? {},
@@ -84,5 +86,5 @@ export function serviceKeyOfSlice(slice: EndpointSlice): string | undefined {
   const name = slice.metadata.labels?.[SERVICE_NAME_LABEL];
   return name === undefined || name === ""
     ? undefined
-    : `${slice.metadata.namespace ?? ""}/${name}`;
+    : `${namespacedNameOf(slice.metadata).namespace}/${name}`;
 }

@@ -7,7 +7,7 @@ import {
   LOAD_BALANCER_IPS,
   readServiceAnnotations,
 } from "../../config/annotations.ts";
-import type { Service } from "../../kube/objects.ts";
+import { namespacedNameOf, type Service } from "../../kube/objects.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
 import type { Problem } from "../problem.ts";
 import { explainClass, wasServed } from "../reachability/reachability.ts";
@@ -18,7 +18,7 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
   return services
     .filter(({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass !== own)
     .flatMap((service): Problem[] => {
-      const { namespace = "", name } = service.metadata;
+      const { namespace, name } = namespacedNameOf(service.metadata);
       const info = serviceInfo(service);
       const hasOurAddress = wasServed(info, cluster);
       if (!hasOurAddress && info.ingress.length > 0) return [];
@@ -41,7 +41,7 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
 
 /** Kubernetes allows a new class only together with a new type. NodePort keeps the ports. */
 function changeClass(service: Service, loadBalancerClass: string | undefined): string {
-  const { namespace = "", name } = service.metadata;
+  const { namespace, name } = namespacedNameOf(service.metadata);
   const { loadBalancerIP = "", allocateLoadBalancerNodePorts } = service.spec;
   const { loadBalancerIps = "" } = readServiceAnnotations(service.metadata);
   const { ingress } = serviceInfo(service);

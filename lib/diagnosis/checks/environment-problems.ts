@@ -2,7 +2,7 @@
  * Problems outside Herald's namespace. Herald's own programs can't read these objects, so only
  * `kubectl herald` finds them.
  */
-import type { CustomResource } from "../../kube/objects.ts";
+import { type CustomResource, namespacedNameOf } from "../../kube/objects.ts";
 import { clusterNetworkOf, type ClusterNetworks } from "../../placement/cluster-networks.ts";
 import type { Environment } from "../cluster/environment.ts";
 import type { Problem } from "../problem.ts";
@@ -29,7 +29,7 @@ export function environmentProblems(
     ...(lacksSpeakerStatusCrd ? [WITHOUT_SPEAKER_STATUS] : []),
     ...resources.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
     ...misplaced.map(({ kind, object: { metadata } }) =>
-      wrongNamespace(kind, metadata.namespace ?? "", metadata.name, namespace),
+      wrongNamespace(kind, namespacedNameOf(metadata).namespace, metadata.name, namespace),
     ),
   ];
 }
@@ -65,7 +65,8 @@ const WITHOUT_SPEAKER_STATUS: Problem = {
   command: "kubectl apply --server-side --filename crds/speakerstatus.yaml",
 };
 
-function metalLbRuns({ name, namespace = "" }: NonNullable<Environment["metalLb"]>): Problem {
+function metalLbRuns(pod: NonNullable<Environment["metalLb"]>): Problem {
+  const { namespace, name } = namespacedNameOf(pod);
   // The name of a pod is that of its Deployment with two suffixes.
   const deployment = name.replace(/(-[^-]+){2}$/, "");
   return {

@@ -1,3 +1,4 @@
+import { namespacedNameOf } from "../../kube/objects.ts";
 /** Services that list an IP of a pool in `spec.externalIPs`, and expect Herald to announce it. */
 import { formatIpAddress, rangeContains } from "../../net/ip-address.ts";
 import { externalIpsOf } from "../../placement/external-ips.ts";
@@ -10,7 +11,7 @@ export function externalIpProblems({ snapshot: { services }, cluster }: ClusterV
     services.flatMap(({ status }) => status?.loadBalancer?.ingress ?? []).map(({ ip }) => ip),
   );
   return services.flatMap((service): Problem[] => {
-    const { namespace = "", name } = service.metadata;
+    const { namespace, name } = namespacedNameOf(service.metadata);
     for (const address of externalIpsOf(service)) {
       const ip = formatIpAddress(address);
       const pool = pools.find(({ ranges }) => ranges.some((each) => rangeContains(each, address)));

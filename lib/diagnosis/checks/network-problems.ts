@@ -1,3 +1,4 @@
+import { namespacedNameOf } from "../../kube/objects.ts";
 /**
  * Problems that speakers and controllers report: closed ports, and other programs or machines that
  * use a Service's address.
@@ -28,7 +29,7 @@ export function networkProblems(view: ClusterView): Problem[] {
 function conflictOf({ reports }: ClusterView, entry: ServiceEntry): Problem[] {
   const conflict = reportAbout(entry.info.ingress, reports.conflicts);
   if (conflict === undefined) return [];
-  const { namespace = "", name } = entry.object.metadata;
+  const { namespace, name } = namespacedNameOf(entry.object.metadata);
   const subject = { kind: "Service", namespace, name };
   return [{ severity: "error", subject, ...describeConflict(conflict) }];
 }

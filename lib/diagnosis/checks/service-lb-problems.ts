@@ -3,7 +3,7 @@
  * Service that it handles, and labels it with the Service's name and namespace. See
  * `newDaemonSet` in pkg/cloudprovider/servicelb.go of github.com/k3s-io/k3s.
  */
-import type { KubeObject } from "../../kube/objects.ts";
+import { type KubeObject, namespacedNameOf } from "../../kube/objects.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
@@ -30,7 +30,7 @@ export function serviceLbProblems({ environment, services, cluster }: ClusterVie
     );
     const [first] = contested;
     if (first === undefined) return [];
-    const { namespace = "", name } = first.metadata;
+    const { namespace, name } = namespacedNameOf(first.metadata);
     const names = listOf(contested.map((each) => serviceOf(each, distribution)));
     return [
       {

@@ -1,3 +1,4 @@
+import { namespacedNameOf, splitKey } from "../../kube/objects.ts";
 import type { Problem } from "../problem.ts";
 import { CHECK_POD_NETWORK } from "../reachability/partial-failure.ts";
 import { isOnPurpose } from "../reachability/result.ts";
@@ -20,7 +21,7 @@ function reachabilityProblems(
   return reports
     .filter(({ state }) => state !== "starting")
     .flatMap(({ service, problem, proof, summary }): Problem[] => {
-      const [namespace = "", name = ""] = service.split("/");
+      const { namespace, name } = splitKey(service);
       const subject = { kind: "Service", namespace, name };
       if (problem !== undefined) {
         return [{ severity: isOnPurpose(problem) ? "warning" : "error", subject, ...problem }];
@@ -47,7 +48,7 @@ function reachabilityProblems(
 /** Services that keep an address other than the one that they request. */
 function refusedRequests({ services }: ClusterView): Problem[] {
   return [...services.values()].flatMap(({ object: { metadata, status } }): Problem[] => {
-    const { namespace = "", name } = metadata;
+    const { namespace, name } = namespacedNameOf(metadata);
     const subject = { kind: "Service", namespace, name };
     const condition = assignmentOf(status);
     if (condition?.reason !== "RequestRefused") return [];

@@ -1,5 +1,6 @@
 /** Services that the annotation metallb.io/preferred-node pins to a node. */
 import { PREFERRED_NODE } from "../../config/annotations.ts";
+import { splitKey } from "../../kube/objects.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface Pin {
@@ -25,6 +26,6 @@ export function pinsOf(key: string, { table, services, cluster }: ClusterView): 
 
 /** @param key "namespace/name" */
 export function unpinCommand(key: string): string {
-  const [namespace = "", name = ""] = key.split("/");
+  const { namespace, name } = splitKey(key);
   return `kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
 }

@@ -1,6 +1,6 @@
 /** A Service with its endpoints, its pool, and the nodes that announce it. */
 import type { Pool } from "../../config/config.ts";
-import type { EndpointSlice, Service } from "../../kube/objects.ts";
+import { type EndpointSlice, type Service, splitKey } from "../../kube/objects.ts";
 import {
   parseIngress,
   poolOf,
@@ -81,6 +81,6 @@ export function named({ key }: Pick<ServiceInfo, "key">): {
   readonly name: string;
   readonly service: string;
 } {
-  const [namespace = "", name = ""] = key.split("/");
+  const { namespace, name } = splitKey(key);
   return { namespace, name, service: `${name} --namespace ${namespace}` };
 }

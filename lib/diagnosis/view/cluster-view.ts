@@ -191,7 +191,7 @@ function entriesOf(
       ({ spec }) => spec.type === "LoadBalancer" && spec.loadBalancerClass === loadBalancerClass,
     )
     .map((object): [string, ServiceEntry] => {
-      const key = `${object.metadata.namespace ?? ""}/${object.metadata.name}`;
+      const key = keyOf(object);
       const backends = backendsOf(object, slices.get(key) ?? []);
       const planned = (routes.get(key) ?? []).toSorted((a, b) => compareText(a.node, b.node));
       const sent = sentRoutes(planned, backends.info.ingress, cluster);

@@ -11,7 +11,7 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from "../client.ts";
-import type { KubeObject, ResourceType } from "../objects.ts";
+import { apiVersionOf, type KubeObject, type ResourceType } from "../objects.ts";
 import {
   HttpConnection,
   type HttpConnectionOptions,
@@ -240,7 +240,7 @@ class HttpKubeClient implements HttpClient {
   }
 
   create<T extends KubeObject>(type: ResourceType<T>, object: T): Promise<T> {
-    const body = JSON.stringify({ ...object, apiVersion: apiVersion(type), kind: type.kind });
+    const body = JSON.stringify({ ...object, apiVersion: apiVersionOf(type), kind: type.kind });
     return this.#write<T>({
       method: "POST",
       path: collectionPath(type, object.metadata.namespace),
@@ -262,7 +262,7 @@ class HttpKubeClient implements HttpClient {
     };
     const path = objectPath(type, name, options.subresource);
     // Server-side apply needs the kind and the name in the body.
-    const identity = { apiVersion: apiVersion(type), kind: type.kind };
+    const identity = { apiVersion: apiVersionOf(type), kind: type.kind };
     const metadata = { ...Reflect.get(patch, "metadata"), ...name };
     const body = JSON.stringify(apply ? { ...identity, ...patch, metadata } : patch);
     return this.#write<T>({
@@ -348,10 +348,6 @@ function watchEvent<T extends KubeObject>(
 
 function unchanged(object: KubeObject): KubeObject {
   return object;
-}
-
-function apiVersion(type: { group: string; version: string }): string {
-  return type.group === "" ? type.version : `${type.group}/${type.version}`;
 }
 
 function collectionPath(type: ResourceType<KubeObject>, namespace: string | undefined): string {

@@ -15,6 +15,7 @@ import {
   type CustomResource,
   type EndpointSlice,
   keyOf,
+  namespacedNameOf,
   type Service,
   serviceL2Statuses,
 } from "../../../lib/kube/objects.ts";
@@ -377,7 +378,7 @@ export class ConnectionTester {
 
   async #write({ metadata }: CustomResource, status: TestStatus | undefined): Promise<void> {
     const { client } = this.#options;
-    const { name, namespace = "" } = metadata;
+    const { namespace, name } = namespacedNameOf(metadata);
     // In a merge patch, null removes the field that an earlier result has left.
     const { mac = null, node = null, connections = null } = status ?? {};
     const test = status === undefined ? null : { ...status, mac, node, connections };

@@ -6,11 +6,12 @@
 import { hash } from "node:crypto";
 import { isNotFound, type KubeClient } from "../../../../lib/kube/client.ts";
 import { Informer } from "../../../../lib/kube/informer.ts";
-import type {
-  CustomResource,
-  ObjectMeta,
-  OwnerReference,
-  ResourceType,
+import {
+  type CustomResource,
+  type ObjectMeta,
+  type OwnerReference,
+  type ResourceType,
+  splitKey,
 } from "../../../../lib/kube/objects.ts";
 import { wasRestored } from "../../../../lib/kube/resource-version.ts";
 import { identityOf } from "../../../../lib/kube/strip.ts";
@@ -212,7 +213,7 @@ export function isObjectName(name: string): boolean {
 
 /** A status object that says what a node does for a Service ("namespace/name"). */
 export function serviceStatus(node: string, service: string, details: object): StatusObject {
-  const [serviceNamespace = "", serviceName = ""] = service.split("/");
+  const { namespace: serviceNamespace, name: serviceName } = splitKey(service);
   return {
     labels: { [SERVICE_NAME_LABEL]: serviceName, [SERVICE_NAMESPACE_LABEL]: serviceNamespace },
     status: { node, serviceName, serviceNamespace, ...details },
