@@ -6,7 +6,7 @@ import { defineFlags, type ParsedFlags, parseFlags } from "../lib/runtime/flags.
 import { logLevels } from "../lib/runtime/log.ts";
 
 const port = { kind: "int", min: 0, max: 65_535 } as const;
-const string = { kind: "string", default: "" } as const;
+const string = { kind: "string" } as const;
 
 /** Port of the webhooks, as in MetalLB. It isn't configurable. */
 export const WEBHOOK_PORT = 9443;

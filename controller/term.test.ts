@@ -15,8 +15,8 @@ function newTerm(world: World, close = (): void => {}): Term {
     recorder: { event: () => {} },
     metrics: world.metrics,
     namespace: NAMESPACE,
-    lbClass: "",
-    podName: "",
+    lbClass: undefined,
+    podName: undefined,
   });
 }
 

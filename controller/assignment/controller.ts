@@ -51,10 +51,10 @@ export interface ControllerOptions {
   readonly metrics: SharedMetrics;
   /** Herald's own namespace, which contains its resources. */
   readonly namespace: string;
-  /** Class of the Services that get addresses. Empty for Services without a class. */
-  readonly lbClass: string;
-  /** Name of this Pod. Empty outside of a cluster. */
-  readonly podName: string;
+  /** Class of the Services that get addresses. Undefined for Services without a class. */
+  readonly lbClass: string | undefined;
+  /** Name of this Pod. Undefined outside of a cluster. */
+  readonly podName: string | undefined;
 }
 
 export class Controller {
@@ -119,7 +119,9 @@ export class Controller {
       labels: { "metallb.io/component-type": "controller" },
       fieldManager: "poolReconciler",
       owner: async () =>
-        podName === "" ? undefined : ownerReference(client, pods, { namespace, name: podName }),
+        podName === undefined
+          ? undefined
+          : ownerReference(client, pods, { namespace, name: podName }),
     });
     this.#serviceReconciler = new ServiceReconciler({
       ...shared,

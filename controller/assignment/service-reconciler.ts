@@ -78,7 +78,7 @@ export interface ServiceReconcilerOptions {
   readonly allocator: Allocator;
   readonly services: Informer<Service>;
   readonly namespaceLabels: (namespace: string) => Labels | undefined;
-  readonly lbClass: string;
+  readonly lbClass: string | undefined;
   readonly onResult: (key: string, result: WorkResult, error?: unknown) => void;
   /** The number of addresses in use of this pool may have changed. */
   readonly onPoolUse: (pool: string) => void;

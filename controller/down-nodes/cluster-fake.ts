@@ -182,7 +182,7 @@ export class Cluster {
         return this.silent.has(host) ? undefined : this.processes.get(host);
       },
       namespace: NAMESPACE,
-      podName: "",
+      podName: undefined,
       marksPods: true,
     });
     const stop = async (): Promise<void> => {

@@ -112,8 +112,8 @@ export interface DownNodeReconcilerOptions {
   readonly askSpeaker: AskSpeaker;
   /** Herald's own namespace. */
   readonly namespace: string;
-  /** Name of this Pod. Empty outside of a cluster. */
-  readonly podName: string;
+  /** Name of this Pod. Undefined outside of a cluster. */
+  readonly podName: string | undefined;
   /** Whether to mark pods. Even then, an admission policy must limit the controller. */
   readonly marksPods: boolean;
 }

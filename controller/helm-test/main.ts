@@ -40,7 +40,7 @@ try {
  * @throws KubeError
  */
 async function countFailures(): Promise<number> {
-  const { items } = await client.list(pods, { namespace: ownNamespace("") });
+  const { items } = await client.list(pods, { namespace: ownNamespace(undefined) });
   const missing = (["controller", "speaker"] as const).filter(
     (component) => !podsOf(items, component).some(isReady),
   );

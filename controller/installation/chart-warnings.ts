@@ -9,18 +9,18 @@ export interface ChartWarningsOptions {
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
   readonly namespace: string;
-  /** Empty outside of a pod. */
-  readonly podName: string;
+  /** Undefined outside of a pod. */
+  readonly podName: string | undefined;
 }
 
 /** Logs the warnings, and records them as an event on the controller's pod. Never rejects. */
 export async function reportChartWarnings(
-  message: string,
+  message: string | undefined,
   { client, log, recorder, namespace, podName: name }: ChartWarningsOptions,
 ): Promise<void> {
-  if (message === "") return;
+  if (message === undefined) return;
   log.warn("chartWarnings", { msg: message });
-  if (name === "") return;
+  if (name === undefined) return;
   // `kubectl describe` shows only events with the pod's UID.
   const pod = await client
     .get(pods, { namespace, name })

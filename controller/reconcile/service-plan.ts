@@ -29,8 +29,8 @@ import { statusAddresses, statusPatch, type ServiceStatusPatch } from "./service
 
 export interface PlanContext {
   readonly allocator: Allocator;
-  /** The loadBalancerClass served; empty means Services without one. */
-  readonly lbClass: string;
+  /** The loadBalancerClass served. Undefined means Services without one. */
+  readonly lbClass: string | undefined;
   /** RFC 3339, whole seconds. */
   readonly now: string;
   readonly namespaceLabels: Labels;

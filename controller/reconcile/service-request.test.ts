@@ -21,7 +21,7 @@ function read(annotation: string, loadBalancerIP?: string): string {
       },
       spec,
     },
-    "",
+    undefined,
     {},
   );
   if (request.kind === "wanted") return request.request.addresses.map(formatIpAddress).join();

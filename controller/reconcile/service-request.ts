@@ -13,6 +13,7 @@ import {
   type IpFamily,
   parseIpAddress,
 } from "../../lib/net/ip-address.ts";
+import { nonEmpty } from "../../lib/non-empty.ts";
 import type { AllocationRequest, KeepRequest } from "../allocator/allocation.ts";
 import { addressList } from "../allocator/refusals.ts";
 import { sharingTerms } from "../allocator/sharing.ts";
@@ -33,14 +34,14 @@ export type ServiceRequest =
   | { readonly kind: "unreadable"; readonly message: string; readonly request: KeepRequest }
   | { readonly kind: "wanted"; readonly request: AllocationRequest };
 
-/** Reads a Service. `lbClass` is the class that Herald serves. Empty means no class. */
+/** Reads a Service. `lbClass` is the class that Herald serves. Undefined means no class. */
 export function readServiceRequest(
   service: Service,
-  lbClass: string,
+  lbClass: string | undefined,
   namespaceLabels: Labels,
 ): ServiceRequest {
   if (service.spec.type !== "LoadBalancer") return { kind: "none" };
-  if ((service.spec.loadBalancerClass ?? "") !== lbClass) return { kind: "foreign" };
+  if (nonEmpty(service.spec.loadBalancerClass) !== lbClass) return { kind: "foreign" };
   const families = familiesOf(service);
   if (families.length === 0) {
     return {

@@ -62,8 +62,8 @@ export class World {
       recorder,
       metrics,
       namespace: NAMESPACE,
-      lbClass: options.lbClass ?? "",
-      podName: options.podName ?? "",
+      lbClass: options.lbClass,
+      podName: options.podName,
     });
     this.#controllers.push(controller);
     return controller;

@@ -90,7 +90,7 @@ test("checks once a minute if MetalLB still runs after an hour", async () => {
   const clock = new FakeClock();
   pod("controller-x");
   const options = { client, clock, log: silentLogger, recorder: { event() {} }, namespace };
-  const waiting = waitForMetalLbToStop({ ...options, podName: "" });
+  const waiting = waitForMetalLbToStop({ ...options, podName: undefined });
   await clock.advance(3_600_000);
   const before = client.calls.length;
   await clock.advance(600_000);

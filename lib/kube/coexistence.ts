@@ -48,7 +48,7 @@ export interface CoexistenceOptions {
   readonly recorder: Pick<EventRecorder, "event">;
   readonly namespace: string;
   /** Herald's own pod. It gets an event, so that `kubectl describe pod` says why it waits. */
-  readonly podName: string;
+  readonly podName: string | undefined;
 }
 
 /** Resolves once MetalLB's controller isn't running. */
@@ -83,7 +83,7 @@ async function reportWaiting(options: CoexistenceOptions, metalLb: Pod): Promise
     "so Herald's controller is waiting. Scale MetalLB's controller to 0 replicas, " +
     "as in docs/guides/migrate-step-by-step.md";
   log.error("metalLbRuns", { msg: message });
-  if (podName === "") return;
+  if (podName === undefined) return;
   const ownPod = await client.get(pods, { namespace, name: podName });
   recorder.event(referenceTo(pods, ownPod), { type: "Warning", reason: "MetalLBRuns", message });
 }

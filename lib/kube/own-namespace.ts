@@ -1,3 +1,4 @@
+import { nonEmpty } from "../non-empty.ts";
 import { readTextFileIfPresent } from "../runtime/files.ts";
 
 /** Kubernetes mounts the namespace of a pod's service account here. */
@@ -7,11 +8,11 @@ const DEFAULT_NAMESPACE = "metallb-system";
 /**
  * The namespace of Herald's resources: from the flag, the service account, or the default.
  *
- * @param flag value of --namespace; empty when it was not given.
+ * @param flag value of --namespace
  */
 export function ownNamespace(
-  flag: string,
+  flag: string | undefined,
   readFile: (path: string) => string | undefined = readTextFileIfPresent,
 ): string {
-  return flag || readFile(NAMESPACE_FILE)?.trim() || DEFAULT_NAMESPACE;
+  return flag ?? nonEmpty(readFile(NAMESPACE_FILE)?.trim()) ?? DEFAULT_NAMESPACE;
 }

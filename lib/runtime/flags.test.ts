@@ -4,7 +4,7 @@ import { defineFlags, helpText, parseFlags } from "./flags.ts";
 
 const table = defineFlags({
   port: { kind: "int", default: 9120, min: 0, max: 65535, help: "Port of the metrics." },
-  namespace: { kind: "string", default: "", env: "HERALD_NAMESPACE", help: "Own namespace." },
+  namespace: { kind: "string", env: "HERALD_NAMESPACE", help: "Own namespace." },
   "log-level": {
     kind: "enum",
     default: "info",
@@ -14,7 +14,6 @@ const table = defineFlags({
   quiet: { kind: "bool", default: false, help: "Say less." },
   "ml-labels": {
     kind: "string",
-    default: "",
     env: "HERALD_ML_LABELS",
     notInEffect: true,
     help: "Not yet.",
@@ -31,7 +30,13 @@ describe("parseFlags", () => {
   test("defaults", () => {
     expect(parseFlags(table, [], {})).toEqual({
       kind: "run",
-      values: { port: 9120, namespace: "", "log-level": "info", quiet: false, "ml-labels": "" },
+      values: {
+        port: 9120,
+        namespace: undefined,
+        "log-level": "info",
+        quiet: false,
+        "ml-labels": undefined,
+      },
       ignored: [],
     });
   });
@@ -60,8 +65,15 @@ describe("parseFlags", () => {
     const env = { HERALD_NAMESPACE: "from-env" };
     expect(parseFlags(table, [], env)).toMatchObject({ values: { namespace: "from-env" } });
     expect(parseFlags(table, ["--namespace=x"], env)).toMatchObject({ values: { namespace: "x" } });
-    expect(parseFlags(table, ["--namespace="], env)).toMatchObject({ values: { namespace: "" } });
+    expect(parseFlags(table, ["--namespace="], env)).toMatchObject({
+      values: { namespace: undefined },
+    });
     expect(parseFlags(table, [], { HERALD_ML_LABELS: "" })).toMatchObject({ ignored: [] });
+  });
+
+  test("an empty value replaces a default", () => {
+    const withDefault = defineFlags({ path: { kind: "string", default: "/etc", help: "" } });
+    expect(parseFlags(withDefault, ["--path="], {})).toMatchObject({ values: { path: "" } });
   });
 
   test("flags not in effect are accepted and named", () => {
@@ -103,12 +115,13 @@ describe("parseFlags", () => {
 
   test("a required flag", () => {
     const needed = defineFlags({
-      "node-name": { kind: "string", default: "", env: "NODE", required: true, help: "" },
+      "node-name": { kind: "string", env: "NODE", required: true, help: "" },
     });
     expect(parseFlags(needed, [], {})).toEqual({
       kind: "error",
       message: "--node-name is required (or the environment variable NODE)",
     });
+    expect(parseFlags(needed, ["--node-name="], { NODE: "n" })).toMatchObject({ kind: "error" });
     expect(parseFlags(needed, [], { NODE: "n" })).toMatchObject({ kind: "run" });
   });
 

@@ -3,6 +3,7 @@
  * `--quiet=false`. The keys of a table and of its values are the names of the flags ("log-level").
  * Pure: arguments and environment in, a result out.
  */
+import { nonEmpty } from "../non-empty.ts";
 
 interface FlagBase {
   /** One sentence for `--help`. */
@@ -11,13 +12,14 @@ interface FlagBase {
   readonly env?: string;
   /** Accepted only so that MetalLB's manifests work, and reported in `ignored`. */
   readonly notInEffect?: boolean;
-  /** The value must not be empty. */
+  /** For a string without a default: the value must not be absent or empty. */
   readonly required?: boolean;
 }
 
 export interface StringFlag extends FlagBase {
   readonly kind: "string";
-  readonly default: string;
+  /** Without a default, the value is undefined if the flag is absent or empty. */
+  readonly default?: string;
 }
 
 /** Decimal integer. `min` and `max` are inclusive. */
@@ -42,11 +44,15 @@ export interface EnumFlag<Choice extends string = string> extends FlagBase {
 export type Flag = StringFlag | IntFlag | BoolFlag | EnumFlag;
 export type FlagTable = Readonly<Record<string, Flag>>;
 
+type StringValue<F> = F extends { default: string } | { required: true }
+  ? string
+  : string | undefined;
+
 /** The type of one flag's value. */
 export type FlagValue<F extends Flag> = F extends { kind: "enum"; choices: readonly (infer C)[] }
   ? C
   : F extends { kind: "string" }
-    ? string
+    ? StringValue<F>
     : F extends { kind: "bool" }
       ? boolean
       : number;
@@ -81,7 +87,7 @@ export function parseFlags<T extends FlagTable>(
 ): ParsedFlags<T> {
   const given = readArguments(table, argv);
   if (given.kind !== "given") return given;
-  const values: Record<string, string | number | boolean> = {};
+  const values: Record<string, Value> = {};
   const ignored: string[] = [];
   for (const [name, flag] of Object.entries(table)) {
     const source = sourceOf({ name, flag, given: given.texts.get(name), env });
@@ -90,7 +96,7 @@ export function parseFlags<T extends FlagTable>(
         ? { ok: true as const, value: flag.default }
         : readValue(flag, source.text);
     if (!value.ok) return error(`${source?.label ?? `--${name}`}: ${value.problem}`);
-    if (flag.required === true && value.value === "") {
+    if (flag.required === true && value.value === undefined) {
       const alternative =
         flag.env === undefined ? "" : ` (or the environment variable ${flag.env})`;
       return error(`--${name} is required${alternative}`);
@@ -154,18 +160,19 @@ function sourceOf(options: {
 }): { text: string; label: string } | undefined {
   const { name, flag, given, env } = options;
   if (given !== undefined) return { text: given, label: `--${name}` };
-  const fromEnv = flag.env === undefined ? undefined : env[flag.env];
-  if (fromEnv === undefined || fromEnv === "") return undefined;
+  const fromEnv = flag.env === undefined ? undefined : nonEmpty(env[flag.env]);
+  if (fromEnv === undefined) return undefined;
   return { text: fromEnv, label: `--${name} (from the environment variable ${flag.env})` };
 }
 
-type Read = { ok: true; value: string | number | boolean } | { ok: false; problem: string };
+type Value = string | number | boolean | undefined;
+type Read = { ok: true; value: Value } | { ok: false; problem: string };
 
 function readValue(flag: Flag, text: string): Read {
   const quoted = JSON.stringify(text);
   switch (flag.kind) {
     case "string":
-      return { ok: true, value: text };
+      return { ok: true, value: flag.default === undefined ? nonEmpty(text) : text };
     case "enum":
       return flag.choices.includes(text)
         ? { ok: true, value: text }
@@ -203,7 +210,7 @@ export function helpText(table: FlagTable): string {
   for (const [name, flag] of Object.entries(table)) {
     const shape = flag.kind === "enum" ? flag.choices.join("|") : flag.kind;
     const notes = [
-      flag.default === "" ? "" : `default ${String(flag.default)}`,
+      flag.default === undefined ? "" : `default ${String(flag.default)}`,
       flag.env === undefined ? "" : `environment ${flag.env}`,
       flag.required === true ? "required" : "",
       flag.notInEffect === true ? "no effect, accepted for compatibility with MetalLB" : "",

@@ -64,7 +64,8 @@ async function start(
   expect.assert(server !== undefined);
   open.push(server);
   // A process of its own makes the certificate, which takes long on a busy machine.
-  if (guard?.certificateFolder === "") await vi.waitFor(() => get(server), PATIENCE_MS);
+  const isSelfSigned = guard !== undefined && guard.certificateFolder === undefined;
+  if (isSelfSigned) await vi.waitFor(() => get(server), PATIENCE_MS);
   return server;
 }
 
@@ -76,12 +77,7 @@ function guard(
     curvePreferences?: string;
   } = {},
 ): MetricsGuard {
-  const {
-    certificateFolder = "",
-    minVersion = "",
-    cipherSuites = "",
-    curvePreferences = "",
-  } = options;
+  const { certificateFolder, minVersion = "", cipherSuites = "", curvePreferences = "" } = options;
   const tls = parseTlsSettings({ minVersion, cipherSuites, curvePreferences });
   expect.assert(tls.kind === "settings");
   return {
@@ -90,7 +86,7 @@ function guard(
     log: silentLogger,
     tls: tls.settings,
     certificateFolder,
-    names: ["controller-1", ""],
+    names: ["controller-1", undefined],
   };
 }
 

@@ -40,10 +40,10 @@ export interface MetricsGuard {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tls: TlsSettings;
-  /** Directory with tls.crt and tls.key; "" for a self-signed certificate. */
-  readonly certificateFolder: string;
-  /** Names of this program, for a self-signed certificate; empty ones are left out. */
-  readonly names: readonly string[];
+  /** Directory with tls.crt and tls.key. Undefined for a self-signed certificate. */
+  readonly certificateFolder: string | undefined;
+  /** Names of this program, for a self-signed certificate. Undefined ones are left out. */
+  readonly names: readonly (string | undefined)[];
 }
 
 const PATH = "/metrics";
@@ -93,7 +93,7 @@ export async function startMetricsServer(
     folder,
     key: tls.key,
     signal: closing.signal,
-    names: ["localhost", ...guard.names.filter((name) => name !== "")],
+    names: ["localhost", ...guard.names.filter((name) => name !== undefined)],
     onCertificate: ({ certificatePem, privateKeyPem }) =>
       server.setSecureContext({ ...settings, cert: certificatePem, key: privateKeyPem }),
   });

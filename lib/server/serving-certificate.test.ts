@@ -27,7 +27,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-function follow(from = folder): Promise<void> {
+function follow(source: { folder: string | undefined } = { folder }): Promise<void> {
   const log = {
     ...silentLogger,
     error: (_event: string, fields: object = {}) => problems.push(JSON.stringify(fields)),
@@ -35,7 +35,7 @@ function follow(from = folder): Promise<void> {
   return followCertificate({
     clock,
     log,
-    folder: from,
+    ...source,
     names: ["a"],
     key: "ecdsa",
     onCertificate: (certificate) => shown.push(certificate),
@@ -83,7 +83,7 @@ test("invalid files are reported once, and the last good certificate stays", asy
 });
 
 test("without a directory it makes a certificate, once", async () => {
-  await follow("");
+  await follow({ folder: undefined });
   expect(
     shown.map(({ certificatePem }) => new X509Certificate(certificatePem).subjectAltName),
   ).toEqual(["DNS:a"]);

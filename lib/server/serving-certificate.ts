@@ -14,8 +14,8 @@ const SELF_SIGNED_DAYS = 3650;
 export interface ServingCertificateOptions {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Directory with tls.crt and tls.key; "" for a self-signed certificate. */
-  readonly folder: string;
+  /** Directory with tls.crt and tls.key. Undefined for a self-signed certificate. */
+  readonly folder: string | undefined;
   /** Names in a self-signed certificate, and the kind of its key. */
   readonly names: readonly [string, ...string[]];
   readonly key: "ecdsa" | "rsa";
@@ -40,20 +40,20 @@ export async function followCertificate({
   while (!signal.aborted) {
     try {
       const certificate =
-        folder === ""
+        folder === undefined
           ? await issueCertificate({ names, wallMs: clock.wallMs(), days: SELF_SIGNED_DAYS, key })
           : readCertificate(folder);
       if (certificate.certificatePem !== served && !signal.aborted) onCertificate(certificate);
       served = certificate.certificatePem;
       problem = undefined;
-      if (folder === "") return;
+      if (folder === undefined) return;
     } catch (error) {
       const reason = messageOf(error);
       // A failure that repeats is logged only once. The last good certificate stays in use.
       if (reason !== problem) {
         const effect =
           served === undefined ? "Its port stays closed" : "Herald keeps using the last one";
-        const until = folder === "" ? "Herald has created another one" : "you replace it";
+        const until = folder === undefined ? "Herald has created another one" : "you replace it";
         log.error("servingCertificateUnusable", {
           msg: `The certificate can't be used: ${reason}. ${effect} until ${until}`,
           folder,

@@ -9,8 +9,8 @@ import { parseTlsSettings, type TlsSettings } from "./tls-settings.ts";
 interface CommonFlags {
   readonly "log-level": LogLevel;
   readonly "tls-min-version": string;
-  readonly "tls-cipher-suites": string;
-  readonly "tls-curve-preferences": string;
+  readonly "tls-cipher-suites": string | undefined;
+  readonly "tls-curve-preferences": string | undefined;
 }
 
 /** A command line whose flags include the common ones. */

@@ -3,6 +3,7 @@
  * `--tls-cipher-suites` with IANA's names, and `--tls-curve-preferences` with names or numbers of
  * IANA's "TLS Supported Groups". Pure.
  */
+import { nonEmpty } from "../non-empty.ts";
 
 /** Options of a TLS server, as in `node:tls`. */
 export interface TlsSettings {
@@ -15,11 +16,11 @@ export interface TlsSettings {
   readonly key: "ecdsa" | "rsa";
 }
 
-/** The values of the flags; "" selects the default. */
+/** The values of the flags. An absent or empty one selects the default. */
 export interface TlsFlagTexts {
   readonly minVersion: string;
-  readonly cipherSuites: string;
-  readonly curvePreferences: string;
+  readonly cipherSuites: string | undefined;
+  readonly curvePreferences: string | undefined;
 }
 
 export type ParsedTlsSettings =
@@ -149,8 +150,9 @@ function readGroups(
   return { kind: "groups", text: chosen.join(":") };
 }
 
-function listOf(text: string): string[] {
-  return text === "" ? [] : text.split(",").map((part) => part.trim());
+function listOf(text: string | undefined): string[] {
+  const parts = nonEmpty(text)?.split(",") ?? [];
+  return parts.map((part) => part.trim());
 }
 
 function quoted(text: string): string {

@@ -4,6 +4,7 @@
  */
 import { isMetalLb } from "../kube/metallb-pods.ts";
 import type { Pod } from "../kube/objects.ts";
+import { nonEmpty } from "../non-empty.ts";
 import type { EligibilityOptions } from "../placement/eligibility.ts";
 
 const COMPONENT_LABEL = "app.kubernetes.io/component";
@@ -54,14 +55,13 @@ export function speakersOf(pods: readonly Pod[]): Speakers {
   const isOn = (name: string): boolean => /^(1|t|true)$/i.test(flag(name) ?? "");
   const nodesOf = (some: readonly Pod[]): ReadonlySet<string> =>
     new Set(some.flatMap(({ spec }) => spec?.nodeName ?? []));
-  const lbClass = flag("lb-class") ?? "";
   return {
     ready: nodesOf(speakers.filter(isReady)),
     all: nodesOf(speakers),
     failback: flag("failback") === "rank" ? "rank" : "sticky",
     answerPing: isOn("answer-ping"),
     settings: {
-      loadBalancerClass: lbClass === "" ? undefined : lbClass,
+      loadBalancerClass: nonEmpty(flag("lb-class")),
       ignoreExcludeLb: isOn("ignore-exclude-lb"),
       connectionDraining: isOn("connection-draining"),
     },

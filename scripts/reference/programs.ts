@@ -31,7 +31,7 @@ export function flagTable(flags: FlagTable): string {
     const required = flag.required === true ? " Required." : "";
     const ignored =
       flag.notInEffect === true ? " No effect; accepted for compatibility with MetalLB." : "";
-    const value = flag.default === "" ? "" : `\`${flag.default}\``;
+    const value = flag.default === undefined ? "" : `\`${flag.default}\``;
     const variable = flag.env === undefined ? "" : `\`${flag.env}\``;
     const meaning = `${flag.help}.${choices}${required}${ignored}`;
     return `| \`--${name}\` | ${value} | ${variable} | ${meaning} |`;

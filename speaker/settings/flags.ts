@@ -11,7 +11,7 @@ import {
 import { logLevels } from "../../lib/runtime/log.ts";
 
 const port = { kind: "int", min: 0, max: 65_535 } as const;
-const string = { kind: "string", default: "" } as const;
+const string = { kind: "string" } as const;
 
 /** All flags by name. */
 export const speakerFlags = defineFlags({

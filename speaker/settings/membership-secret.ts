@@ -21,10 +21,10 @@ export interface MembershipSecretOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly namespace: string;
-  /** Name of the Secret. If the name is empty, the key is only read from the volume. */
-  readonly name: string;
-  /** Where the Secret is mounted. Empty without encryption. */
-  readonly directory: string;
+  /** Name of the Secret. Without a name, the key is only read from the volume. */
+  readonly name: string | undefined;
+  /** Where the Secret is mounted. Undefined without encryption. */
+  readonly directory: string | undefined;
   readonly readFile: ReadFile;
 }
 
@@ -35,7 +35,9 @@ export interface MembershipSecretOptions {
  */
 export async function openMembershipSecret(options: MembershipSecretOptions): Promise<ReadFile> {
   const { client, clock, log, namespace, name, directory, readFile } = options;
-  if (name === "" || directory === "" || isMounted(options)) return readFile;
+  if (name === undefined || directory === undefined || isMounted(directory, readFile)) {
+    return readFile;
+  }
   log.info("waitingForKey", { msg: `Waiting for the controller to create Secret ${name}`, name });
   let reason = "it has no secretkey";
   for (const end = clock.now() + SECRET_WAIT_MS; clock.now() < end; await sleep(clock, POLL_MS)) {
@@ -55,7 +57,7 @@ export async function openMembershipSecret(options: MembershipSecretOptions): Pr
   return readFile;
 }
 
-function isMounted({ directory, readFile }: MembershipSecretOptions): boolean {
+function isMounted(directory: string, readFile: ReadFile): boolean {
   try {
     return readFile(join(directory, SECRET_KEY_FILE)) !== undefined;
   } catch {

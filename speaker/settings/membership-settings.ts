@@ -10,6 +10,7 @@ import {
   type IpFamily,
   parseIpAddress,
 } from "../../lib/net/ip-address.ts";
+import { nonEmpty } from "../../lib/non-empty.ts";
 import type { SpeakerFlagValues } from "./flags.ts";
 
 /** How this speaker talks to the others. */
@@ -76,17 +77,15 @@ export function chooseMembership(
   flags: SpeakerFlagValues,
   sources: MembershipSources,
 ): MembershipChoice {
-  const labels = flags["ml-labels"].trim();
-  if (flags["ml-bindaddr"] === "" || labels === "") {
+  const labels = nonEmpty(flags["ml-labels"]?.trim());
+  if (flags["ml-bindaddr"] === undefined || labels === undefined) {
     return { kind: "off", ineffective: ineffectiveFlags(flags) };
   }
   const bind = readBindAddress(flags["ml-bindaddr"], flags.host);
   if (bind.kind === "error") return bind;
   const secret = readSecret(flags["ml-secret-key-path"], sources);
   if (secret.kind === "error") return secret;
-  const keys = secret.texts
-    .filter((text) => text !== "")
-    .map((text) => createHash("sha256").update(text).digest());
+  const keys = secret.texts.map((text) => createHash("sha256").update(text).digest());
   return {
     kind: "on",
     family: bind.family,
@@ -113,13 +112,13 @@ function ineffectiveFlags(flags: SpeakerFlagValues): string[] {
   ];
 }
 
-/** @param host the node's address, or "" */
-function readBindAddress(text: string, host: string): BindAddress | InvalidSetting {
+/** @param host the node's address */
+function readBindAddress(text: string, host?: string): BindAddress | InvalidSetting {
   try {
     const address = parseIpAddress(text);
     // MetalLB accepts 0.0.0.0 and ::, but the other speakers need an address to send to.
     if (address.value === 0n) {
-      if (host !== "") return readBindAddress(host, "");
+      if (host !== undefined) return readBindAddress(host);
       return {
         kind: "error",
         message:
@@ -136,21 +135,22 @@ function readBindAddress(text: string, host: string): BindAddress | InvalidSetti
 
 /**
  * Reads the texts of the keys. Without a directory there is no encryption. With a directory, the
- * key's file must exist, so that a typo in the path doesn't turn encryption off.
+ * key's file must exist, so that a typo in the path doesn't turn encryption off. An empty file
+ * has no key.
  */
 function readSecret(
-  folder: string,
+  folder: string | undefined,
   sources: MembershipSources,
 ): { readonly kind: "texts"; readonly texts: readonly string[] } | InvalidSetting {
-  if (folder === "") return { kind: "texts", texts: [""] };
+  if (folder === undefined) return { kind: "texts", texts: [] };
   const path = `${folder.replace(/\/$/, "")}/${SECRET_KEY_FILE}`;
   try {
     const text = sources.readFile(path);
     if (text === undefined) {
       return { kind: "error", message: `--ml-secret-key-path: there is no file ${path}` };
     }
-    const second = sources.readFile(path.replace(/[^/]*$/, SECOND_KEY_FILE)) ?? "";
-    return { kind: "texts", texts: [text, second] };
+    const second = sources.readFile(path.replace(/[^/]*$/, SECOND_KEY_FILE));
+    return { kind: "texts", texts: [text, second].flatMap((each) => nonEmpty(each) ?? []) };
   } catch (error) {
     const reason = messageOf(error);
     return { kind: "error", message: `--ml-secret-key-path: ${path} can't be read: ${reason}` };

@@ -279,7 +279,7 @@ function startReconciler(client: KubeClient, silent: ReadonlySet<string>): strin
     tcpProbe: ({ host }, _, onAnswer) => (silent.has(host) ? undefined : onAnswer()),
     askSpeaker: async (host) => (silent.has(host) ? undefined : "1"),
     namespace: NAMESPACE,
-    podName: "",
+    podName: undefined,
     marksPods: true,
   });
   onTestFinished(() => reconciler.stop());

@@ -109,7 +109,7 @@ describe.skipIf(missing)(
         clock: systemClock,
         log: silentLogger,
         tls: tls.settings,
-        certificateFolder: "",
+        certificateFolder: undefined,
         names: ["herald"],
       };
       const metrics = await startMetricsServer({
