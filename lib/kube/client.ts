@@ -134,7 +134,7 @@ export interface WatchOptions extends ListOptions {
 
 export type WatchEvent<T> =
   | { readonly type: "ADDED" | "MODIFIED" | "DELETED"; readonly object: T }
-  | { readonly type: "BOOKMARK"; readonly resourceVersion: string };
+  | { readonly type: "BOOKMARK"; readonly resourceVersion: string | undefined };
 
 export interface PatchOptions {
   readonly subresource?: "status";

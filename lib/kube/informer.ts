@@ -183,29 +183,29 @@ export class Informer<T extends KubeObject> {
     const { signal } = this.#abort;
     while (!signal.aborted) {
       const needsList = this.#version === undefined;
-      // When the watch opened. The two infinities make a watch that never opens count as too
-      // short, and one that delivers an event as long enough.
-      let openedMs = Infinity;
+      let openedAt: number | undefined;
+      let hasDelivered = false;
       let failure: unknown;
       try {
         const resourceVersion = this.#version ?? (await this.#relist(signal));
         const onOpen = (): void => {
-          openedMs = clock.now();
+          openedAt = clock.now();
           this.#opened(signal);
         };
         const options: WatchOptions = { ...this.#list, resourceVersion, signal, onOpen };
         for await (const event of client.watch(type, options)) {
           if (signal.aborted) break;
           this.#version = this.#apply(event) ?? this.#version;
-          // A watch that delivers an event works, even if it is short.
-          openedMs = -Infinity;
+          hasDelivered = true;
         }
       } catch (error) {
         failure = error;
       }
       this.#isWatching = false;
       if (signal.aborted) break;
-      const worked = clock.now() - openedMs >= shortWatchMs;
+      const hasLasted = openedAt !== undefined && clock.now() - openedAt >= shortWatchMs;
+      // A watch that delivers an event works, even if it is short.
+      const worked = hasDelivered || hasLasted;
       if (worked) this.#failures = 0;
       const hasEndedNormally = failure === undefined || reasonOf(failure) === "Replaced";
       if (worked && hasEndedNormally) continue;
@@ -278,9 +278,7 @@ export class Informer<T extends KubeObject> {
 
   /** Applies an event to the cache, and returns the resourceVersion from which to resume. */
   #apply(event: WatchEvent<T>): string | undefined {
-    if (event.type === "BOOKMARK") {
-      return event.resourceVersion === "" ? undefined : event.resourceVersion;
-    }
+    if (event.type === "BOOKMARK") return event.resourceVersion;
     const { object } = event;
     const key = keyOf(object);
     const previous = this.#cache.get(key);

@@ -4,6 +4,7 @@
  * on a nonResourceURL). Only hashes of tokens are kept.
  */
 import { createHash } from "node:crypto";
+import { dropOldest } from "../drop-oldest.ts";
 import { messageOf } from "../error-message.ts";
 import { isForbidden, type KubeClient } from "../kube/client.ts";
 import { subjectAccessReviews, tokenReviews } from "../kube/objects.ts";
@@ -62,28 +63,27 @@ export class AccessReview {
       };
     }
     const key = createHash("sha256").update(token).digest("base64");
-    const age = clock.now() - (this.#allowed.get(key) ?? -Infinity);
-    if (age < CACHE_TTL_MS) return { kind: "allowed" };
+    const allowedAt = this.#allowed.get(key);
+    const wasAllowedWithin = (ms: number): boolean =>
+      allowedAt !== undefined && clock.now() - allowedAt < ms;
+    if (wasAllowedWithin(CACHE_TTL_MS)) return { kind: "allowed" };
     // A flood of made-up tokens must not keep out a token that was allowed before.
-    const isInGrace = age < OUTAGE_GRACE_MS;
+    const isInGrace = wasAllowedWithin(OUTAGE_GRACE_MS);
     if (this.#reviewsInFlight >= MAX_REVIEWS_IN_FLIGHT && !isInGrace) {
       return { kind: "unavailable", message: "Too many token reviews are pending. Try again." };
     }
-    const access = await this.#reviewWithTimeout(token);
+    const access = await this.#askWithTimeout(token);
     if (access.kind === "unavailable") return isInGrace ? { kind: "allowed" } : access;
     this.#allowed.delete(key);
     if (access.kind === "allowed") this.#allowed.set(key, clock.now());
-    const [oldest] = this.#allowed.keys();
-    if (this.#allowed.size > MAX_CACHED_TOKENS && oldest !== undefined) {
-      this.#allowed.delete(oldest);
-    }
+    dropOldest(this.#allowed, MAX_CACHED_TOKENS);
     return access;
   }
 
-  async #reviewWithTimeout(token: string): Promise<Access> {
+  async #askWithTimeout(token: string): Promise<Access> {
     const { clock, path } = this.#options;
     this.#reviewsInFlight += 1;
-    const review = this.#review(token)
+    const answer = this.#askApiServer(token)
       .catch((error: unknown): Access => ({
         kind: "unavailable",
         message: this.#describeFailure(error),
@@ -97,14 +97,14 @@ export class AccessReview {
       message: `The access review for ${path} timed out after ${REVIEW_TIMEOUT_MS / 1000} s.`,
     };
     const access = await Promise.race([
-      review,
+      answer,
       sleep(clock, REVIEW_TIMEOUT_MS, waiting.signal).then(() => timedOut),
     ]);
     waiting.abort();
     return access;
   }
 
-  async #review(token: string): Promise<Access> {
+  async #askApiServer(token: string): Promise<Access> {
     const { client, path } = this.#options;
     const { status: identity } = await client.create(tokenReviews, {
       metadata: { name: "" },

@@ -1,5 +1,6 @@
 /** The Kubernetes API client: six verbs and a probe, as JSON over `http-connection.ts`. */
 import { KubeConfig } from "@kubernetes/client-node/dist/config.js";
+import { nonEmpty } from "../../non-empty.ts";
 import { systemRandom, type Random } from "../../runtime/random.ts";
 import {
   isUnanswered,
@@ -340,7 +341,7 @@ function watchEvent<T extends KubeObject>(
       // type.
       return { type: event.type, object: transform(event.object) as T };
     case "BOOKMARK":
-      return { type: "BOOKMARK", resourceVersion: event.object.metadata.resourceVersion ?? "" };
+      return { type: "BOOKMARK", resourceVersion: nonEmpty(event.object.metadata.resourceVersion) };
     default:
       throw statusError({ code: event.object.code ?? 500, text: JSON.stringify(event.object) });
   }

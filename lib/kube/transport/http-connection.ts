@@ -64,8 +64,8 @@ export class HttpConnection {
   #loaded: { readonly target: Target; readonly fingerprint: string } | undefined;
   #headers: Readonly<Record<string, string>> = {};
   #loading: Promise<void> | undefined;
-  /** When to read the credentials again. */
-  #reloadAt = -Infinity;
+  /** When to read the credentials again. Undefined if the next request must read them. */
+  #reloadAt: number | undefined;
   #isClosed = false;
 
   constructor(options: HttpConnectionOptions) {
@@ -104,9 +104,9 @@ export class HttpConnection {
     for (const link of this.#links) link.close(new Error("the client is closed"));
   }
 
-  /** The server's address, for messages; "" before the first request. */
-  get server(): string {
-    return this.#loaded?.target.server.origin ?? "";
+  /** The server's address, for messages. Undefined before the first request. */
+  get server(): string | undefined {
+    return this.#loaded?.target.server.origin;
   }
 
   async #send<R>(request: HttpRequest, read: (response: HttpResponse) => Promise<R>): Promise<R> {
@@ -115,7 +115,7 @@ export class HttpConnection {
     } catch (error) {
       // After a 401, reload the credentials: the token may have been rotated.
       if (!isUnauthorized(error)) throw error;
-      this.#reloadAt = -Infinity;
+      this.#reloadAt = undefined;
       return this.#exchange(request, read);
     }
   }
@@ -183,11 +183,11 @@ export class HttpConnection {
   }
 
   #noResponse(reason: string, why: string): KubeError {
-    return new KubeError({ code: 0, reason, message: `API server ${this.server}: ${why}` });
+    return new KubeError({ code: 0, reason, message: `${describeServer(this.server)}: ${why}` });
   }
 
   async #refreshCredentials(): Promise<void> {
-    if (this.#options.clock.now() < this.#reloadAt) return;
+    if (this.#reloadAt !== undefined && this.#options.clock.now() < this.#reloadAt) return;
     this.#loading ??= this.#loadCredentials().finally(() => (this.#loading = undefined));
     try {
       await this.#loading;
@@ -266,13 +266,17 @@ export function statusError(response: {
 }
 
 /** The error for a request that got no response. A KubeError stays as it is. */
-export function toKubeError(error: unknown, server: string): KubeError {
+export function toKubeError(error: unknown, server: string | undefined): KubeError {
   if (error instanceof KubeError) return error;
   return new KubeError({
     code: 0,
     reason: "Unreachable",
-    message: `API server ${server}: ${describeFailure(error)}`,
+    message: `${describeServer(server)}: ${describeFailure(error)}`,
   });
+}
+
+function describeServer(server: string | undefined): string {
+  return server === undefined ? "API server" : `API server ${server}`;
 }
 
 function describeFailure(error: unknown): string {
