@@ -13,7 +13,7 @@ import {
   type Pod,
 } from "../../lib/kube/objects.ts";
 import { stripMetadata } from "../../lib/kube/strip.ts";
-import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { isSliceOfAny } from "../../lib/placement/object-info.ts";
 import { podsOf } from "../../lib/status/herald-pods.ts";
 import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 
@@ -32,9 +32,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     namespace: snapshot.namespace,
     at: snapshot.at,
     services,
-    endpointSlices: clean(
-      snapshot.endpointSlices.filter((slice) => keys.has(serviceKeyOfSlice(slice) ?? "")),
-    ),
+    endpointSlices: clean(snapshot.endpointSlices.filter((slice) => isSliceOfAny(slice, keys))),
     nodes: snapshot.nodes.map(nodeOf),
     pools: clean(snapshot.pools),
     l2Advertisements: clean(snapshot.l2Advertisements),

@@ -15,7 +15,7 @@ import {
   namespacedNameOf,
   type Pod,
 } from "../../lib/kube/objects.ts";
-import { serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import { isSliceOfAny } from "../../lib/placement/object-info.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import { readWorkloads } from "./workloads.ts";
@@ -66,7 +66,7 @@ export class SliceFollower {
     };
     const patches = slices
       .filter(({ metadata }) => metadata.labels?.[MANAGED_BY] === KUBERNETES)
-      .filter((slice) => following.has(serviceKeyOfSlice(slice) ?? ""))
+      .filter((slice) => isSliceOfAny(slice, following))
       .filter(({ endpoints }) => endpoints?.some(isBehind))
       .map((slice) => {
         const endpoints = slice.endpoints?.map((each) =>

@@ -1,4 +1,5 @@
 import type { Condition, Service } from "../kube/objects.ts";
+import { nonEmpty } from "../non-empty.ts";
 /** The conditions that Herald sets on Services. All others in the list belong to other programs. */
 import { readServiceAnnotations } from "./annotations.ts";
 
@@ -25,6 +26,11 @@ export function wasNeverAnnounced(conditions: readonly Condition[] | null | unde
  */
 export function hasReplaceableAddresses({ metadata, spec, status }: Service): boolean {
   if (!wasNeverAnnounced(status?.conditions)) return false;
-  const { loadBalancerIps = "" } = readServiceAnnotations(metadata);
-  return loadBalancerIps === "" && (spec.loadBalancerIP ?? "") === "";
+  return !requestsAddress({ metadata, spec });
+}
+
+/** Whether the Service asks for specific addresses, in its annotation or in its spec. */
+export function requestsAddress({ metadata, spec }: Service): boolean {
+  const { loadBalancerIps } = readServiceAnnotations(metadata);
+  return (nonEmpty(loadBalancerIps) ?? nonEmpty(spec.loadBalancerIP)) !== undefined;
 }

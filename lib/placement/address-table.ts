@@ -72,6 +72,12 @@ export class AddressTable {
     return this.#rows.get(address);
   }
 
+  /** The row of a Service's first address. Undefined if the Service isn't announced. */
+  firstRowOf(key: string): AddressRow | undefined {
+    const [address] = this.addressesOf(key);
+    return address === undefined ? undefined : this.row(address);
+  }
+
   /** Canonical addresses of a Service, or [] if it isn't announced. Key: "namespace/name". */
   addressesOf(key: string): readonly string[] {
     return this.#services.get(key)?.addresses ?? [];

@@ -10,6 +10,7 @@ import {
   type Service,
   SERVICE_NAME_LABEL,
 } from "../kube/objects.ts";
+import { nonEmpty } from "../non-empty.ts";
 import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligibility.ts";
 
 /** The fields of a Service that placement depends on. */
@@ -23,9 +24,7 @@ export function serviceInfo(service: Service): ServiceInfo {
     sharesAddress: readServiceAnnotations(service.metadata).allowSharedIp !== undefined,
     pool: formerPool(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
-    ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) =>
-      entry.ip === "" ? undefined : entry.ip,
-    ),
+    ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => nonEmpty(entry.ip)),
     sample: sampleOf(service.spec),
     ...(hasReplaceableAddresses(service) && { isReplaceable: true }),
   };
@@ -83,8 +82,12 @@ export function endpointInfo(slice: EndpointSlice): EndpointInfo[] {
 
 /** "namespace/name" of the slice's Service. Undefined if the slice has no such label. */
 export function serviceKeyOfSlice(slice: EndpointSlice): string | undefined {
-  const name = slice.metadata.labels?.[SERVICE_NAME_LABEL];
-  return name === undefined || name === ""
-    ? undefined
-    : `${namespacedNameOf(slice.metadata).namespace}/${name}`;
+  const name = nonEmpty(slice.metadata.labels?.[SERVICE_NAME_LABEL]);
+  return name === undefined ? undefined : `${namespacedNameOf(slice.metadata).namespace}/${name}`;
+}
+
+/** Whether the slice belongs to one of these Services ("namespace/name"). */
+export function isSliceOfAny(slice: EndpointSlice, services: ReadonlySet<string>): boolean {
+  const service = serviceKeyOfSlice(slice);
+  return service !== undefined && services.has(service);
 }

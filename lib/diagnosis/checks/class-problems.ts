@@ -2,11 +2,8 @@
  * Services that Herald ignores because of their loadBalancerClass, if they have no address or still
  * have one from Herald.
  */
-import {
-  ANNOTATION_PREFIX,
-  LOAD_BALANCER_IPS,
-  readServiceAnnotations,
-} from "../../config/annotations.ts";
+import { ANNOTATION_PREFIX, LOAD_BALANCER_IPS } from "../../config/annotations.ts";
+import { requestsAddress } from "../../config/service-conditions.ts";
 import { namespacedNameOf, type Service } from "../../kube/objects.ts";
 import { serviceInfo } from "../../placement/object-info.ts";
 import type { Problem } from "../problem.ts";
@@ -42,14 +39,13 @@ export function classProblems({ snapshot: { services }, cluster }: ClusterView):
 /** Kubernetes allows a new class only together with a new type. NodePort keeps the ports. */
 function changeClass(service: Service, loadBalancerClass: string | undefined): string {
   const { namespace, name } = namespacedNameOf(service.metadata);
-  const { loadBalancerIP = "", allocateLoadBalancerNodePorts } = service.spec;
-  const { loadBalancerIps = "" } = readServiceAnnotations(service.metadata);
+  const { allocateLoadBalancerNodePorts } = service.spec;
   const { ingress } = serviceInfo(service);
   const patch = (spec: object, metadata?: object): string =>
     `kubectl patch service ${name} --namespace ${namespace} ` +
     `--patch '${JSON.stringify({ metadata, spec })}'`;
   // Changing the type releases the address, so the Service must request it.
-  const lacksRequest = ingress.length > 0 && loadBalancerIP === "" && loadBalancerIps === "";
+  const lacksRequest = ingress.length > 0 && !requestsAddress(service);
   const annotations = { [ANNOTATION_PREFIX + LOAD_BALANCER_IPS]: ingress.join(",") };
   const toNodePort = patch({ type: "NodePort" }, lacksRequest ? { annotations } : undefined);
   const toLoadBalancer = patch({

@@ -14,7 +14,7 @@ export interface Pin {
  * with it. A tenant can write any text into the annotation, so it counts only if it names a node.
  */
 export function pinsOf(key: string, { table, services, cluster }: ClusterView): Pin[] {
-  const group = table.row(table.addressesOf(key)[0] ?? "")?.group;
+  const group = table.firstRowOf(key)?.group;
   const rows = table.rows().filter((row) => row.group === group);
   const together = new Set(rows.flatMap(({ address }) => table.servicesOf(address)));
   return [...together].sort().flatMap((service) => {

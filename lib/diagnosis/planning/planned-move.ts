@@ -44,7 +44,7 @@ export function planMove(view: ClusterView, key: string, to: string, pins = fals
   if (node === undefined) {
     return refused(`There is no node ${to}. To list nodes, run 'kubectl get nodes'.`);
   }
-  const row = table.row(table.addressesOf(key)[0] ?? "");
+  const row = table.firstRowOf(key);
   if (entry.leader === undefined || row === undefined) {
     return refused(whyNothingMoves(entry, view));
   }

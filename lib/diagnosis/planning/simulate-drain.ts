@@ -92,8 +92,7 @@ function groupsOf(
   const led = [...services.values()].filter(({ leader }) => leader?.node === node);
   const groups = Map.groupBy(
     led,
-    ({ info: { key, ingress } }) =>
-      table.row(table.addressesOf(key)[0] ?? "")?.group ?? ingress[0] ?? key,
+    ({ info: { key, ingress } }) => table.firstRowOf(key)?.group ?? ingress[0] ?? key,
   );
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
 }
@@ -106,9 +105,7 @@ function rowAfter(
   { table }: ClusterView,
   entries: readonly ServiceEntry[],
 ): AddressRow | undefined {
-  return entries.flatMap(
-    ({ info: { key } }) => table.row(table.addressesOf(key)[0] ?? "") ?? [],
-  )[0];
+  return entries.flatMap(({ info: { key } }) => table.firstRowOf(key) ?? [])[0];
 }
 
 /**

@@ -15,7 +15,7 @@ export interface BackupReport {
 /** Undefined if no node leads the Service ("namespace/name"). */
 export function backupOf(service: string, view: ClusterView): BackupReport | undefined {
   const leader = view.services.get(service)?.leader?.node;
-  const row = view.table.row(view.table.addressesOf(service)[0] ?? "");
+  const row = view.table.firstRowOf(service);
   if (leader === undefined) return undefined;
   if (row === undefined) return { others: [] };
   const next = electedNode(row, view.cluster, leader);

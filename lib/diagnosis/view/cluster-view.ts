@@ -220,7 +220,7 @@ function leadersOf(
 ): ReadonlyMap<string, string> {
   const leaders = new Map<string, string>();
   for (const [key, { node }] of statuses) {
-    const group = table.row(table.addressesOf(key)[0] ?? "")?.group;
+    const group = table.firstRowOf(key)?.group;
     if (group !== undefined) leaders.set(group, node);
   }
   return leaders;
