@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from "node:util";
  * The reconciler of the condition metallb.io/Announced: whether a Service is reachable, and if not,
  * why. `lib/diagnosis/` computes it with the speakers' rules. Address assignment has priority.
  */
-import { compareText } from "../../lib/compare-text.ts";
 import { type BgpConfig, parseBgp } from "../../lib/config/bgp/parse-bgp.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
@@ -51,6 +50,7 @@ import type { Random } from "../../lib/runtime/random.ts";
 import { Turns } from "../../lib/runtime/turns.ts";
 import { speakersOf } from "../../lib/status/herald-pods.ts";
 import {
+  compareBySince,
   leaderStatus,
   type LeaderStatus,
   routeStatus,
@@ -369,7 +369,7 @@ export class AnnouncedReporter {
     return this.#leaders
       .of(key)
       .map(leaderStatus)
-      .sort((a, b) => compareText(b.since, a.since))[0];
+      .sort((a, b) => compareBySince(b, a))[0];
   }
 
   #readCluster(): void {

@@ -9,9 +9,12 @@ export function isMove(reason: string): boolean {
   return MOVES.includes(reason);
 }
 
-/** Why a VIP moved, and for how long it was interrupted. "" if it didn't move. */
-export function describeMove({ reason, interruptionMs }: LeaderChange, previous?: string): string {
-  if (!isMove(reason)) return "";
+/** Why a VIP moved, and for how long it was interrupted. Undefined if it didn't move. */
+export function describeMove(
+  { reason, interruptionMs }: LeaderChange,
+  previous?: string,
+): string | undefined {
+  if (!isMove(reason)) return undefined;
   const cause = describeLeaderReason(reason, previous);
   if (interruptionMs === undefined) return cause;
   const seconds = (interruptionMs / 1000).toFixed(1);
@@ -19,11 +22,14 @@ export function describeMove({ reason, interruptionMs }: LeaderChange, previous?
 }
 
 /**
- * A sentence for the `reason` of a ServiceL2Status, or "" if the reason is unknown.
+ * A sentence for the `reason` of a ServiceL2Status, or undefined if the reason is unknown.
  *
  * @param previous name of the previous leader
  */
-export function describeLeaderReason(reason: string, previous = "another node"): string {
+export function describeLeaderReason(
+  reason: string | undefined,
+  previous = "another node",
+): string | undefined {
   switch (reason) {
     case "FirstInRank":
       return "Initial election.";
@@ -40,6 +46,6 @@ export function describeLeaderReason(reason: string, previous = "another node"):
     case "InterfacesChanged":
       return "Same leader, on different interfaces.";
     default:
-      return "";
+      return undefined;
   }
 }

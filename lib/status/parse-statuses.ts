@@ -1,9 +1,11 @@
+import { compareText } from "../compare-text.ts";
 /**
  * Reads the status objects that the speakers write. Another program could have written any content,
  * so nothing is assumed.
  */
 import type { CustomResource } from "../kube/objects.ts";
 import type { IpFamily } from "../net/ip-address.ts";
+import { nonEmpty } from "../non-empty.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
 
 /** A ServiceL2Status: the layer 2 leader of a Service. */
@@ -11,11 +13,11 @@ export interface LeaderStatus {
   /** "namespace/name". */
   readonly service: string;
   readonly node: string;
-  /** RFC 3339, or "" if unknown. */
-  readonly since: string;
+  /** RFC 3339. */
+  readonly since: string | undefined;
   /** One word, such as "LeaderDead". */
-  readonly reason: string;
-  readonly mac: string;
+  readonly reason: string | undefined;
+  readonly mac: string | undefined;
   /** Empty means all interfaces. */
   readonly interfaces: readonly string[];
   /** The latest connection from another node. Undefined if there was none since this node leads. */
@@ -28,10 +30,10 @@ export interface ConnectionTestStatus {
   readonly from: string;
   /** One word, such as "Connected". */
   readonly result: string;
-  /** The MAC address of another machine that has the Service's address, or "". */
-  readonly mac: string;
-  /** The name of that machine if it's a node with a speaker, or "". */
-  readonly node: string;
+  /** The MAC address of another machine that has the Service's address. */
+  readonly mac: string | undefined;
+  /** The name of that machine if it's a node with a speaker. */
+  readonly node: string | undefined;
   /** The TCP ports with this result. */
   readonly ports: readonly number[];
   /** All 0 if no connection was tried. */
@@ -54,11 +56,11 @@ export interface SessionStatus {
   readonly bgpPeer: string;
   /** Address or interface of the router. */
   readonly peer: string;
-  readonly vrf: string;
+  readonly vrf: string | undefined;
   /** "Established", or an earlier state. "Unknown" if the node is down. */
   readonly state: string;
-  /** RFC 3339, or "" if unknown. */
-  readonly since: string;
+  /** RFC 3339. */
+  readonly since: string | undefined;
   /** The families of routes that it's configured to carry. */
   readonly families: readonly IpFamily[];
   /** The next hop for each family whose routes the router has received. */
@@ -66,9 +68,9 @@ export interface SessionStatus {
   readonly prefixesSent: number;
   /** "N/A" without BFD. */
   readonly bfd: string;
-  /** One word, such as "OtherSpeaker", or "". */
-  readonly reason: string;
-  readonly lastError: string;
+  /** One word, such as "OtherSpeaker". */
+  readonly reason: string | undefined;
+  readonly lastError: string | undefined;
 }
 
 export function leaderStatus(resource: CustomResource): LeaderStatus {
@@ -79,12 +81,17 @@ export function leaderStatus(resource: CustomResource): LeaderStatus {
   return {
     service: serviceOf(status),
     node: textOf(status["node"]),
-    since: textOf(status["since"]),
-    reason: textOf(status["reason"]),
-    mac: textOf(status["mac"]),
+    since: optionalTextOf(status["since"]),
+    reason: optionalTextOf(status["reason"]),
+    mac: optionalTextOf(status["mac"]),
     interfaces,
     test: connectionTestStatus(fieldsOf(status["test"])),
   };
+}
+
+/** The earliest leader first, and one without a time before all others. For `Array.sort`. */
+export function compareBySince(a: LeaderStatus, b: LeaderStatus): number {
+  return compareText(a.since ?? "", b.since ?? "");
 }
 
 function connectionTestStatus(
@@ -96,8 +103,8 @@ function connectionTestStatus(
   return {
     from: textOf(from),
     result: textOf(result),
-    mac: textOf(mac),
-    node: textOf(node),
+    mac: optionalTextOf(mac),
+    node: optionalTextOf(node),
     ports: Array.isArray(ports) ? ports.map(numberOf) : [],
     connections: {
       attempts: numberOf(attempts),
@@ -130,15 +137,15 @@ export function sessionStatus(resource: CustomResource): SessionStatus {
     node: textOf(status["node"]),
     bgpPeer: textOf(status["bgpPeer"]),
     peer: textOf(status["peer"]),
-    vrf: textOf(status["vrf"]),
+    vrf: optionalTextOf(status["vrf"]),
     state: textOf(status["bgpStatus"]),
-    since: textOf(status["since"]),
+    since: optionalTextOf(status["since"]),
     families,
     nextHops,
     prefixesSent: numberOf(status["prefixesSent"]),
     bfd: textOf(status["bfdStatus"]),
-    reason: textOf(status["reason"]),
-    lastError: textOf(status["lastError"]),
+    reason: optionalTextOf(status["reason"]),
+    lastError: optionalTextOf(status["lastError"]),
   };
 }
 
@@ -147,8 +154,14 @@ export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
+/** For a field that every valid status has. Anything but a string reads as an empty text. */
 export function textOf(value: unknown): string {
   return typeof value === "string" ? value : "";
+}
+
+/** For a field that a status can lack. */
+function optionalTextOf(value: unknown): string | undefined {
+  return nonEmpty(textOf(value));
 }
 
 export function numberOf(value: unknown): number {

@@ -37,8 +37,8 @@ export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Route
   }));
 }
 
-function nameOf(address: string, vrf = ""): string {
-  return vrf === "" ? address : `${address} in ${vrf}`;
+function nameOf(address: string, vrf: string | undefined): string {
+  return vrf === undefined ? address : `${address} in ${vrf}`;
 }
 
 /** The BGPSessionStates of a node that is down get deleted, so its sessions come from BGPPeers. */
@@ -57,14 +57,14 @@ function lostSession(node: string, peer: BgpPeer): SessionStatus {
     node,
     bgpPeer: peer.name,
     peer: describePeer(peer),
-    vrf: peer.vrf ?? "",
+    vrf: peer.vrf,
     state: "Unknown",
-    since: "",
+    since: undefined,
     families: [],
     nextHops: {},
     prefixesSent: 0,
     bfd: "Unknown",
-    reason: "",
-    lastError: "",
+    reason: undefined,
+    lastError: undefined,
   };
 }

@@ -11,7 +11,8 @@ export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterVie
   const known = cluster.parts.sessions.filter(({ state }) => state !== "Unknown");
   return [...Map.groupBy(known, ({ peer }) => peer)].flatMap(([peer, sessions]): Problem[] => {
     const down = sessions.filter(({ state }) => state !== "Established");
-    const faulty = down.length > 0 ? down : sessions.filter(({ lastError }) => lastError !== "");
+    const faulty =
+      down.length > 0 ? down : sessions.filter(({ lastError }) => lastError !== undefined);
     if (faulty.length === 0) return [];
     return [
       {
@@ -40,7 +41,7 @@ function nextStepFor(faulty: readonly SessionStatus[], all: readonly SessionStat
 }
 
 function firstWithError(sessions: readonly SessionStatus[]): SessionStatus | undefined {
-  return sessions.find(({ lastError }) => lastError !== "");
+  return sessions.find(({ lastError }) => lastError !== undefined);
 }
 
 /** @param sessions either all are established, or none is */

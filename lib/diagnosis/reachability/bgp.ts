@@ -83,7 +83,7 @@ export function explainUnsent(
     "NoBgpAddressFamily",
     `No node announces ${address}. The BGP session of ${established.node} with ` +
       `${established.peer} is established, but carries no ${family} routes.`,
-    established.lastError,
+    established.lastError ?? "",
     listSessions(namespace),
   );
 }
@@ -130,7 +130,7 @@ function explainDown(
   address: string,
   namespace: string,
 ): Unreachable {
-  const broken = sessions.find(({ lastError }) => lastError !== "");
+  const broken = sessions.find(({ lastError }) => lastError !== undefined);
   const why =
     broken === undefined
       ? ""

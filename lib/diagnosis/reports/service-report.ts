@@ -44,9 +44,10 @@ export interface ServiceReport {
   readonly history: readonly TimelineEntry[];
 }
 
+/** Part of the plugin's JSON output, where a text that is unknown is empty. */
 export interface Layer2Report {
   readonly node: string;
-  /** RFC 3339, or "" if unknown. */
+  /** RFC 3339. */
   readonly since: string;
   /** Why this node is the leader, as a sentence. */
   readonly why: string;
@@ -81,8 +82,9 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
 
 /** A tenant can write any text into the annotation, so it counts only if it names a pool. */
 function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): string | undefined {
-  const annotated = object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL] ?? "";
-  return (cluster.parts.config.pools.get(annotated) ?? poolOfService(info, cluster))?.name;
+  const annotated = object.metadata.annotations?.[IP_ALLOCATED_FROM_POOL];
+  const named = annotated === undefined ? undefined : cluster.parts.config.pools.get(annotated);
+  return (named ?? poolOfService(info, cluster))?.name;
 }
 
 type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lostPods">;
@@ -128,7 +130,9 @@ function withUnreachableSpeaker(explanation: Explanation, view: ClusterView): Ex
 }
 
 function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: ClusterView): boolean {
-  const ageMs = Date.parse(snapshot.at) - Date.parse(object.metadata.creationTimestamp ?? "");
+  const { creationTimestamp } = object.metadata;
+  if (creationTimestamp === undefined) return false;
+  const ageMs = Date.parse(snapshot.at) - Date.parse(creationTimestamp);
   const isNew = ageMs >= 0 && ageMs < PODS_START_MS;
   return isNew && (reason === "NoPods" || reason === "NoReadyEndpoint");
 }
@@ -163,7 +167,7 @@ function drainingOf(
 }
 
 function layer2Report(leader: LeaderStatus, history: readonly TimelineEntry[]): Layer2Report {
-  const { node, since, reason, mac, interfaces } = leader;
-  const why = describeLeaderReason(reason, entryFor(leader, history)?.from);
+  const { node, since = "", reason, mac = "", interfaces } = leader;
+  const why = describeLeaderReason(reason, entryFor(leader, history)?.from) ?? "";
   return { node, since, why, mac, interfaces };
 }

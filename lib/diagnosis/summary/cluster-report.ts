@@ -1,4 +1,3 @@
-import type { SessionStatus } from "../../status/parse-statuses.ts";
 /**
  * Explains a cluster: every Service, pool, node, and BGP session, and everything that is wrong. The
  * result is plain data with the words already in it. `kubectl herald` and the other interfaces show
@@ -23,6 +22,7 @@ import type { Problem } from "../problem.ts";
 import { type NodeReport, nodeReports } from "../reports/node-report.ts";
 import { poolReport, type PoolReport } from "../reports/pool-report.ts";
 import { serviceReport, type ServiceReport } from "../reports/service-report.ts";
+import { sessionReport, type SessionReport } from "../reports/session-report.ts";
 import { type SingleNodeService, singleNodeServicesOf } from "../reports/single-node-services.ts";
 import { type ClusterView, viewOf } from "../view/cluster-view.ts";
 
@@ -40,7 +40,7 @@ export interface ClusterReport {
   readonly singleNodeServices: readonly SingleNodeService[];
   readonly pools: readonly PoolReport[];
   readonly nodes: readonly NodeReport[];
-  readonly sessions: readonly SessionStatus[];
+  readonly sessions: readonly SessionReport[];
 }
 
 /** Explains a snapshot. */
@@ -81,7 +81,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     singleNodeServices: singleNodeServicesOf(view),
     pools,
     nodes,
-    sessions: cluster.parts.sessions,
+    sessions: cluster.parts.sessions.map(sessionReport),
   };
 }
 

@@ -17,6 +17,7 @@ import {
 } from "../../status/down-nodes.ts";
 import { speakersOf } from "../../status/herald-pods.ts";
 import {
+  compareBySince,
   leaderStatus,
   type LeaderStatus,
   routeStatus,
@@ -70,8 +71,8 @@ const UNKNOWN_SESSION = {
   state: "Unknown",
   nextHops: {},
   bfd: "Unknown",
-  reason: "",
-  lastError: "",
+  reason: undefined,
+  lastError: undefined,
 };
 
 export function viewOf(snapshot: Snapshot): ClusterView {
@@ -166,10 +167,7 @@ function leaderStatusesOf(
     return object === undefined || isVouchedFor(object, pods);
   };
   // While an address moves, the old and the new leader can both have an object.
-  const statuses = l2Statuses
-    .map(leaderStatus)
-    .filter(counts)
-    .sort((a, b) => compareText(a.since, b.since));
+  const statuses = l2Statuses.map(leaderStatus).filter(counts).sort(compareBySince);
   return new Map(statuses.map((status) => [status.service, status]));
 }
 

@@ -34,12 +34,12 @@ export function movesOf(
 export function historyOf(
   moves: readonly TimelineEntry[],
   leader: LeaderStatus | undefined,
-  createdAt = "",
+  createdAt?: string,
 ): TimelineEntry[] {
-  const history = moves.filter(({ at }) => at >= createdAt);
+  const history = moves.filter(({ at }) => createdAt === undefined || at >= createdAt);
   // Speakers remember no initial election, and forget their moves when they restart.
-  if (leader !== undefined && leader.since !== "" && entryFor(leader, history) === undefined) {
-    const { service, node, since, reason } = leader;
+  if (leader?.since !== undefined && entryFor(leader, history) === undefined) {
+    const { service, node, since, reason = "" } = leader;
     history.push(entryOf(service, node, { at: since, reason }));
   }
   return history.sort(compareByTime);
@@ -76,9 +76,14 @@ function entryOf(service: string, to: string, change: LeaderChange): TimelineEnt
 
 function describeChange(change: LeaderChange, to: string): string {
   const { from, reason } = change;
-  if (from === undefined) return `${to} became the leader. ${describeMove(change)}`.trim();
+  if (from === undefined) return withCause(`${to} became the leader.`, describeMove(change));
   const nodes = `${from} to ${to}`;
   const cause = describeMove(change, nodes);
   // The other causes name the nodes themselves.
-  return cause === "" || reason === "GroupMerged" ? `Moved from ${nodes}. ${cause}`.trim() : cause;
+  if (cause !== undefined && reason !== "GroupMerged") return cause;
+  return withCause(`Moved from ${nodes}.`, cause);
+}
+
+function withCause(sentence: string, cause: string | undefined): string {
+  return cause === undefined ? sentence : `${sentence} ${cause}`;
 }

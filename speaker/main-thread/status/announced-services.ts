@@ -134,7 +134,7 @@ export class AnnouncedServices {
         ips: table.addressesOf(key),
         protocol: "layer2",
       });
-      events.nodeAssigned(key, "layer2", change === undefined ? "" : describeMove(change));
+      events.nodeAssigned(key, "layer2", change === undefined ? undefined : describeMove(change));
       if (change !== undefined) this.#remember(key, change);
     }
   }

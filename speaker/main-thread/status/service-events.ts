@@ -23,13 +23,13 @@ export class ServiceEvents {
   }
 
   /** Records that the node has started to announce the Service. `cause` is from `describeMove`. */
-  nodeAssigned(key: string, protocol: "layer2" | "bgp", cause = ""): void {
+  nodeAssigned(key: string, protocol: "layer2" | "bgp", cause?: string): void {
     const node = JSON.stringify(this.#node);
     const announcing = `announcing from node ${node} with protocol "${protocol}"`;
     this.#record(key, {
       type: "Normal",
       reason: "nodeAssigned",
-      message: cause === "" ? announcing : `${announcing}. ${cause}`,
+      message: cause === undefined ? announcing : `${announcing}. ${cause}`,
     });
   }
 

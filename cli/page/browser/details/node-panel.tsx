@@ -113,11 +113,11 @@ function Session({ session, other }: SessionProps): JSX.Element {
       {isUp && (
         <p class="muted">
           {countOf(prefixesSent, "route")} sent{bfd !== "N/A" && `, BFD ${bfd}`}
-          {since !== "" && ", up since "}
-          <Time at={since} />
+          {since !== undefined && ", up since "}
+          {since !== undefined && <Time at={since} />}
         </p>
       )}
-      {lastError !== "" && <p>{lastError}</p>}
+      {lastError !== undefined && <p>{lastError}</p>}
     </li>
   );
 }

@@ -1,0 +1,11 @@
+import type { SessionStatus } from "../../status/parse-statuses.ts";
+
+type OptionalText = "vrf" | "since" | "reason" | "lastError";
+
+/** A BGP session in the plugin's JSON output, where a text that is absent is empty. */
+export type SessionReport = SessionStatus & Readonly<Record<OptionalText, string>>;
+
+export function sessionReport(session: SessionStatus): SessionReport {
+  const { vrf = "", since = "", reason = "", lastError = "" } = session;
+  return { ...session, vrf, since, reason, lastError };
+}
