@@ -36,7 +36,8 @@ export function faultOf(pod: Pod): Fault | undefined {
     return { pod, reason: "NotScheduled", cause: unscheduled.message ?? "" };
   }
   for (const { image = "", state } of containerStatuses) {
-    const reason = state?.waiting?.reason ?? "";
+    const reason = state?.waiting?.reason;
+    if (reason === undefined) continue;
     if (IMAGE_REASONS.includes(reason)) return { pod, reason: "ImageMissing", cause: image };
     if (reason === "CrashLoopBackOff") {
       return {

@@ -71,5 +71,8 @@ export function reportAbout<T>(
   ingress: readonly (string | undefined)[],
   byAddress: ReadonlyMap<string, T>,
 ): T | undefined {
-  return ingress.map((address) => byAddress.get(address ?? "")).find((each) => each !== undefined);
+  return ingress
+    .filter((address) => address !== undefined)
+    .map((address) => byAddress.get(address))
+    .find((each) => each !== undefined);
 }

@@ -29,10 +29,12 @@ export function planRebalance(view: ClusterView, drained?: string): BalancingMov
   const { table, leaders, services, cluster } = view;
   const { ready } = cluster.parts.speakers;
   const targets = targetsOf(view);
+  // A drained node stays busier than any other, however many groups it gives away.
   const loads = new Map([...ready].map((node) => [node, node === drained ? Infinity : 0]));
   const movable = new Map<string, Movable[]>();
   for (const [group, rows] of Map.groupBy(table.rows(), (row) => row.group)) {
-    const leader = leaders.get(group) ?? "";
+    const leader = leaders.get(group);
+    if (leader === undefined) continue;
     loads.set(leader, (loads.get(leader) ?? 0) + 1);
     if (drained !== undefined && leader !== drained) continue;
     const addresses = rows.map(({ address }) => address).sort();

@@ -12,7 +12,8 @@ export function explainExternalIpConflict(
   { parts: { externalIpUsers } }: ClusterInfo,
 ): Unreachable | undefined {
   for (const address of info.ingress) {
-    for (const user of externalIpUsers.get(address ?? "") ?? []) {
+    if (address === undefined) continue;
+    for (const user of externalIpUsers.get(address) ?? []) {
       const port = user.ports.find((each) => ports.includes(each));
       if (user.service === info.key || port === undefined) continue;
       return unreachable(

@@ -53,6 +53,12 @@ const TEXTS: Readonly<Record<Obstacle, (nodes: string, isOne: boolean) => string
     "and its externalTrafficPolicy is Local",
 };
 
+/** Part of a sentence about the node's obstacle. Undefined if it may announce the Service. */
+export function describeObstacle(node: NodeInfo, criteria: NodeCriteria): string | undefined {
+  const obstacle = obstacleOf(node, criteria);
+  return obstacle === undefined ? undefined : TEXTS[obstacle](node.name, true);
+}
+
 /** One part of a sentence for each obstacle, such as "node1 has the label ...". */
 export function describeObstacles(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
   const groups = Map.groupBy(nodes, (node) => obstacleOf(node, criteria));

@@ -1,6 +1,7 @@
 /** A Service with its endpoints, its pool, and the nodes that announce it. */
 import type { Pool } from "../../config/config.ts";
 import { type EndpointSlice, type Service, splitKey } from "../../kube/objects.ts";
+import { nonEmpty } from "../../non-empty.ts";
 import {
   parseIngress,
   poolOf,
@@ -26,10 +27,10 @@ export interface ServiceState {
   /** The pods have no port with the name in the Service's targetPort. */
   readonly lacksPort: boolean;
   /**
-   * The Service's selector, in the syntax of kubectl's `--selector`. "" if the Service has
+   * The Service's selector, in the syntax of kubectl's `--selector`. Undefined if the Service has
    * none.
    */
-  readonly selector: string;
+  readonly selector: string | undefined;
   readonly leader: Pick<LeaderStatus, "node" | "test"> | undefined;
   /** The nodes that plan to announce the Service over BGP, even if their sessions are down. */
   readonly routes: readonly Pick<RouteStatus, "node" | "peers">[];
@@ -58,7 +59,7 @@ export function backendsOf(
     serving: servingOf(endpoints),
     hasPods: endpoints.length > 0,
     lacksPort,
-    selector,
+    selector: nonEmpty(selector),
   };
 }
 

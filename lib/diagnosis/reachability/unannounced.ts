@@ -103,7 +103,7 @@ function explainWithdrawal(
 function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
   const address = addressesOf(info);
   const pods = `kubectl get pods --namespace ${named(info).namespace}`;
-  if (!hasPods && selector === "") {
+  if (!hasPods && selector === undefined) {
     return unreachable(
       "NoPods",
       "The Service has no selector, and no EndpointSlice with an endpoint, " +
@@ -126,7 +126,7 @@ function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
     "NoReadyEndpoint",
     `None of the Service's pods is ready, so no node announces ${address}.`,
     "Find out why the pods aren't ready.",
-    selector === "" ? listSlices(info) : `${pods} --selector ${selector}`,
+    selector === undefined ? listSlices(info) : `${pods} --selector ${selector}`,
   );
 }
 

@@ -2,7 +2,7 @@
 import type { Serving } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
-import { describeObstacles } from "../reachability/node-obstacles.ts";
+import { describeObstacle } from "../reachability/node-obstacles.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface NodeReport {
@@ -39,8 +39,8 @@ export function nodeReports(view: ClusterView): NodeReport[] {
     const speaker = speakerStateOf(name, speakers);
     const blocked =
       advertisements.layer2.length + advertisements.bgp.length === 0
-        ? ""
-        : describeObstacles([info], {
+        ? undefined
+        : describeObstacle(info, {
             service: { localTraffic: false },
             serving: ANYWHERE,
             advertisements,
@@ -56,7 +56,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
       speaker,
       leads: (led.get(name) ?? []).map(({ info: { key } }) => key),
       bgpServices: routes.get(name)?.length ?? 0,
-      ...(obstacle === "" ? {} : { obstacle }),
+      ...(obstacle === undefined ? {} : { obstacle }),
     };
   });
 }

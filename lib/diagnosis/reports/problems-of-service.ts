@@ -25,7 +25,7 @@ function relationTo(key: string, { services, cluster }: ClusterView): (each: Pro
   if (entry === undefined) return () => false;
   const pool = poolOfService(entry.info, cluster)?.name;
   if (pool === undefined) {
-    const refusal = assignmentOf(entry.object.status)?.reason ?? "";
+    const refusal = assignmentOf(entry.object.status)?.reason;
     return (problem) => mayWithholdAddress(problem, refusal);
   }
   const { config, bgp } = cluster.parts;
@@ -65,11 +65,15 @@ const ANNOUNCING_KINDS = new Set([
 ]);
 
 /** Whether the problem can be why a Service has no address of a pool. */
-function mayWithholdAddress({ reason, subject: { kind } }: Problem, refusal: string): boolean {
+function mayWithholdAddress(
+  { reason, subject: { kind } }: Problem,
+  refusal: string | undefined,
+): boolean {
   if (kind !== "IPAddressPool") return !ANNOUNCING_KINDS.has(kind);
   if (reason === "PoolFull") return refusal === "NoFreeAddress";
   const isPoolIgnored = reason === "ConfigurationError" || reason === "WrongNamespace";
-  return isPoolIgnored && !TAKEN.has(refusal);
+  const isAddressTaken = refusal !== undefined && TAKEN.has(refusal);
+  return isPoolIgnored && !isAddressTaken;
 }
 
 interface Advertisement {

@@ -80,19 +80,22 @@ function causeFinder(
     reasons.flatMap((wanted) => candidates.find(({ reason }) => reason === wanted) ?? [])[0];
   const slices = Map.groupBy(view.snapshot.endpointSlices, serviceKeyOfSlice);
 
-  /** The node of each pod that the problem is about. */
-  const nodesOf = ({ reason, subject: { kind, namespace, name } }: Problem): string[] => {
+  /** The node of each pod that the problem is about. Undefined for a pod without a node. */
+  const nodesOf = ({
+    reason,
+    subject: { kind, namespace, name },
+  }: Problem): (string | undefined)[] => {
     if (reason === "NoController") {
-      return podsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName ?? "");
+      return podsOf(view.snapshot.pods, "controller").map(({ spec }) => spec?.nodeName);
     }
     const own = kind === "Service" ? (slices.get(`${namespace}/${name}`) ?? []) : [];
-    return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName ?? "");
+    return own.flatMap(({ endpoints }) => endpoints ?? []).map(({ nodeName }) => nodeName);
   };
   const isExplainedBy = (problem: Problem, failed: { has(node: string): boolean }): boolean => {
     const { reason, subject } = problem;
     if (reason === "SpeakersUnreachable") return failed.has(subject.name);
     const nodes = nodesOf(problem);
-    const lost = nodes.filter((node) => failed.has(node)).length;
+    const lost = nodes.filter((node) => node !== undefined && failed.has(node)).length;
     if (lost === 0) return false;
     return WITH_ANY_POD.has(reason) || (WITH_ALL_PODS.has(reason) && lost === nodes.length);
   };
