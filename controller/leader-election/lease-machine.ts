@@ -44,8 +44,8 @@ export const LEASE_TIMINGS: LeaseTimings = {
 
 /** A Lease as the machine sees it. */
 export interface ObservedLease {
-  /** Empty when the Lease is free. */
-  readonly holder: string;
+  /** Undefined when the Lease is free. */
+  readonly holder: string | undefined;
   readonly durationMs: number;
   readonly transitions: number;
   readonly resourceVersion: string;
@@ -58,7 +58,8 @@ export interface ObservedLease {
  * `acquired`.
  */
 export interface LeaseWrite {
-  readonly holder: string;
+  /** Undefined releases the Lease. */
+  readonly holder: string | undefined;
   readonly durationMs: number;
   readonly transitions: number;
   readonly acquired: boolean;
@@ -257,14 +258,19 @@ export class LeaseMachine {
       kind: "write",
       request: this.#requests,
       // client-go writes one second too, for candidates that look at the duration only.
-      write: { holder: "", durationMs: 1_000, transitions: observed.transitions, acquired: true },
+      write: {
+        holder: undefined,
+        durationMs: 1_000,
+        transitions: observed.transitions,
+        acquired: true,
+      },
       resourceVersion: observed.resourceVersion,
     });
   }
 
   #changed(lease: ObservedLease | undefined, now: Instant, out: LeaseOutput[]): void {
     if (this.#stopping || lease?.holder === this.#identity) return;
-    const isHeld = lease !== undefined && lease.holder !== "";
+    const isHeld = lease?.holder !== undefined;
     if (this.#leading || !isHeld || this.#pending !== undefined) {
       this.#mustLookAgain = true;
       return;
@@ -328,14 +334,14 @@ export class LeaseMachine {
       this.#heldUntil = now + this.#waitMsFor(lease);
     }
     this.#observed = lease;
-    if (lease === undefined || lease.holder === "" || lease.holder === this.#reported) return;
+    if (lease?.holder === undefined || lease.holder === this.#reported) return;
     this.#reported = lease.holder;
     out.push({ kind: "newLeader", identity: lease.holder });
   }
 
   /** How long this content must stay unchanged before this candidate may take the Lease. */
   #waitMsFor({ holder, durationMs }: ObservedLease): number {
-    if (holder === "" || holder === this.#identity) return 0;
+    if (holder === undefined || holder === this.#identity) return 0;
     const prefix = this.#predecessorPrefix;
     // Only the holder that is seen first can be an ended predecessor. A holder that renews the
     // Lease after this process has started is alive, whatever its name.

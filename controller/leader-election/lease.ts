@@ -7,6 +7,7 @@ import { isConflict, isNotFound, type KubeClient } from "../../lib/kube/client.t
 import { Informer } from "../../lib/kube/informer.ts";
 import { leases, type Lease } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
+import { nonEmpty } from "../../lib/non-empty.ts";
 import { type Clock, rfc3339Micros, sleep, type Timer } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -185,7 +186,8 @@ export class LeaderElector {
     const { client, clock, namespace, name } = this.#options;
     const now = rfc3339Micros(clock.wallMs());
     const spec = {
-      holderIdentity: write.holder,
+      // As in client-go, a released Lease has an empty holder.
+      holderIdentity: write.holder ?? "",
       leaseDurationSeconds: Math.max(1, Math.round(write.durationMs / 1000)),
       renewTime: now,
       leaseTransitions: write.transitions,
@@ -206,7 +208,7 @@ export class LeaderElector {
 function observed(lease: Lease): ObservedLease {
   const { spec = {}, metadata } = lease;
   return {
-    holder: spec.holderIdentity ?? "",
+    holder: nonEmpty(spec.holderIdentity ?? undefined),
     durationMs: (spec.leaseDurationSeconds ?? 0) * 1000,
     transitions: spec.leaseTransitions ?? 0,
     resourceVersion: metadata.resourceVersion ?? "",
