@@ -13,7 +13,7 @@ export class AddressUses {
   readonly avoided = new Avoided();
 
   /** A Service or Node that uses the address, other than `service` and the address's holders. */
-  otherUserOf(address: IpAddress, service: string): string | undefined {
+  otherUserOf(address: IpAddress, service: string | undefined): string | undefined {
     return this.others
       .usersOf(address)
       .find((user) => user !== service && !this.occupancy.on(address).isHeldBy(user));

@@ -172,7 +172,7 @@ export class Allocator {
   }
 
   /** A Service or Node that uses the address, other than `service` and the address's holders. */
-  otherUserOf(address: IpAddress, service: string): string | undefined {
+  otherUserOf(address: IpAddress, service: string | undefined): string | undefined {
     return this.#uses.otherUserOf(address, service);
   }
 
@@ -389,8 +389,8 @@ export class Allocator {
   #poolOfAll(service: string, addresses: readonly IpAddress[]): Pool | undefined {
     const current = this.#pools.poolOfAll(addresses);
     if (current !== undefined) return current;
-    const { pool = "", addresses: held = [] } = this.#holdings.get(service) ?? {};
-    const former = this.pools.get(pool);
+    const { pool, addresses: held = [] } = this.#holdings.get(service) ?? {};
+    const former = pool === undefined ? undefined : this.pools.get(pool);
     if (former?.hasError !== true) return undefined;
     return addresses.every((address) => includesAddress(held, address)) ? former : undefined;
   }

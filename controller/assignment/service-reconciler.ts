@@ -29,7 +29,7 @@ import type { Allocator } from "../allocator/allocator.ts";
 import { sameTerms } from "../allocator/sharing.ts";
 import { claimOf, CLAIMS } from "../reconcile/assignment-condition.ts";
 import { planService, type ServicePlan, type WaitingRequest } from "../reconcile/service-plan.ts";
-import { readServiceRequest } from "../reconcile/service-request.ts";
+import { hasSharingKey, readServiceRequest } from "../reconcile/service-request.ts";
 import {
   forAnyVersion,
   type ServiceStatusPatch,
@@ -546,8 +546,4 @@ function compareByAge(a: Service, b: Service): number {
 /** What the user can change about a Service. */
 function userFieldsOf({ metadata, spec }: Service): string {
   return JSON.stringify([spec, metadata.labels, readServiceAnnotations(metadata)]);
-}
-
-function hasSharingKey({ metadata }: Service): boolean {
-  return (readServiceAnnotations(metadata).allowSharedIp ?? "") !== "";
 }

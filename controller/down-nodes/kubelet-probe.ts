@@ -33,8 +33,8 @@ export const probeByTcp: TcpProbe = (target, signal, onAnswer) => {
   const connect = (onUnreachable: () => void): void => {
     const socket = createConnection({ ...target, signal });
     socket.on("connect", onAnswer);
-    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => {
-      if (REFUSALS.has(code)) onAnswer();
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => {
+      if (code !== undefined && REFUSALS.has(code)) onAnswer();
       if (code === "EHOSTUNREACH") onUnreachable();
     });
   };

@@ -52,7 +52,7 @@ export class SliceFollower {
     if (pods.length === 0) return true;
     const { client, clock } = this.#options;
     await sleep(clock, HEAD_START_MS);
-    const nodes = new Set(pods.map(({ spec }) => spec?.nodeName ?? ""));
+    const nodes = new Set(pods.flatMap(({ spec }) => spec?.nodeName ?? []));
     const { services, slices } = await readWorkloads(client, nodes);
     const following = new Set(
       services.filter(({ spec }) => spec.publishNotReadyAddresses !== true).map(keyOf),

@@ -104,7 +104,7 @@ function stripService({ metadata, spec }: Service): Service {
 function stripSlice(slice: EndpointSlice, nodes: ReadonlySet<string>): EndpointSlice {
   const { metadata, addressType, ports } = slice;
   const all = slice.endpoints ?? [];
-  const isAffected = all.some(({ nodeName = "" }) => nodes.has(nodeName));
+  const isAffected = all.some(({ nodeName }) => nodeName !== undefined && nodes.has(nodeName));
   const endpoints = isAffected
     ? all
     : all.map(({ nodeName = "", conditions = {} }) => ({ nodeName, conditions, addresses: [] }));

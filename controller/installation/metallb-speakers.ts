@@ -18,7 +18,7 @@ const REPEAT_MS = 30 * 60_000;
  */
 export async function reportMetalLbSpeakers(options: CoexistenceOptions): Promise<void> {
   const { client, clock, log, recorder, namespace, podName } = options;
-  let last = { message: "", at: 0 };
+  let last: { readonly message: string; readonly at: number } | undefined;
   const slowAt = clock.now() + SWITCH_MS;
   const pauseMs = (): number => (clock.now() < slowAt ? CHECK_MS.switching : CHECK_MS.later);
   for (; ; await sleep(clock, pauseMs())) {
@@ -29,7 +29,7 @@ export async function reportMetalLbSpeakers(options: CoexistenceOptions): Promis
     if (problem === undefined) return;
 
     const message = `${problem.message} ${problem.nextStep} Command: ${problem.command}`;
-    if (message === last.message && clock.now() < last.at + REPEAT_MS) continue;
+    if (message === last?.message && clock.now() < last.at + REPEAT_MS) continue;
     last = { message, at: clock.now() };
     log.warn("metalLbSpeakersRun", { msg: message });
     const ownPod = list.items.find(({ metadata }) => metadata.name === podName);

@@ -286,7 +286,7 @@ function gainEvents(gained: readonly IpAddress[], addresses: readonly IpAddress[
 function otherUseEvents(
   gained: readonly IpAddress[],
   allocator: Allocator,
-  { service = "", addresses: requested = [] }: Partial<AllocationRequest> = {},
+  { service, addresses: requested = [] }: Partial<AllocationRequest> = {},
 ): EventBody[] {
   return gained.flatMap((address): EventBody[] => {
     const user = allocator.otherUserOf(address, service);

@@ -72,12 +72,18 @@ export function readServiceRequest(
     families,
     oneIsEnough: policy === "PreferDualStack",
     admits: (pool) => poolAdmits(pool, client),
-    ...readSharing(service, annotations.allowSharedIp),
+    ...readSharing(service, nonEmpty(annotations.allowSharedIp)),
   };
   try {
-    const addresses = readAddresses(service.spec.loadBalancerIP, annotations.loadBalancerIps);
-    const { addressPool: pool = "" } = annotations;
-    return { kind: "wanted", request: { ...keep, addresses, ...(pool === "" ? {} : { pool }) } };
+    const addresses = readAddresses(
+      nonEmpty(service.spec.loadBalancerIP),
+      nonEmpty(annotations.loadBalancerIps),
+    );
+    const pool = nonEmpty(annotations.addressPool);
+    return {
+      kind: "wanted",
+      request: { ...keep, addresses, ...(pool === undefined ? {} : { pool }) },
+    };
   } catch (error) {
     const reason = messageOf(error);
     return {
@@ -88,12 +94,17 @@ export function readServiceRequest(
   }
 }
 
+/** Whether the Service offers to share its address. */
+export function hasSharingKey({ metadata }: Service): boolean {
+  return nonEmpty(readServiceAnnotations(metadata).allowSharedIp) !== undefined;
+}
+
 /**
  * For a Service with traffic policy Local, the pods that it selects decide which nodes take its
  * traffic.
  */
 function readSharing({ spec }: Service, key: string | undefined): Pick<KeepRequest, "sharing"> {
-  if (key === undefined || key === "") return {};
+  if (key === undefined) return {};
   const isLocal = spec.externalTrafficPolicy === "Local";
   const selector = isLocal
     ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
@@ -106,10 +117,10 @@ function readSharing({ spec }: Service, key: string | undefined): Pick<KeepReque
 
 /** The families of the cluster IPs, the primary one (ipFamilies[0]) first. */
 function familiesOf(service: Service): IpFamily[] {
-  const texts = service.spec.clusterIPs ?? [service.spec.clusterIP ?? ""];
+  const texts = service.spec.clusterIPs ?? [service.spec.clusterIP];
   const families = new Set<IpFamily>();
-  for (const text of texts) {
-    if (text !== "" && text !== "None") families.add(familyOf(text));
+  for (const text of texts.map(nonEmpty)) {
+    if (text !== undefined && text !== "None") families.add(familyOf(text));
   }
   const primary = service.spec.ipFamilies?.[0];
   return [...families].sort((a, b) => Number(b === primary) - Number(a === primary));
@@ -117,8 +128,8 @@ function familiesOf(service: Service): IpFamily[] {
 
 /** @throws Error with a clause for the user. */
 function readAddresses(specIp: string | undefined, annotation: string | undefined): IpAddress[] {
-  const hasSpecIp = specIp !== undefined && specIp !== "";
-  if (annotation === undefined || annotation === "") {
+  const hasSpecIp = specIp !== undefined;
+  if (annotation === undefined) {
     return hasSpecIp ? [parseIpAddress(specIp)] : [];
   }
   if (hasSpecIp) {

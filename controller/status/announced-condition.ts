@@ -92,8 +92,11 @@ export function isLeaderless(reachability: Reachability | undefined): boolean {
 export interface SpeakerActivity {
   /** The leader's speaker is away, and a proxy responder may answer for it. */
   readonly isProxied: boolean;
-  /** Time from the start of the state to the last report of a leader for any VIP (milliseconds). */
-  readonly lastNewLeaderMs: number;
+  /**
+   * Time from the start of the state to the last report of a leader for any VIP (milliseconds).
+   * Undefined if there was no report.
+   */
+  readonly lastNewLeaderMs: number | undefined;
 }
 
 /** How long the state must last before it's written (milliseconds). */
@@ -106,7 +109,7 @@ export function settleMs(
   if (isLeaderless(reachability)) {
     if (isProxied) return TRANSIENT_MS;
     if (!isStillNew(reachability, known)) return LEADERLESS_MS;
-    return Math.min(Math.max(0, lastNewLeaderMs) + LEADERLESS_MS, BACKLOG_MS);
+    return Math.min(Math.max(0, lastNewLeaderMs ?? 0) + LEADERLESS_MS, BACKLOG_MS);
   }
   if (reachability?.kind === "unreachable") {
     const { reason, isAnnounced } = reachability;

@@ -133,7 +133,7 @@ export class AnnouncedReporter {
   #cluster: ClusterInfo | undefined;
   #reports: SpeakerReports | undefined;
   /** When a speaker last created a ServiceL2Status. */
-  #lastNewLeaderAt = -Infinity;
+  #lastNewLeaderAt: number | undefined;
   /** Since when more urgent work has been waiting without a pause. */
   #busySince: number | undefined;
   #isStopped = false;
@@ -293,7 +293,8 @@ export class AnnouncedReporter {
     const { since, wrongSince } = this.#note(key, isLeaderless(reachability) ? "leaderless" : text);
     const settlesInMs = settleMs(reachability, service, {
       isProxied: this.#isProxied(key),
-      lastNewLeaderMs: this.#lastNewLeaderAt - since,
+      lastNewLeaderMs:
+        this.#lastNewLeaderAt === undefined ? undefined : this.#lastNewLeaderAt - since,
     });
     // Another program removed or changed what we wrote. Back off to avoid a write loop.
     const waitMs = written?.text === text ? 2 * TRANSIENT_MS : settlesInMs;
