@@ -25,6 +25,7 @@ import {
   earliest,
   type Instant,
   isDue,
+  LONG_AGO,
   type Machine,
   type Random,
 } from "../../state-machine/machine.ts";
@@ -145,16 +146,17 @@ interface Host {
 /** When to send the next SYN to the host. Undefined if there is none to send. */
 function nextAttemptAt({ connections }: Host, attempts: number): Instant | undefined {
   if (connections.length >= attempts) return undefined;
-  return (connections.at(-BURST.size)?.sentAt ?? -Infinity) + BURST.everyMs;
+  const oneBurstAgo = connections.at(-BURST.size);
+  return oneBurstAgo === undefined ? LONG_AGO : oneBurstAgo.sentAt + BURST.everyMs;
 }
 
 /**
- * When the host has answered all SYNs, or has had enough time. Infinity while there are still SYNs
+ * When the host has answered all SYNs, or has had enough time. Undefined while there are still SYNs
  * to send.
  */
-function doneAt({ connections }: Host, attempts: number): Instant {
+function doneAt({ connections }: Host, attempts: number): Instant | undefined {
   const last = connections[attempts - 1];
-  if (last === undefined) return Infinity;
+  if (last === undefined) return undefined;
   const answered = connections.filter(({ answer }) => answer !== undefined).length;
   if (answered === attempts) return last.sentAt;
   return last.sentAt + (answered === 0 ? SILENCE_AFTER_MS : LOST_AFTER_MS);
@@ -208,7 +210,7 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
         frames.push(this.#connect(host, now));
       }
     }
-    if (now >= this.#endsAt()) this.outcome ??= this.#conclude();
+    if (isDue(this.#endsAt(this.#began), now)) this.outcome ??= this.#conclude();
     return frames;
   }
 
@@ -219,11 +221,11 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
 
   nextTimeout(): Instant | undefined {
     if (this.outcome !== undefined) return undefined;
-    if (this.#began === undefined) return -Infinity;
+    if (this.#began === undefined) return LONG_AGO;
     const attempts = [...this.#hosts.values()].map((host) =>
       nextAttemptAt(host, this.#address.attempts),
     );
-    return earliest(this.#endsAt(), this.#nextRequestAt(this.#began), ...attempts);
+    return earliest(this.#endsAt(this.#began), this.#nextRequestAt(this.#began), ...attempts);
   }
 
   /** When to send the next ARP or NDP request. Undefined after a reply, or the last request. */
@@ -232,14 +234,13 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     return this.#hosts.size > 0 || afterMs === undefined ? undefined : began + afterMs;
   }
 
-  #endsAt(): Instant {
-    const began = this.#began ?? Infinity;
+  /** Undefined while there are still SYNs to send. */
+  #endsAt(began: Instant): Instant | undefined {
     const hosts = [...this.#hosts.values()];
     if (hosts.length === 0) return began + NO_HOST_AFTER_MS;
-    return Math.max(
-      began + LISTEN_MS,
-      ...hosts.map((host) => doneAt(host, this.#address.attempts)),
-    );
+    const ends = hosts.map((host) => doneAt(host, this.#address.attempts));
+    if (!ends.every((end) => end !== undefined)) return undefined;
+    return Math.max(began + LISTEN_MS, ...ends);
   }
 
   #resolve(): Uint8Array[] {

@@ -372,7 +372,8 @@ export class ConnectionTester {
   }
 
   #describe({ result, mac, ports, connections }: ServiceOutcome): TestStatus {
-    const [node] = this.#macs.entries().find(([, macs]) => macs.includes(mac ?? "")) ?? [];
+    const [node] =
+      this.#macs.entries().find(([, macs]) => mac !== undefined && macs.includes(mac)) ?? [];
     return { from: this.#options.node, result, mac, node, ports, connections };
   }
 

@@ -100,7 +100,7 @@ export class Firewall {
   #resumeTimer: Timer | undefined;
   #state: "new" | "restoring" | "running" | "stopped" = "new";
   #timer: Timer | undefined;
-  #reported = "";
+  #reported: string | undefined;
   #warnings = new Set<string>();
 
   constructor(options: FirewallOptions) {
@@ -237,11 +237,11 @@ export class Firewall {
     const { node: own, leaders, table } = this.#options;
     const statuses = leaders.list().map((object) => {
       const { node = own, since = "" } = (object.status ?? {}) as { node?: string; since?: string };
-      return { service: serviceOf(object) ?? "", node, since: Date.parse(since) || 0 };
+      return { service: serviceOf(object), node, since: Date.parse(since) || 0 };
     });
     // During a move, a Service has two statuses. The newer one comes last, and wins.
     for (const { service, node } of statuses.sort((a, b) => a.since - b.since)) {
-      if (node === own) continue;
+      if (service === undefined || node === own) continue;
       for (const vip of table.addressesOf(service)) this.#former.reported(vip, node);
     }
   }

@@ -8,6 +8,7 @@ import { Informer } from "../../../lib/kube/informer.ts";
 import { isMetalLb } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
+import { nonEmpty } from "../../../lib/non-empty.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
@@ -70,7 +71,8 @@ export class SpeakerPods {
   mayRun(node: string): boolean {
     const startsSince = this.#options.clock.wallMs() - UNREACHABLE_AFTER_MS.absent;
     const isStarting = ({ metadata }: Pod): boolean =>
-      Date.parse(metadata.creationTimestamp ?? "") > startsSince;
+      metadata.creationTimestamp !== undefined &&
+      Date.parse(metadata.creationTimestamp) > startsSince;
     const onNode = this.#pods().filter((pod) => pod.spec?.nodeName === node);
     return onNode.some((pod) => !isNotReady(pod) || isStarting(pod));
   }
@@ -123,9 +125,9 @@ export function peersOf(
 ): ListedPeer[] {
   const best = new Map<string, { readonly pod: Pod; readonly address: string }>();
   for (const pod of found) {
-    const node = pod.spec?.nodeName;
+    const node = nonEmpty(pod.spec?.nodeName);
     const address = addressOf(pod, own.family);
-    const isOnOtherNode = node !== undefined && node !== "" && node !== own.node;
+    const isOnOtherNode = node !== undefined && node !== own.node;
     if (!isOnOtherNode || address === undefined) continue;
     if (pod.status?.phase === "Failed" || pod.status?.phase === "Succeeded") continue;
     const other = best.get(node);
@@ -154,8 +156,8 @@ function addressOf({ spec, status }: Pod, family: IpFamily): string | undefined 
       ? [status?.hostIP, ...(status?.hostIPs ?? []).map(({ ip }) => ip)]
       : [];
   const podIps = [status?.podIP, ...(status?.podIPs ?? []).map(({ ip }) => ip)];
-  for (const text of [...podIps, ...hostIps]) {
-    if (text === undefined || text === "") continue;
+  for (const text of [...podIps, ...hostIps].map(nonEmpty)) {
+    if (text === undefined) continue;
     try {
       const address = parseIpAddress(text);
       if (address.family === family) return formatIpAddress(address);
