@@ -18,7 +18,7 @@ export async function show(
     print(context, output, await resultOf(cluster.view));
     return;
   }
-  let shown = "";
+  let shown: string | undefined;
   for await (const view of changesOf(cluster)) {
     const result = await resultOf(view);
     // Compare the text without ages, because they grow even if nothing changes.

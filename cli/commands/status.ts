@@ -128,12 +128,12 @@ function poolTable({ pools }: ClusterReport): Block {
 }
 
 function nodeTable({ nodes }: ClusterReport): Block {
-  const rows = nodes.map(({ name, speaker, down, leads, bgpServices, obstacle = "" }) => [
+  const rows = nodes.map(({ name, speaker, down, leads, bgpServices, obstacle }) => [
     name,
     down === undefined ? describeSpeaker(speaker) : toned("error", "down"),
     String(leads.length),
     String(bgpServices),
-    obstacle === "" ? "" : `Can't announce: ${obstacle}`,
+    obstacle === undefined ? "" : `Can't announce: ${obstacle}`,
   ]);
   return table(["NODE", "SPEAKER", "LAYER2", "BGP", "NOTE"], rows);
 }

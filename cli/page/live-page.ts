@@ -62,7 +62,7 @@ async function sourceOf(
   let latest: { readonly version: string; readonly view: ClusterView } | undefined;
   const readEnvironment = environmentReader(client, clock);
   let outside: Pick<ClusterView, "environment"> = {};
-  let refreshedAt = -Infinity;
+  let refreshedAt = clock.now();
   const refresh = async (snapshot: Snapshot): Promise<void> => {
     refreshedAt = clock.now();
     // If the read fails, keep the last result. The page already shows that there is an outage.

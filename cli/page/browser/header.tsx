@@ -53,21 +53,21 @@ export function TopBar({ cluster, isLive, query, onQuery }: TopBarProps): JSX.El
 
 interface HeadlineProps {
   readonly report: PageReport;
-  /** Why the report may be out of date, or "". */
-  readonly alert: string;
+  /** Why the report may be out of date. Undefined while the page is live. */
+  readonly alert: string | undefined;
 }
 
 export function Headline({ report, alert }: HeadlineProps): JSX.Element {
   const { problems, cluster } = report;
   const summary = summaryOf(report);
-  const tone = alert === "" ? summary.tone : "error";
+  const tone = alert === undefined ? summary.tone : "error";
   const tab = `${problems.length === 0 ? "" : `(${problems.length}) `}${cluster} - Herald`;
   useEffect(() => showInTab(tab, tone), [tab, tone]);
   return (
     <div class={`headline ${tone}`} role="status">
       <Icon name={tone} />
-      <strong>{alert === "" ? summary.title : "This page isn't live."}</strong>
-      <p>{alert === "" ? <LatestNews report={report} /> : alert}</p>
+      <strong>{alert === undefined ? summary.title : "This page isn't live."}</strong>
+      <p>{alert ?? <LatestNews report={report} />}</p>
     </div>
   );
 }

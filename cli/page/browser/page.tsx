@@ -24,19 +24,19 @@ function Page(): JSX.Element {
   if (report === undefined) {
     return (
       <p role="status" class="loading">
-        {trouble === "" ? "Loading..." : trouble}
+        {trouble ?? "Loading..."}
       </p>
     );
   }
-  const alert = trouble === "" && !report.isConnected ? DISCONNECTED : trouble;
+  const alert = trouble === undefined && !report.isConnected ? DISCONNECTED : trouble;
   const dashboard = <Dashboard report={report} alert={alert} />;
   return report.isPlayground ? <PlaygroundProvider>{dashboard}</PlaygroundProvider> : dashboard;
 }
 
 interface DashboardProps {
   readonly report: PageReport;
-  /** Why the report may be out of date, or "". */
-  readonly alert: string;
+  /** Why the report may be out of date. Undefined while the page is live. */
+  readonly alert: string | undefined;
 }
 
 function Dashboard({ report, alert }: DashboardProps): JSX.Element {
@@ -54,8 +54,13 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
   }, []);
   return (
     <Select value={toggle}>
-      <TopBar cluster={report.cluster} isLive={alert === ""} query={query} onQuery={setQuery} />
-      <main class={alert === "" ? "" : "stale"}>
+      <TopBar
+        cluster={report.cluster}
+        isLive={alert === undefined}
+        query={query}
+        onQuery={setQuery}
+      />
+      <main class={alert === undefined ? "" : "stale"}>
         <Headline report={report} alert={alert} />
         <div class="side" inert={selection !== undefined}>
           {report.problems.length > 0 && <Problems problems={report.problems} />}

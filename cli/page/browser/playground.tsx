@@ -28,22 +28,22 @@ export function PlaygroundProvider({
 export function Plug({ node }: { readonly node: string }): JSX.Element {
   const { unplugged, setPower } = useContext(State);
   const isUnplugged = unplugged.includes(node);
-  /** What the button says while the playground is at work, or "". */
-  const [progress, setProgress] = useState("");
-  const isBusy = progress !== "";
+  /** What the button says while the playground is at work. */
+  const [progress, setProgress] = useState<string>();
+  const isBusy = progress !== undefined;
   const action = isUnplugged ? "Plug it in" : "Pull the plug";
-  const [failure, setFailure] = useState("");
+  const [failure, setFailure] = useState<string>();
   const toggle = (): void => {
     if (isBusy) return;
     setProgress(isUnplugged ? "Starting..." : "Pulling...");
-    setFailure("");
+    setFailure(undefined);
     setPower(node, isUnplugged)
       .catch((error: Error) => setFailure(error.message))
-      .finally(() => setProgress(""));
+      .finally(() => setProgress(undefined));
   };
   return (
     <div class="plug">
-      {failure !== "" && <p role="alert">{failure}</p>}
+      {failure !== undefined && <p role="alert">{failure}</p>}
       <button
         type="button"
         class={isUnplugged ? "button primary" : "button"}

@@ -32,36 +32,36 @@ function pause(ms: number): Promise<void> {
 export interface LiveReport {
   /** Undefined until the first report arrives. */
   readonly report: PageReport | undefined;
-  /** Why the page can't get a new report, or "". */
-  readonly trouble: string;
+  /** Why the page can't get a new report. Undefined if it can. */
+  readonly trouble: string | undefined;
 }
 
 /** The newest report, for as long as the page is open. */
 export function useReport(): LiveReport {
   const [report, setReport] = useState<PageReport>();
-  const [trouble, setTrouble] = useState("");
+  const [trouble, setTrouble] = useState<string>();
   useEffect(() => void follow(setReport, setTrouble), []);
   return { report, trouble };
 }
 
 async function follow(
   onReport: (report: PageReport) => void,
-  onTrouble: (message: string) => void,
+  onTrouble: (message: string | undefined) => void,
 ): Promise<never> {
-  let etag = "";
+  let etag: string | undefined;
   for (;;) {
     try {
       const response = await request("report", "GET", etag);
-      onTrouble("");
+      onTrouble(undefined);
       if (!response.ok) continue;
       const report = (await response.json()) as PageReport;
-      etag = response.headers.get("etag") ?? "";
+      etag = response.headers.get("etag") ?? undefined;
       onReport(report);
       // Pause longer in a large cluster, which changes all the time, and whose reports take longer
       // to make.
       await pause(Math.min(50 + report.services.length, RETRY_MS));
     } catch (error) {
-      etag = "";
+      etag = undefined;
       onTrouble((error as Error).message);
       await pause(RETRY_MS);
     }

@@ -8,8 +8,8 @@ export interface Incident {
   readonly at: string;
   /** True if the node failed, and false if the moves were planned. */
   readonly isFailover: boolean;
-  /** The previous leader, or "" if unknown. */
-  readonly from: string;
+  /** The previous leader, if it's known. */
+  readonly from: string | undefined;
   /** What happened, as a sentence. */
   readonly message: string;
   /** The longest interruption of its moves. Absent if none was measured. */
@@ -42,15 +42,17 @@ function splitAtPauses(moves: readonly TimelineEntry[]): Burst[] {
   const bursts: Burst[] = [];
   for (const move of moves) {
     const burst = bursts.at(-1);
-    const pauseMs = Date.parse(burst?.at(-1)?.at ?? "") - Date.parse(move.at);
-    if (burst !== undefined && pauseMs <= SAME_INCIDENT_MS) burst.push(move);
+    const next = burst?.at(-1);
+    const isSameIncident =
+      next !== undefined && Date.parse(next.at) - Date.parse(move.at) <= SAME_INCIDENT_MS;
+    if (burst !== undefined && isSameIncident) burst.push(move);
     else bursts.push([move]);
   }
   return bursts;
 }
 
 function incidentOf(moves: Burst): Incident {
-  const [{ at, from = "", reason }] = moves;
+  const [{ at, from, reason }] = moves;
   const interruptions = moves.flatMap(({ interruptionMs }) => interruptionMs ?? []);
   return {
     at,

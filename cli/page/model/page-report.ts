@@ -29,8 +29,8 @@ export interface PageReport {
 }
 
 export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" | "obstacle"> {
-  /** The node's InternalIP, or "". */
-  readonly address: string;
+  /** The node's InternalIP. */
+  readonly address: string | undefined;
   readonly isDown: boolean;
   /** When the speakers found that the node is down (RFC 3339). */
   readonly downSince?: string;
@@ -85,7 +85,7 @@ function nodesOf({ nodes, sessions }: ClusterReport, { snapshot }: ClusterView):
       name,
       ready,
       speaker,
-      address: addresses.get(name) ?? "",
+      address: addresses.get(name),
       // In some clusters, the speakers don't watch each other. So a node also counts as down if
       // Kubernetes says that neither the node nor its speaker is ready.
       isDown: down !== undefined || (!ready && speaker !== "ready"),

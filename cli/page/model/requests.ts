@@ -17,7 +17,8 @@ export interface Outage {
 export function outagesOf(buckets: readonly RequestBucket[]): Outage[] {
   const outages: Outage[] = [];
   for (const { at } of buckets.filter(({ failed }) => failed > 0)) {
-    const isContinued = at - (outages.at(-1)?.end ?? -Infinity) <= SAME_OUTAGE_MS;
+    const last = outages.at(-1);
+    const isContinued = last !== undefined && at - last.end <= SAME_OUTAGE_MS;
     const previous = isContinued ? outages.pop() : undefined;
     outages.push({ start: previous?.start ?? at, end: at + BUCKET_MS });
   }

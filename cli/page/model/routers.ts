@@ -9,8 +9,8 @@ export interface Router {
   readonly name: string;
   /** Names of the BGPPeers that point to this router. */
   readonly peers: readonly string[];
-  /** A number, "internal", or "external". "" if no BGPPeer is left. */
-  readonly asn: string;
+  /** A number, "internal", or "external". Undefined if no BGPPeer is left. */
+  readonly asn: string | undefined;
   /** In the order of the nodes. */
   readonly sessions: readonly SessionStatus[];
 }
@@ -32,7 +32,7 @@ export function routersOf(parts: ClusterParts, down: ReadonlySet<string>): Route
   return [...names].sort(naturally).map((name) => ({
     name,
     peers: (peers.get(name) ?? []).map((peer) => peer.name),
-    asn: String(peers.get(name)?.[0]?.peerAsn ?? ""),
+    asn: peers.get(name)?.[0]?.peerAsn.toString(),
     sessions: (sessions.get(name) ?? []).toSorted((a, b) => naturally(a.node, b.node)),
   }));
 }

@@ -27,8 +27,7 @@ export interface ServiceDetails extends ServiceReport {
 
 export interface PodEndpoint {
   readonly address: string;
-  /** "" if unknown. */
-  readonly node: string;
+  readonly node: string | undefined;
   readonly isReady: boolean;
 }
 
@@ -56,7 +55,7 @@ function podsOf(name: string, { snapshot }: ClusterView): PodEndpoint[] {
     .flatMap(({ endpoints }) => endpoints ?? [])
     .map(({ addresses, nodeName, conditions }) => ({
       address: addresses[0] ?? "",
-      node: nodeName ?? "",
+      node: nodeName,
       isReady: conditions?.ready !== false,
     }));
 }

@@ -68,7 +68,9 @@ function bgpWires(router: Router, path?: ServiceDetails): Wire[] {
  * kube-proxy can pick there. The pods of a node share one wire.
  */
 export function podWiresOf({ pods, isLocal }: ServiceDetails, entries: readonly string[]): Wire[] {
-  const hosts = [...new Set(pods.filter(({ isReady }) => isReady).map(({ node }) => node))];
+  const hosts = [
+    ...new Set(pods.filter(({ isReady }) => isReady).flatMap(({ node }) => node ?? [])),
+  ];
   return entries.flatMap((entry) =>
     hosts
       .filter((host) => !isLocal || host === entry)

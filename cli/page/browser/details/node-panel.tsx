@@ -34,7 +34,7 @@ export function NodePanel({ node, report }: NodePanelProps): JSX.Element {
         of={{
           State: <span class={`state ${tone}`}>{label}</span>,
           Since: downSince !== undefined && <Time at={downSince} />,
-          Address: address !== "" && <code>{address}</code>,
+          Address: address !== undefined && <code>{address}</code>,
           Kubernetes: ready ? "Ready" : "Not ready",
           Speaker: !node.isDown && SPEAKER[speaker],
           "Can't announce": !node.isDown && obstacle,

@@ -157,7 +157,7 @@ function Pods({ details: { pods, isLocal } }: PanelProps): JSX.Element {
       </p>
       {shown.map(({ address, node, isReady }) => (
         <p key={`${address} ${node}`} class={`state ${isReady ? "good" : "error"}`}>
-          <code>{address}</code> {node !== "" && `on ${node}`}
+          <code>{address}</code> {node !== undefined && `on ${node}`}
           {!isReady && ", not ready"}
         </p>
       ))}

@@ -7,7 +7,8 @@ import { Icon } from "../icons.tsx";
 import { Select } from "../selection.ts";
 
 interface ChipProps {
-  readonly vip: Vip;
+  /** A Service that waits for its address has a chip too. */
+  readonly vip: Omit<Vip, "address"> & { readonly address: string | undefined };
   readonly isSelected: boolean;
   /** Draws only a dot. The Tab key skips dots: their Services are in the details of the node. */
   readonly isDot?: boolean;
@@ -21,10 +22,10 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
     <button
       type="button"
       class={`${isDot ? "dot" : "chip"} ${severity ?? protocol}`}
-      data-vip={address}
+      data-vip={address ?? ""}
       data-service={name}
       data-protocol={protocol}
-      title={address === "" ? name : `${name}, ${address}, ${PROTOCOL_NAMES[protocol]}`}
+      title={address === undefined ? name : `${name}, ${address}, ${PROTOCOL_NAMES[protocol]}`}
       aria-pressed={isSelected}
       tabIndex={isDot ? -1 : 0}
       onClick={() => select({ kind: "Service", name })}
@@ -36,7 +37,7 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
             {shortName(name)}
           </b>
           <code>
-            <bdi>{address === "" ? "no IP" : address}</bdi>
+            <bdi>{address ?? "no IP"}</bdi>
           </code>
         </>
       )}

@@ -122,7 +122,7 @@ function Unannounced({ services, selected }: UnannouncedProps): JSX.Element | nu
       {shown.map((service) => (
         <Chip
           key={service.name}
-          vip={{ service, address: service.addresses[0] ?? "", protocol: "layer2" }}
+          vip={{ service, address: service.addresses[0], protocol: "layer2" }}
           isSelected={service.name === selected}
         />
       ))}

@@ -131,7 +131,7 @@ function Dots({ node, vips, path }: NodeBoxProps): JSX.Element {
  * At most `count` VIPs, in their original order. VIPs of the selected Service and of Services with
  * problems are the last to be left out.
  */
-function mostImportant(vips: readonly Vip[], count: number, selected = ""): readonly Vip[] {
+function mostImportant(vips: readonly Vip[], count: number, selected?: string): readonly Vip[] {
   const weightOf = ({ service: { name, severity } }: Vip): number =>
     name === selected ? 2 : Number(severity !== undefined);
   const kept = new Set(vips.toSorted((a, b) => weightOf(b) - weightOf(a)).slice(0, count));
