@@ -209,7 +209,7 @@ export class Cluster {
     await this.clock.advance(ms);
   }
 
-  takeDownA(): Promise<void> {
+  powerOffA(): Promise<void> {
     this.silent.add("a");
     return this.report({ a: [], b: ["a"], c: ["a"] });
   }

@@ -17,7 +17,7 @@ describe("the pods of a node that is down", () => {
   test("leave the slices that Kubernetes manages, without kube-controller-manager", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.setService("foreign", ["a2", "b2"], {});
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a1", "a2"]);
     expect(await cluster.serving()).toEqual(["b1"]);
     expect(await cluster.serving("foreign")).toEqual(["a2", "b2"]);
@@ -26,7 +26,7 @@ describe("the pods of a node that is down", () => {
   test("stay ready if no admission policy limits the controller", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.hasPolicy = false;
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual([]);
     expect(cluster.warnings).toContainEqual(expect.stringContaining("ValidatingAdmissionPolicy"));
   });
@@ -56,7 +56,7 @@ describe("the pods of a node that is down", () => {
 
   test("are marked when the other replica becomes ready", async () => {
     const cluster = clusterWith("a1", "b1!");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual([]);
     expect(cluster.warnings).toEqual([expect.stringMatching(/no ready pod .*: default\/web$/)]);
 
@@ -96,18 +96,18 @@ describe("the pods of a node that is down", () => {
   test("are marked in a second outage, although a stale report named it all along", async () => {
     const cluster = clusterWith("a1", "b1");
     await cluster.report({ gone: ["a"] });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] });
     expect(await cluster.marked()).toEqual([]);
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a1"]);
   });
 
   test("are marked if its kubelet has reported the Node as not ready before", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.setNode("a", "False");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.serving()).toEqual(["b1"]);
 
     // A node can stay down for weeks.
@@ -119,7 +119,7 @@ describe("the pods of a node that is down", () => {
   test("are marked when the speakers that report it become ready", async () => {
     const cluster = clusterWith("a1", "b1");
     for (const node of "bc") cluster.setSpeaker(node, "False");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual([]);
 
     for (const node of "bc") cluster.setSpeaker(node, "True");
@@ -129,7 +129,7 @@ describe("the pods of a node that is down", () => {
 
   test("are marked in a second outage, although the first one ended during a pass", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     const list = cluster.client.list.bind(cluster.client);
     const slow = vi.spyOn(cluster.client, "list").mockImplementation(async (type, options) => {
       const result = await list(type, options);
@@ -142,7 +142,7 @@ describe("the pods of a node that is down", () => {
     await cluster.report({ b: [], c: [] }, 10_000);
     expect(await cluster.marked()).toEqual([]);
 
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a1"]);
   });
 
@@ -161,7 +161,7 @@ describe("the pods of a node that is down", () => {
     const error = new KubeError({ code: 500, reason: "InternalError", message: "no leader" });
     cluster.client.failNext({ verb: "patch", plural: "pods", times: 3, error });
     cluster.client.failNext({ verb: "patch", plural: "endpointslices", times: 2, error });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await cluster.clock.advance(10_000);
     expect(await cluster.serving()).toEqual(["b1"]);
   });
@@ -169,7 +169,7 @@ describe("the pods of a node that is down", () => {
   test("aren't marked again after a live kubelet has reverted the mark", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.setService("web", ["a1", "b1"]);
     await cluster.report({ b: ["a", "x"] }, 10_000);
     expect(await cluster.marked()).toEqual([]);
@@ -181,7 +181,7 @@ describe("the pods of a node that is down", () => {
     const slice = await cluster.client.get(endpointSlices, { namespace: "default", name: "web" });
     Object.assign(slice.endpoints?.[0] ?? {}, { nodeName: "a" });
     cluster.client.put(endpointSlices, slice);
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual([]);
   });
 
@@ -203,14 +203,14 @@ describe("the pods of a node that is down", () => {
       await sleep(cluster.clock, 50);
       return get(...args);
     });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     slow.mockRestore();
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
   test("leave their slices in several passes if one namespace has many", async () => {
     const cluster = clusterWith("b1", ...Array.from({ length: 250 }, (_, index) => `a${index}`));
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await cluster.clock.advance(2_000);
     expect(await cluster.serving()).toEqual(["b1"]);
   });
@@ -223,7 +223,7 @@ describe("the pods of a node that is down", () => {
       addressType: "IPv4",
       endpoints: [{ addresses: [], ...slice.endpoints?.[0], conditions: { ready: false } }],
     });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.setService("web", ["a1", "b1"]);
     await cluster.clock.advance(2_000);
     expect(await cluster.marked()).toEqual(["a1"]);
@@ -235,7 +235,7 @@ describe("a pod on a node that is down", () => {
     cluster.owners.set("a-x7k2p", metadata);
     cluster.setService("web", ["a-x7k2p", "a2", "b1"]);
     cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     const marked = await cluster.marked();
     expect(marked).toContain("a2");
     return marked.includes("a-x7k2p");
@@ -314,7 +314,7 @@ describe("a node that doesn't answer", () => {
 
   test("is down although a renewal of its Lease arrives late", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await cluster.clock.advance(7_000);
     cluster.renewLease("a");
     await cluster.clock.advance(40_000);
@@ -331,7 +331,7 @@ describe("a node that doesn't answer", () => {
     const cluster = clusterWith("a1", "b1");
     const error = new KubeError({ code: 403, reason: "Forbidden", message: "no" });
     cluster.client.failNext({ verb: "get", plural: "pods", times: Infinity, error });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.setNode("a", "Unknown");
     await cluster.clock.advance(610_000);
     expect(cluster.warnings).toEqual([expect.stringContaining("a request failed")]);
@@ -345,7 +345,7 @@ describe("a node that doesn't answer", () => {
       if (type.plural === "leases") await sleep(cluster.clock, 1_500);
       return get(type, ...rest);
     });
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.serving()).toEqual(["b1"]);
   });
 
@@ -364,7 +364,7 @@ describe("a node that doesn't answer", () => {
     expect(await cluster.marked()).toEqual([]);
 
     cluster.since = "2026-01-02T00:00:00Z";
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect(await cluster.marked()).toEqual(["a1"]);
   });
 
@@ -372,7 +372,7 @@ describe("a node that doesn't answer", () => {
     const cluster = new Cluster();
     cluster.setService("web", ["a1", "b1"]);
     let stop = cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await cluster.runKubelets(30);
     const patch = vi.spyOn(cluster.client, "patch");
     for (let rollout = 0; rollout < 2; rollout++) {
@@ -396,7 +396,7 @@ describe("a mark", () => {
   test("ends when its Service has no survivor, and returns when it has one", async () => {
     const cluster = clusterWith("a1", "b1");
     cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await cluster.setReady("b1", false);
     expect([await cluster.marked(), await cluster.serving()]).toEqual([[], ["a1"]]);
     await cluster.setReady("b1", true);
@@ -405,7 +405,7 @@ describe("a mark", () => {
 
   test("ends when the survivor's node goes down too", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.silent.add("b");
     await cluster.report({ c: ["a", "b"] }, 3_000);
     expect(await cluster.serving()).toEqual(["a1", "b1"]);
@@ -413,7 +413,7 @@ describe("a mark", () => {
 
   test("stays without a survivor if the Node isn't ready", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.setNode("a", "Unknown");
     await cluster.setReady("b1", false);
     expect(await cluster.marked()).toEqual(["a1"]);
@@ -421,7 +421,7 @@ describe("a mark", () => {
 
   test("returns after the node has answered for a moment that the speakers missed", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     for (let blip = 0; blip < 8; blip++) {
       cluster.silent.clear();
       await cluster.clock.advance(100);
@@ -435,7 +435,7 @@ describe("a mark", () => {
   test("is taken back when the same speaker answers, and set again in a new outage", async () => {
     const cluster = clusterWith("a1", "a2!", "b1");
     for (let outage = 0; outage < 2; outage++) {
-      await cluster.takeDownA();
+      await cluster.powerOffA();
       expect(await cluster.serving()).toEqual(["b1"]);
       cluster.silent.clear();
       await cluster.report({ b: [], c: [] }, 300);
@@ -450,7 +450,7 @@ describe("a mark", () => {
     const cluster = new Cluster();
     cluster.setService("web", ["a1", "b1"], {});
     cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     expect([await cluster.marked(), await cluster.serving()]).toEqual([["a1"], ["a1", "b1"]]);
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 300);
@@ -461,7 +461,7 @@ describe("a mark", () => {
     const cluster = new Cluster();
     cluster.setService("web", ["a1", "b1"]);
     const stop = cluster.start();
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await stop();
     cluster.start();
     await cluster.clock.advance(1_000);
@@ -484,7 +484,7 @@ describe("a mark", () => {
     ],
   ])("is left to the kubelet if %s", async (_, change) => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     await change(cluster);
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 10_000);
@@ -494,7 +494,7 @@ describe("a mark", () => {
 
   test("leaves the slice when the kubelet reverts it", async () => {
     const cluster = clusterWith("a1", "b1");
-    await cluster.takeDownA();
+    await cluster.powerOffA();
     cluster.processes.set("a", "second");
     cluster.silent.clear();
     await cluster.report({ b: [], c: [] }, 5_000);

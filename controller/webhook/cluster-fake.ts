@@ -57,7 +57,7 @@ export class Cluster {
     return this;
   }
 
-  async review(kind: Kind, request: object): Promise<Answer> {
+  async sendReview(kind: Kind, request: object): Promise<Answer> {
     const version = kind === "bgppeer" ? "v1beta2" : "v1beta1";
     const route = webhookRoutes({ client: this.client, namespace }).get(
       `/validate-metallb-io-${version}-${kind}`,
@@ -77,7 +77,7 @@ export class Cluster {
   }
 
   create(kind: Kind, name: string, spec: unknown, metadata: object = {}): Promise<Answer> {
-    return this.review(kind, {
+    return this.sendReview(kind, {
       operation: "CREATE",
       name,
       object: object(name, spec, metadata),
@@ -91,7 +91,7 @@ export class Cluster {
     { from, to, metadata = {} }: { from: unknown; to: unknown; metadata?: object },
   ): Promise<Answer> {
     this.client.put(types[kind], object(name, from));
-    return this.review(kind, {
+    return this.sendReview(kind, {
       operation: "UPDATE",
       name,
       object: object(name, to, metadata),

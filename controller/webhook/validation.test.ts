@@ -204,7 +204,7 @@ describe("each refusal names object and field", () => {
       name: "new",
       object: object("new", {}, { namespace: "default" }),
     };
-    const answer = await cluster.review(kind, request);
+    const answer = await cluster.sendReview(kind, request);
     expect(answer).toMatchObject({
       allowed: false,
       status: {
@@ -212,11 +212,15 @@ describe("each refusal names object and field", () => {
       },
     });
     expect(
-      await cluster.review(kind, { ...request, operation: "UPDATE", oldObject: request.object }),
+      await cluster.sendReview(kind, {
+        ...request,
+        operation: "UPDATE",
+        oldObject: request.object,
+      }),
       "what lies there already may be cleaned up",
     ).toMatchObject({ allowed: true });
     expect(
-      await cluster.review(kind, { operation: "DELETE", namespace: "default", name: "new" }),
+      await cluster.sendReview(kind, { operation: "DELETE", namespace: "default", name: "new" }),
     ).toMatchObject({ allowed: true });
   });
 
@@ -407,7 +411,7 @@ describe("deleting a BFDProfile", () => {
     const cluster = new Cluster()
       .has("bgppeer", "p1", peer())
       .has("bgppeer", "p2", peer({ bfdProfile: "fast" }));
-    expect(await cluster.review("bfdprofile", request)).toMatchObject({
+    expect(await cluster.sendReview("bfdprofile", request)).toMatchObject({
       allowed: false,
       status: {
         message:
@@ -415,19 +419,22 @@ describe("deleting a BFDProfile", () => {
           "Remove spec.bfdProfile from that BGPPeer first",
       },
     });
-    expect(await cluster.review("bfdprofile", { ...request, name: "slow" })).toMatchObject({
+    expect(await cluster.sendReview("bfdprofile", { ...request, name: "slow" })).toMatchObject({
       allowed: true,
     });
     cluster.has("bgppeer", "p2", peer({ bfdProfile: "fast" }), {
       deletionTimestamp: "2026-01-01T00:00:00Z",
     });
-    expect(await cluster.review("bfdprofile", request)).toMatchObject({ allowed: true });
+    expect(await cluster.sendReview("bfdprofile", request)).toMatchObject({ allowed: true });
   });
 
   test("takes the name from the object when many are deleted at once", async () => {
     const cluster = new Cluster().has("bgppeer", "p2", peer({ bfdProfile: "fast" }));
     expect(
-      await cluster.review("bfdprofile", { operation: "DELETE", oldObject: object("fast", {}) }),
+      await cluster.sendReview("bfdprofile", {
+        operation: "DELETE",
+        oldObject: object("fast", {}),
+      }),
     ).toMatchObject({ allowed: false });
   });
 });

@@ -116,7 +116,7 @@ export class LivePage {
   }
 
   /** Writes a PNG of the window. */
-  async takePicture(path: string): Promise<void> {
+  async saveScreenshot(path: string): Promise<void> {
     const { data } = await this.#browser.send("Page.captureScreenshot");
     writeFileSync(path, Buffer.from(String(data), "base64"));
   }

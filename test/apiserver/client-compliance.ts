@@ -38,17 +38,17 @@ async function refusal(call: Promise<unknown>): Promise<KubeError> {
   return error;
 }
 
-/** Takes `count` events, without bookmarks. */
-async function take<T>(
+/** Waits for `count` events, without bookmarks. */
+async function collectEvents<T>(
   events: AsyncIterable<WatchEvent<T>>,
   count: number,
 ): Promise<WatchEvent<T>[]> {
-  const taken: WatchEvent<T>[] = [];
+  const collected: WatchEvent<T>[] = [];
   for await (const event of events) {
-    if (event.type !== "BOOKMARK") taken.push(event);
-    if (taken.length === count) break;
+    if (event.type !== "BOOKMARK") collected.push(event);
+    if (collected.length === count) break;
   }
-  return taken;
+  return collected;
 }
 
 /** Declares the tests. `setUp` runs once before them, and gives a client of an empty API server. */
@@ -238,7 +238,7 @@ function declareWatchTests(): void {
     await client.patch(leases, name, { spec: { holderIdentity: "b" } });
     await client.delete(leases, name);
     const transform = <T extends object>(object: T): T => ({ ...object, extra: true });
-    const events = await take(
+    const events = await collectEvents(
       client.watch(leases, { namespace, resourceVersion, signal: abort.signal, transform }),
       3,
     );
@@ -252,7 +252,7 @@ function declareWatchTests(): void {
     await client.create(leases, lease("moves", { in: "yes" }));
     const { resourceVersion } = await client.list(leases, { namespace, labelSelector: "in=yes" });
     const abort = new AbortController();
-    const watching = take(
+    const watching = collectEvents(
       client.watch(leases, {
         namespace,
         labelSelector: "in=yes",
@@ -276,7 +276,10 @@ function declareWatchLifecycleTests(): void {
   test("an aborted watch ends without an error", async () => {
     const { resourceVersion } = await client.list(nodes);
     const abort = new AbortController();
-    const watching = take(client.watch(nodes, { resourceVersion, signal: abort.signal }), 1);
+    const watching = collectEvents(
+      client.watch(nodes, { resourceVersion, signal: abort.signal }),
+      1,
+    );
     await client.list(nodes);
     abort.abort();
     expect(await watching).toEqual([]);
@@ -286,7 +289,7 @@ function declareWatchLifecycleTests(): void {
     const { resourceVersion } = await client.list(nodes);
     const abort = new AbortController();
     const opened = Promise.withResolvers<string>();
-    const watching = take(
+    const watching = collectEvents(
       client.watch(nodes, {
         resourceVersion,
         signal: abort.signal,
@@ -305,7 +308,7 @@ function declareWatchLifecycleTests(): void {
         refused.push("open");
       },
     };
-    await refusal(take(client.watch(nodes, none), 1));
+    await refusal(collectEvents(client.watch(nodes, none), 1));
     expect(refused).toEqual([]);
   });
 }

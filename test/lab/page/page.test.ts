@@ -72,7 +72,7 @@ describe.skipIf(reason !== undefined)(
       );
       await soon(() => page.count(".wires .error")).toBe(3);
       expect(await page.evaluate("window.flights")).toBeGreaterThan(0);
-      await takePicture(page);
+      await saveScreenshot(page);
 
       await page.click(WEB);
       await soon(() => page.text(".path")).toMatch(
@@ -138,10 +138,10 @@ describe.skipIf(reason !== undefined)(
 );
 
 /** With HERALD_PICTURES=docs/images, updates the picture in the documentation. */
-async function takePicture(page: LivePage): Promise<void> {
+async function saveScreenshot(page: LivePage): Promise<void> {
   const directory = process.env["HERALD_PICTURES"];
   if (directory === undefined) return;
   await page.resize(1280, 686, 1.5);
   await page.evaluate("document.getAnimations().forEach((animation) => animation.finish())");
-  await page.takePicture(join(directory, "live-page-light.png"));
+  await page.saveScreenshot(join(directory, "live-page-light.png"));
 }
