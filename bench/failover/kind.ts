@@ -2,8 +2,9 @@
  * A node of the reference cluster loses power, while a client sends HTTP requests through Traefik:
  * when does the last failed request begin? The node always has the VIP, or else Traefik's watch.
  *
- * `--only=plain,etcd,manager,deployment,defaults,blind,metallb` selects cases. `--runs=N` applies
- * to the first four, and `--comparisons=N` to the others, which take much longer.
+ * `--only=plain,etcd,manager,api,deployment,defaults,blind,metallb,metallb-etcd` selects cases.
+ * `--runs=N` applies to the first five, and `--comparisons=N` to the others, which take much
+ * longer.
  */
 import assert from "node:assert/strict";
 import { leadingController } from "../../lab/cluster/herald-processes.ts";
@@ -21,6 +22,19 @@ import { forgetConnections } from "./outage.ts";
 
 /** An outage is over after this time without a failure, in which the client sends 125 requests. */
 const QUIET_MS = 5_000;
+
+/** Three of five starts of the controllers give a suitable choice of API servers. */
+const MAX_RESTARTS = 15;
+const CONTROLLERS = [
+  "--namespace=metallb-system",
+  "--selector=app.kubernetes.io/component=controller",
+];
+
+/** A pod's node, and the node of the API server to which the pod is connected. */
+interface ApiConnection {
+  readonly node: string;
+  readonly apiServer: string | undefined;
+}
 
 /** What the node runs, besides an API server, an etcd member, and one pod of each workload. */
 interface Role {
@@ -54,6 +68,10 @@ try {
     const runs = { count: wantedRuns(5), goal: role.goal };
     await measure(`Herald, ${role.title}`, runs, () => prepareHerald(role));
   }
+  if (isWanted("api")) {
+    const runs = { count: wantedRuns(5), goal: ROLES.plain.goal };
+    await measure("Herald, the API server of the controllers", runs, prepareControllersServer);
+  }
   if (isWanted("deployment")) {
     await deleteTraefik();
     // As in Traefik's chart, the policy is Cluster. So Traefik's own pod needs a mark too.
@@ -67,13 +85,17 @@ try {
     const title = `Herald, Traefik without the guide's settings, watching ${where}`;
     await measure(title, { count: comparisons }, () => prepareDefaults(name === "blind"));
   }
-  if (isWanted("metallb")) {
+  const metalLbRoles = [
+    ...(isWanted("metallb") ? [ROLES.plain] : []),
+    ...(isWanted("metallb-etcd") ? [ROLES.etcd] : []),
+  ];
+  if (metalLbRoles.length > 0) {
     await lab.clear();
     await installMetalLb(lab);
     await installIngress(lab);
-    for (const role of [ROLES.plain, ROLES.etcd]) {
-      await measure(`MetalLB, ${role.title}`, { count: comparisons }, () => prepareMetalLb(role));
-    }
+  }
+  for (const role of metalLbRoles) {
+    await measure(`MetalLB, ${role.title}`, { count: comparisons }, () => prepareMetalLb(role));
   }
 } finally {
   await KindLab.remove();
@@ -116,6 +138,27 @@ async function prepareHerald(role: Role): Promise<string> {
   return victim;
 }
 
+/**
+ * Every controller that survives is connected to the node's API server. Each connects to a random
+ * one, so the controllers restart until there is such a node.
+ */
+async function prepareControllersServer(): Promise<string> {
+  for (let attempt = 0; attempt < MAX_RESTARTS; attempt++) {
+    await expectMembers(lab);
+    const controllers = await connectionsOf(CONTROLLERS);
+    const victim = lab.nodes.find((node) =>
+      controllers.every((each) => each.node === node || each.apiServer === node),
+    );
+    if (victim !== undefined) {
+      await Promise.all([placeEtcdLeader(victim, ROLES.plain), moveVip(victim)]);
+      return victim;
+    }
+    await lab.kubectl(["delete", "pods", ...CONTROLLERS]);
+    await lab.kubectl(["wait", "pods", "--for=condition=Ready", "--timeout=120s", ...CONTROLLERS]);
+  }
+  throw new Error(`the controllers chose different API servers ${MAX_RESTARTS} times`);
+}
+
 /** MetalLB's VIP can't be moved, so its node may also run the active kube-controller-manager. */
 async function prepareMetalLb(role: Role): Promise<string> {
   const victim = await lab.answerer(INGRESS_VIP);
@@ -133,14 +176,16 @@ function prepareDefaults(isBlind: boolean): Promise<string> {
       await deleteTraefik();
       await installIngress(lab, { followsGuide: false });
       await expectMembers(lab);
-      const watched = await Promise.all(lab.nodes.map(watchedByTraefik));
+      const traefik = await connectionsOf(["--selector=app=traefik"]);
       const manager = await activeControllerManager(lab);
       const blindWithout = (victim: string): string[] =>
-        lab.nodes.filter((node, index) => node !== victim && watched[index] === victim);
+        traefik
+          .filter(({ node, apiServer }) => node !== victim && apiServer === victim)
+          .map(({ node }) => node);
       const victim = lab.nodes
         .toSorted((a, b) => Number(a === manager) - Number(b === manager))
         .find((node) => blindWithout(node).length > 0 === isBlind);
-      assert.ok(victim !== undefined, `Traefik watches ${watched.join(", ")}`);
+      assert.ok(victim !== undefined, `Traefik has the connections ${JSON.stringify(traefik)}`);
       await placeEtcdLeader(victim, ROLES.plain);
       await moveVip(blindWithout(victim)[0] ?? victim);
       return victim;
@@ -154,13 +199,21 @@ async function deleteTraefik(): Promise<void> {
   await lab.kubectl(["delete", ...workloads, "--ignore-not-found", "--cascade=foreground"]);
 }
 
-/** The node of the API server to which Traefik's pod on this node has its connection. */
-async function watchedByTraefik(node: string): Promise<string | undefined> {
-  const pods = ["pods", "--selector=app=traefik", `--field-selector=spec.nodeName=${node}`];
-  const ip = await lab.kubectl(["get", ...pods, "-o=jsonpath={.items[0].status.podIP}"]);
-  const filter = ["--proto=tcp", "--state=ESTABLISHED", "--dport=443", `--src=${ip}`];
-  const { stdout } = await lab.exec(node, ["conntrack", "--dump", ...filter]);
-  return lab.nodes.find((each) => stdout.includes(`src=${lab.nodeAddress(each)} `));
+/** @param selection the arguments of `kubectl get pods` */
+async function connectionsOf(selection: readonly string[]): Promise<ApiConnection[]> {
+  const columns = "--output=custom-columns=:.spec.nodeName,:.status.podIP";
+  const pods = await lab.kubectl(["get", "pods", ...selection, columns, "--no-headers"]);
+  const connections = pods
+    .trim()
+    .split("\n")
+    .map(async (line) => {
+      const [node = "", ip] = line.split(/ +/);
+      const filter = ["--proto=tcp", "--state=ESTABLISHED", "--dport=443", `--src=${ip}`];
+      const { stdout } = await lab.exec(node, ["conntrack", "--dump", ...filter]);
+      const apiServer = lab.nodes.find((each) => stdout.includes(`src=${lab.nodeAddress(each)} `));
+      return { node, apiServer };
+    });
+  return Promise.all(connections);
 }
 
 function placeEtcdLeader(victim: string, { hasEtcdLeader }: Role): Promise<void> {

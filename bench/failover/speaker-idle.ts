@@ -1,7 +1,7 @@
 /**
- * CPU time and memory of the speakers while nothing happens, and the API requests of all programs,
- * with Herald and then with MetalLB on the same nodes. The other programs on the machine disturb
- * the CPU time of both.
+ * CPU time and memory of the speakers while nothing happens, and the API requests of all programs.
+ * Herald and MetalLB run in two labs at the same time, so that other programs on the machine
+ * disturb both alike.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ import { IMAGE_ENVIRONMENT, memoryOf } from "../process-memory.ts";
 import { Samples, wantedRuns } from "../samples.ts";
 import { AuditLog, summarize } from "../scaling/audit-log.ts";
 import { switchController, switchToMetalLb } from "./metallb.ts";
-import { onScene } from "./scene.ts";
+import { type FailoverFixture, onScene } from "./scene.ts";
 
 /** Each run measures every speaker. */
 const RUNS = 3;
@@ -27,41 +27,35 @@ const SETTLE_MS = 240_000;
 const MEASURE_MS = 200_000;
 const DAY_MS = 86_400_000;
 
-/** The names of the speakers' processes, and the user agents of all programs. */
-interface Names {
+interface Product {
+  readonly samples: Samples;
+  /** The names of the speakers' processes. */
   readonly speakers: RegExp;
+  /** The user agents of all programs. */
   readonly agents: RegExp;
+  readonly audit: AuditLog;
 }
-
-const HERALD: Names = { speakers: /^speaker-node\d+$/, agents: /^herald-/ };
-const METALLB: Names = { speakers: /^metallb-/, agents: /^(speaker|controller)$/ };
 
 const runs = wantedRuns(RUNS);
-const herald = new Samples("speaker-idle", "Herald");
-const metallb = new Samples("speaker-idle", "MetalLB");
-const folder = mkdtempSync(join(tmpdir(), "herald-audit-"));
-process.on("exit", () => rmSync(folder, { recursive: true }));
-const audit = new AuditLog(folder, []);
-if (herald.count < runs || metallb.count < runs) {
-  const options = {
-    name: "bench-idle",
-    lab: { nodes: 3, apiServerArgs: audit.apiServerArgs },
-    herald: { env: IMAGE_ENVIRONMENT, controllerArgs: ["--webhook-mode=enabled"] },
-  };
-  await onScene(options, async (scene) => {
-    await sleep(SETTLE_MS);
-    while (herald.count < runs) herald.add(await measure(scene.lab, HERALD));
-    await switchController(scene);
-    await switchToMetalLb(scene);
-    await sleep(SETTLE_MS);
-    while (metallb.count < runs) metallb.add(await measure(scene.lab, METALLB));
+const herald = productOf("Herald", /^speaker-node\d+$/, /^herald-/);
+const metallb = productOf("MetalLB", /^metallb-/, /^(speaker|controller)$/);
+if (herald.samples.count < runs) {
+  await inLab("bench-idle-metallb", metallb, async (other) => {
+    await switchController(other);
+    await switchToMetalLb(other);
+    await inLab("bench-idle", herald, async (scene) => {
+      await sleep(SETTLE_MS);
+      while (herald.samples.count < runs) {
+        await Promise.all([measure(scene.lab, herald), measure(other.lab, metallb)]);
+      }
+    });
   });
 }
-for (const [samples, cpu, memory, requests, writes] of [
+for (const [{ samples }, cpu, memory, requests, writes] of [
   [herald, "<= 1.5 x MetalLB", "<= 91 MB", "<= 25000", "<= 9000"],
   [metallb, "to compare", "to compare", "to compare", "to compare"],
 ] as const) {
-  const product = samples === herald ? "Herald" : "MetalLB";
+  const product = samples === herald.samples ? "Herald" : "MetalLB";
   for (const [name, goal] of Object.entries({ requests, writes })) {
     const value = Math.round(mean(samples.of(name)));
     samples.print(
@@ -81,16 +75,34 @@ for (const [samples, cpu, memory, requests, writes] of [
   });
 }
 
-/** CPU time and memory are the mean of all speakers. */
-async function measure(
-  lab: Lab,
-  { speakers: name, agents }: Names,
-): Promise<Record<string, number>> {
+function productOf(name: string, speakers: RegExp, agents: RegExp): Product {
+  const folder = mkdtempSync(join(tmpdir(), "herald-audit-"));
+  process.on("exit", () => rmSync(folder, { recursive: true }));
+  const samples = new Samples("speaker-idle", name);
+  return { samples, speakers, agents, audit: new AuditLog(folder, []) };
+}
+
+/** Starts a lab with three nodes and Herald, whose API server writes the product's audit log. */
+function inLab(
+  name: string,
+  { audit }: Product,
+  play: (scene: FailoverFixture) => Promise<void>,
+): Promise<void> {
+  const options = {
+    name,
+    lab: { nodes: 3, apiServerArgs: audit.apiServerArgs },
+    herald: { env: IMAGE_ENVIRONMENT, controllerArgs: ["--webhook-mode=enabled"] },
+  };
+  return onScene(options, play);
+}
+
+/** Adds one run to the samples. CPU time and memory are the mean of all speakers. */
+async function measure(lab: Lab, { samples, speakers, agents, audit }: Product): Promise<void> {
   const pids = new ProcessTable(labFolder(lab.name).path)
     .list()
-    .filter((record) => name.test(record.name))
+    .filter((record) => speakers.test(record.name))
     .map(({ pid }) => pid);
-  if (pids.length === 0) throw new Error(`no process is named ${name.source}`);
+  if (pids.length === 0) throw new Error(`no process is named ${speakers.source}`);
   const before = pids.map((pid) => cpuSecondsOf(pid));
   const begin = performance.now();
   const since = Date.now();
@@ -104,12 +116,12 @@ async function measure(
   );
   const writes = requests.filter(({ verb }) => !["get", "list", "watch"].includes(verb));
   console.log(summarize(requests));
-  return {
+  samples.add({
     cpu,
     memory: mean(pids.map((pid) => memoryOf(pid).rss)),
     requests: (requests.length * DAY_MS) / MEASURE_MS,
     writes: (writes.length * DAY_MS) / MEASURE_MS,
-  };
+  });
 }
 
 function mean(values: readonly number[]): number {
