@@ -127,7 +127,7 @@ export class VipScheduler {
     const { node } = this.#context.membership;
     const previous = view.rival?.node ?? vip.lastLeader;
     vip.lastLeader = isLeading ? node : previous;
-    vip.lastTerm = Math.max(vip.lastTerm, view.rival?.term ?? 0);
+    vip.lastTerm = Math.max(vip.lastTerm, view.rival?.term ?? 0, isLeading ? state.term : 0);
     const isBlocked = state.kind === "backup" && view.isBlocked;
     this.#announcements.apply(vip, state, isBlocked, previous === node ? undefined : previous);
     this.#checkInvariants(vip, { before, after: state }, view);

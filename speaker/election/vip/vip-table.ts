@@ -25,7 +25,7 @@ export class Vip {
   /** The node that leads the VIP, or that led it last. */
   lastLeader: string | undefined;
   /**
-   * The highest term that another leader has had. A dead member's claims are gone, but the member
+   * The highest term that any leader has had. A dead member's claims are gone, but the member
    * may return with them, so a new term must be higher.
    */
   lastTerm = 0;

@@ -18,13 +18,15 @@ interface Case extends Situation {
   /** Rows of one group, in the order of their arrival. */
   readonly rows?: readonly AddressRow[];
   readonly lastLeader?: string;
+  readonly lastTerm?: number;
 }
 
-function viewOf({ rows = [rowOf()], lastLeader, ...situation }: Case = {}): VipView {
+function viewOf({ rows = [rowOf()], lastLeader, lastTerm = 0, ...situation }: Case = {}): VipView {
   const table = new VipTable();
   const [vip] = rows.flatMap((row) => table.upsert(row));
   if (vip === undefined) throw new Error("The case has no rows.");
   vip.lastLeader = lastLeader;
+  vip.lastTerm = lastTerm;
   const context = contextOf(situation);
   return new VipView(vip, context, 0.5);
 }
@@ -176,6 +178,10 @@ test("a new term is the time in whole ms, or else higher than all known terms", 
 test("a leader's term stays above the terms of overruled claims only", () => {
   expect([5, 20].map((term) => viewOf(overruled).termAboveOverruled(term))).toEqual([11, 20]);
   expect(viewOf({ peers: { a: leads } }).termAboveOverruled(5)).toBe(5);
+});
+
+test("a provisional claim that overrules a leader gets a term above the VIP's earlier ones", () => {
+  expect(viewOf({ ...overruled, lastTerm: 30 }).termAboveOverruled(0)).toBe(31);
 });
 
 test.each<[number, string, Case]>([

@@ -184,11 +184,14 @@ export class VipView {
 
   /**
    * Raises `term` above the terms of all overruled leaders, because such a leader steps down only
-   * when it sees a higher term than its own.
+   * when it sees a higher term than its own. The clock isn't used, so that a provisional claim
+   * still loses to a takeover on the other side of a partition.
    */
   termAboveOverruled(term: number): number {
-    const overruled = this.#claims.filter(({ node }) => this.#isOverruled(node));
-    return Math.max(term, ...overruled.map((claim) => claim.term + 1));
+    const higher = this.#claims
+      .filter((claim) => this.#isOverruled(claim.node) && claim.term >= term)
+      .map((claim) => claim.term);
+    return higher.length === 0 ? term : Math.max(this.#vip.lastTerm, ...higher) + 1;
   }
 
   /** Whether the node is another member whose speaker runs, and is eligible for the VIP. */
