@@ -1,7 +1,7 @@
 /** A node that receives nothing waits for the hold time before it takes a live node's address. */
 
-import { PROFILES } from "../../../speaker/election/timing.ts";
-import type { Instant } from "../../../speaker/state-machine/machine.ts";
+import { CATCH_UP_MS, PROFILES } from "../../../speaker/election/timing.ts";
+import { type Instant, isWithin } from "../../../speaker/state-machine/machine.ts";
 import { type NodeId, nodeName, type SimEvent } from "../events.ts";
 import type { Checker, World } from "../world.ts";
 import { mayPreempt } from "./order.ts";
@@ -16,6 +16,8 @@ export class CutOff implements Checker {
   /** Number of times that a node of a working cluster began to receive nothing. */
   applied = 0;
   readonly #since = new Map<NodeId, Instant>();
+  /** When each node had last received nothing for the whole hold time. */
+  readonly #holdOverAt = new Map<NodeId, Instant>();
 
   tick(world: World): void {
     const quietSince = world.quietSince(["inbound", "flap", "blackout"]) ?? Infinity;
@@ -28,6 +30,8 @@ export class CutOff implements Checker {
       } else if (!this.#since.has(id) && world.now === world.changedAt) {
         this.#since.set(id, world.now);
         this.applied += 1;
+      } else if (world.now - (this.#since.get(id) ?? world.now) >= PROFILES.default.holdMs) {
+        this.#holdOverAt.set(id, world.now);
       }
     }
   }
@@ -37,6 +41,9 @@ export class CutOff implements Checker {
     const silentMs = world.now - (this.#since.get(event.node) ?? -Infinity);
     const leader = [...world.leaders(event.address)].find((node) => node !== event.node);
     if (silentMs >= PROFILES.default.holdMs || leader === undefined) return;
+    // The node has declared the others dead, and has had no time to learn that they're alive.
+    const silentSince = world.now - silentMs;
+    if (isWithin(CATCH_UP_MS, this.#holdOverAt.get(event.node), silentSince)) return;
     if (silentMs <= UNNOTICED_MS && mayPreempt(world, event.address, event.node, leader)) return;
     world.fail(
       this.rule,
