@@ -1,6 +1,7 @@
 /**
- * A mark is a pod's condition Ready set to False, as the node lifecycle controller sets it 50
- * seconds after a node went down. A live kubelet reverts it within 10 seconds.
+ * To mark a pod is to set its condition Ready to False. Kubernetes does the same, but only 50
+ * seconds after the node went down. If the node is alive, its kubelet undoes the mark within 10
+ * seconds.
  *
  * The chart's policy, templates/controller/pod-policy.yaml, allows only the changes made here.
  */

@@ -70,10 +70,10 @@ export function countVotes(reports: readonly Report[], voters: ReadonlySet<strin
 }
 
 /**
- * Counts the votes without a probe of the nodes, for the plugin and the metrics. The voters are the
- * ready speakers that the fewest others report, which is usually none. So the last report of a node
- * that is down doesn't count, and a node whose firewall makes it report everybody doesn't cancel
- * all votes.
+ * Finds the down nodes from the reports alone, for the plugin and the metrics, which don't probe
+ * nodes. Only the ready speakers with the fewest reports against them vote, and usually that means
+ * no report. So the last report of a node that is down doesn't count, and a node whose firewall
+ * makes it report everybody doesn't cancel all votes.
  *
  * @param ready the nodes whose speaker pod is ready. The reports of others are stale.
  */

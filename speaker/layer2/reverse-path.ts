@@ -1,13 +1,15 @@
 /**
  * The clients that ask for a VIP on an interface that doesn't announce it, such as a pod behind a
- * macvlan interface. The leader answers there if the kernel routes to the client through that
- * interface, as Linux does with `arp_filter` (ip-sysctl(7)).
+ * macvlan interface. Unless the user has named the VIP's interfaces, the leader answers there if
+ * the kernel routes to the client through that interface, as with `arp_filter` (ip-sysctl(7)).
  *
  * Such an interface can be in the same LAN as one that announces the VIP, and no client may hear
  * two MAC addresses. So a client that is also heard on an announcing interface gets no second
- * answer. A new leader announces the VIP to each remaining client by unicast. To know these clients
- * in advance, backups listen too. All nodes also note requests for addresses that aren't VIPs,
- * because a client may ask before its VIP exists, and then learn the VIP from gratuitous ARP.
+ * answer. The other clients miss the broadcasts, so a new leader tells each by unicast.
+ *
+ * To know these clients in advance, backups listen too. All nodes also note requests for addresses
+ * that aren't VIPs, because a client may ask before its VIP exists, and then learn the VIP from
+ * gratuitous ARP.
  */
 
 import { formatIpAddress, type IpAddress, type IpFamily } from "../../lib/net/ip-address.ts";

@@ -182,7 +182,7 @@ export function openReplySocket(
 }
 
 /**
- * Opens a packet socket for the ARP or NDP frames that are sent to this host alone, as replies are.
+ * Opens a packet socket that receives only unicast ARP or NDP frames, such as replies.
  * Needs CAP_NET_RAW.
  *
  * @throws SysError as `openArpSocket`

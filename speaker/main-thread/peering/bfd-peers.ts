@@ -19,8 +19,8 @@ export interface BfdPeersOptions {
   /** Receives all routers that the packet thread should watch from now on. */
   readonly watch: (routers: readonly BfdPeer[]) => void;
   /**
-   * What the present BGP session with this peer connects to. BFD follows the session rather than
-   * the configuration, because the router would end the session if BFD stopped first.
+   * The router address of this peer's running BGP session, which can lag behind the BGPPeer. BFD
+   * watches this address, because the router would end the session if BFD stopped first.
    */
   readonly targetOf: (peer: string) => RouterTarget | undefined;
 }

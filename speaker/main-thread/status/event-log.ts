@@ -12,7 +12,7 @@ import type { NetworkInterface } from "../../layer2/network-interface.ts";
 type MemberMessage = Extract<FromPacketThread, { kind: "member" }>;
 type MemberState = MemberMessage["state"];
 
-/** The label of each state in the metrics. A speaker whose node is down is called "dead" there. */
+/** Each state in the metrics and the log. A speaker whose node is down is called "dead" there. */
 const LABELS = { alive: "alive", away: "away", down: "dead" } as const;
 const EVENTS = { alive: "memberAlive", away: "memberAway", down: "memberDead" } as const;
 const LEAD_REASONS: readonly LeadReason[] = [
