@@ -1,7 +1,7 @@
 /** BGP sessions of each kind with one router: password, IPv6, internal, and without an address. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { afterAll, beforeAll, describe, test } from "vitest";
+import { afterAll, beforeAll, describe, onTestFinished, test } from "vitest";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT } from "../../../lab/lab.ts";
 import { WITHIN } from "../../../lab/observers/observe.ts";
@@ -225,16 +225,19 @@ describe.skipIf(reason !== undefined)(
             "add table ip distance",
             "add chain ip distance out { type filter hook output priority mangle; }",
             "add rule ip distance out tcp dport 179 ip ttl set 64",
+            // FRR checks the TTL only once it has accepted the connection, and then sends its OPEN.
+            "add rule ip distance out tcp dport 179 tcp flags psh ct reply packets < 2 drop",
           ]) {
             await nft(command);
           }
+          onTestFinished(() => nft("delete table ip distance"));
           await patch("bgppeer", "password", { spec: { routerID: "10.0.0.1" } });
           await expectSession(
             "node1",
             false,
             "The router doesn't receive this node's messages. Check its TTL security.",
           );
-          await nft("delete table ip distance");
+          await nft("flush table ip distance");
           await expectSession("node1", true, "");
         });
 
