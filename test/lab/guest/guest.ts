@@ -44,7 +44,11 @@ export function heraldWithGuest(usesNftables = false): HeraldOptions {
   return {
     controllers: 1,
     controllersOnBackend: true,
-    speakerArgs: usesNftables ? ["--connection-draining", "--answer-ping"] : [],
+    // On a busy machine, an emulated processor needs longer for a probe than the default allows.
+    speakerArgs: [
+      "--profile=calm",
+      ...(usesNftables ? ["--connection-draining", "--answer-ping"] : []),
+    ],
     speakerOverrides: { [GUEST]: { command: [...ENTER, "setpriv", capabilities, ...SPEAKER] } },
   };
 }
