@@ -3,24 +3,25 @@
  * waiting, the election's timeout is deferred, so the speaker doesn't act on old claims. After a
  * pause of the process, the speaker also answers no ARP until it has read them, because other nodes
  * may lead its VIPs by now.
+ *
+ * Both waits have a deadline, because a speaker with too little CPU time is always behind.
  */
 
-import { PAUSE_MS } from "./timing.ts";
-
-/** Most turns of the packet thread for which messages defer one timeout. */
-export const MAX_DEFERRED_TURNS = 64;
+import type { Instant } from "../state-machine/machine.ts";
+import { MAX_DEFERRAL_MS, PAUSE_MS } from "./timing.ts";
 
 export class CatchUp {
-  #deferredTurns = 0;
+  readonly #timeout = new Deferral();
+  readonly #frames = new Deferral();
   #wasPaused = false;
 
-  /** The timeout is deferred, so ask `defers` again in the next turn. */
+  /** The timeout is deferred, so ask `defersTimeout` again in the next turn. */
   get isBehind(): boolean {
-    return this.#deferredTurns > 0;
+    return this.#timeout.isActive;
   }
 
   get mayAnswer(): boolean {
-    return !this.#wasPaused || !this.isBehind;
+    return !this.#frames.isActive;
   }
 
   /** Begins a turn. `delayMs` is how much later than planned the process reads its sockets. */
@@ -29,9 +30,27 @@ export class CatchUp {
   }
 
   /** Whether a timeout that is due waits for the next turn. */
-  defers(hasReadMessages: boolean): boolean {
-    const defers = hasReadMessages && this.#deferredTurns < MAX_DEFERRED_TURNS;
-    this.#deferredTurns = defers ? this.#deferredTurns + 1 : 0;
-    return defers;
+  defersTimeout(hasReadMessages: boolean, now: Instant): boolean {
+    return this.#timeout.continues(hasReadMessages, now);
+  }
+
+  /** Whether frames wait for the next turn. `turnMs` is how long this turn has taken so far. */
+  defersFrames(turnMs: number, now: Instant): boolean {
+    return this.#frames.continues((this.#wasPaused && this.isBehind) || turnMs >= PAUSE_MS, now);
+  }
+}
+
+/** A wait that lasts while it has a reason, but at most `MAX_DEFERRAL_MS`. */
+class Deferral {
+  #since: Instant | undefined;
+
+  get isActive(): boolean {
+    return this.#since !== undefined;
+  }
+
+  continues(hasReason: boolean, now: Instant): boolean {
+    const since = this.#since ?? now;
+    this.#since = hasReason && now - since < MAX_DEFERRAL_MS ? since : undefined;
+    return this.isActive;
   }
 }

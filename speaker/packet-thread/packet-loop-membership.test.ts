@@ -4,8 +4,8 @@ import type { AddressRow } from "../../lib/placement/address-table.ts";
 import { seededRandom } from "../../lib/runtime/random.ts";
 import type { PacketThreadMessage } from "../both-threads/table-queue.ts";
 import type { FromPacketThread } from "../both-threads/thread-protocol.ts";
-import { MAX_DEFERRED_TURNS } from "../election/catch-up.ts";
 import type { ElectionInput, ElectionOutput } from "../election/election-protocol.ts";
+import { MAX_DEFERRAL_MS, PAUSE_MS } from "../election/timing.ts";
 import { ANNOUNCE_SCHEDULE_MS } from "../layer2/announcer.ts";
 import {
   ArpOperation,
@@ -355,7 +355,7 @@ describe("while datagrams wait", () => {
     conclude(led);
     sentFrames();
     sendRequest();
-    for (let turn = 0; turn < 10; turn++) {
+    for (let turn = 0; turn < 5; turn++) {
       now += 50;
       loop.turn();
     }
@@ -393,11 +393,27 @@ describe("while datagrams wait", () => {
     expect(story.at(-1)).toBe("timeout");
   });
 
-  test("a flood delays a timeout only for a limited number of turns", () => {
-    for (let turn = 0; turn < MAX_DEFERRED_TURNS; turn++) loop.turn();
+  test("a flood delays a timeout only for a limited time", () => {
+    loop.turn();
+    now += MAX_DEFERRAL_MS - 1;
+    loop.turn();
     expect(story).not.toContain("timeout");
+    now += 1;
     loop.turn();
     expect(story.at(-1)).toBe("timeout");
+  });
+
+  test("a speaker for which each turn is as long as a pause still answers", () => {
+    conclude(led);
+    sentFrames();
+    sendRequest();
+    const drain = electionIo.drain.bind(electionIo);
+    electionIo.drain = () => {
+      now += PAUSE_MS;
+      return drain();
+    };
+    for (let turn = 0; turn <= MAX_DEFERRAL_MS / PAUSE_MS; turn++) loop.turn();
+    expect(sentFrames()).toContain(`answer ${VIP}`);
   });
 });
 

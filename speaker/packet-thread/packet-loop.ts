@@ -12,7 +12,6 @@ import { STOP_STEPS_MS } from "../both-threads/stop-times.ts";
 import type { PacketThreadMessage, TableSlice } from "../both-threads/table-queue.ts";
 import { CatchUp } from "../election/catch-up.ts";
 import type { ElectionInput, ElectionOutput, Elector } from "../election/election-protocol.ts";
-import { PAUSE_MS } from "../election/timing.ts";
 import { createProbeToken } from "../layer2/probe-token.ts";
 import { type Instant, isDue } from "../state-machine/machine.ts";
 import { HostChecker } from "./host-checker.ts";
@@ -146,8 +145,8 @@ export class PacketLoop {
     this.#serve(electionIo, ready);
     this.#serve(this.#hostChecker, ready);
     if (this.#msUntilElectionTimeout() <= 0) this.#readOrTimeOut();
-    // If this process was paused during this turn, frames wait for the next one.
-    if (this.mayAnswer && clock.now() - begin < PAUSE_MS) this.#serve(this.#interfaces, ready);
+    const now = clock.now();
+    if (!this.#catchUp.defersFrames(now - begin, now)) this.#serve(this.#interfaces, ready);
     this.#readMessages(ready);
     if (isDue(this.#stopBy, clock.now())) this.#stopped = true;
     if (ready.length === 0 && isDue(this.#trimAt, begin)) {
@@ -195,7 +194,8 @@ export class PacketLoop {
     this.#elect(datagrams);
     // Datagrams without the key must not delay a failover, and nothing may delay a shutdown.
     const hasMessages = datagrams.length > this.#droppedDatagrams - droppedBefore;
-    if (this.#catchUp.defers(hasMessages && this.#stopBy === undefined)) return;
+    const mayWait = hasMessages && this.#stopBy === undefined;
+    if (this.#catchUp.defersTimeout(mayWait, this.#system.clock.now())) return;
     this.#elect([{ kind: "timeout" }]);
   }
 

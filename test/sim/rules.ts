@@ -249,7 +249,12 @@ const MEMBERS: readonly Rule[] = [
   {
     name: "A speaker that is behind reads first",
     scenario: "the requests that have waited",
-    off: ["catch-up.ts", "TURNS = 64", "TURNS = 0"],
+    off: ["timing.ts", "DEFERRAL_MS = 500", "DEFERRAL_MS = 0"],
+  },
+  {
+    name: "Its wait has a deadline",
+    scenario: "can't keep up with its messages",
+    off: ["timing.ts", "DEFERRAL_MS = 500", "DEFERRAL_MS = 1e9"],
   },
   {
     name: "After a pause, it answers only then",

@@ -23,6 +23,20 @@ const starved: Scenario = {
   },
 };
 
+const alwaysBehind: Scenario = {
+  name: "a leader that can't keep up with its messages still answers ARP",
+  run(seed, machine) {
+    const stage = new Stage({ seed, nodes: 3, groups: 0, machine });
+    const { cluster } = stage;
+    stage.add(0, stage.everyoneBut(1, 2));
+    stage.untilLed(2_000);
+    cluster.fault("busy", "the only candidate has almost no CPU time");
+    cluster.node(0).slowdown = 1000;
+    stage.run(10_000);
+    stage.untilLed(8_000);
+  },
+};
+
 const slowFirst: Scenario = {
   name: "in a burst, no VIP waits for a first candidate that doesn't know it",
   seeds: [1],
@@ -75,6 +89,7 @@ const pausedOfTwo: Scenario = {
 
 export const slowScenarios: readonly Scenario[] = [
   starved,
+  alwaysBehind,
   slowFirst,
   stallingSurvivor,
   waitingRequests,
