@@ -1,6 +1,7 @@
 /** What a client of an ordinary Service sees when a node loses power. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../lab/eventually.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Attempts, Prober, type ProberOptions } from "../../lab/outages/prober.ts";
 import type { Samples } from "../samples.ts";
@@ -24,9 +25,14 @@ export interface Outage {
  */
 export async function forgetConnections(lab: Lab, vip: string): Promise<void> {
   for (const node of lab.nodes) {
-    const { stderr } = await lab.exec(node, ["conntrack", "--delete", `--orig-dst=${vip}`]);
-    // The exit code is also 1 if there was no entry.
-    assert.match(stderr, /flow entries have been deleted/);
+    // conntrack gives up if an entry expires meanwhile. Its exit code is also 1 without any entry.
+    await eventually(
+      async () => {
+        const { stderr } = await lab.exec(node, ["conntrack", "--delete", `--orig-dst=${vip}`]);
+        assert.match(stderr, /flow entries have been deleted/);
+      },
+      { timeoutMs: 10_000, what: `conntrack to delete the entries on ${node}` },
+    );
   }
 }
 
