@@ -13,6 +13,7 @@ import {
   WITHIN,
   answeringLeader,
   expectSilence,
+  l2StatusesOf,
   serviceOf,
   settledLeader,
   untilCaptured,
@@ -60,7 +61,14 @@ describeOnLab(
       const { code, stderr } = await lab().exec("switch", ["sh", "-c", commands]);
       assert.equal(code, 0, stderr);
     });
-    afterEach(() => clear(lab()));
+    // The next Service has the same name, so an old status would name the wrong leader.
+    afterEach(async () => {
+      await clear(lab());
+      await eventually(async () => assert.deepEqual(await l2StatusesOf(lab()), []), {
+        ...WITHIN,
+        what: "the ServiceL2Statuses to be deleted",
+      });
+    });
 
     test("one leader answers for both IPs of a dual-stack Service, and forwards", async () => {
       await lab().apply(CONFIGURATION + app({ name: "web", serviceSpec: DUAL_STACK }));
