@@ -4,12 +4,12 @@ import { silentLogger } from "../runtime/log.ts";
 import { seededRandom } from "../runtime/random.ts";
 import { KubeError } from "./client.ts";
 import {
-  eventBurst,
+  EVENT_BURST,
   EventRecorder,
-  eventRefillMs,
-  maxQueuedEvents,
+  EVENT_REFILL_MS,
+  MAX_QUEUED_EVENTS,
   referenceTo,
-  repeatWindowMs,
+  REPEAT_WINDOW_MS,
 } from "./event-recorder.ts";
 import { FakeKubeClient } from "./fake/client-fake.ts";
 import { type EventBody, events, nodes, services } from "./objects.ts";
@@ -73,7 +73,7 @@ describe("EventRecorder", () => {
       { count: 3, lastTimestamp: "2026-01-01T00:01:00Z" },
     ]);
     recorder.event(reference, { ...assigned, message: "another" });
-    await clock.advance(repeatWindowMs + 1);
+    await clock.advance(REPEAT_WINDOW_MS + 1);
     recorder.event(reference, assigned);
     await recorder.flush();
     expect(client.peekAll(events).map(({ count }) => count)).toEqual([3, 1, 1]);
@@ -119,18 +119,18 @@ describe("EventRecorder", () => {
       await recorder.flush();
       return client.peekAll(events).length;
     };
-    expect(await flood()).toBe(eventBurst);
-    await clock.advance(eventRefillMs);
-    expect(await flood()).toBe(eventBurst + 1);
+    expect(await flood()).toBe(EVENT_BURST);
+    await clock.advance(EVENT_REFILL_MS);
+    expect(await flood()).toBe(EVENT_BURST + 1);
     recorder.event(reference, { ...assigned, reason: "Other" });
     recorder.event({ ...reference, name: "other" }, assigned);
-    expect(await flood()).toBe(eventBurst + 3);
+    expect(await flood()).toBe(EVENT_BURST + 3);
   });
 
   test("an outage bounds the queue, sends one request at a time, and catches up", async () => {
     const { client, clock, recorder } = setUp();
     client.outage(true);
-    for (let index = 0; index < maxQueuedEvents + 500; index += 1) {
+    for (let index = 0; index < MAX_QUEUED_EVENTS + 500; index += 1) {
       recorder.event({ ...reference, name: String(index) }, assigned);
     }
     await clock.advance(10_000);
@@ -138,7 +138,7 @@ describe("EventRecorder", () => {
     client.outage(false);
     await clock.advance(1_000);
     await recorder.flush();
-    expect(client.peekAll(events)).toHaveLength(maxQueuedEvents);
+    expect(client.peekAll(events)).toHaveLength(MAX_QUEUED_EVENTS);
   });
 
   test("events of cluster-scoped objects go to default; long messages are cut", async () => {

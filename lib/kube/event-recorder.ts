@@ -31,22 +31,22 @@ export interface EventRecorderOptions {
 }
 
 /** Events that wait to be written; further ones are dropped. */
-export const maxQueuedEvents = 10_000;
+export const MAX_QUEUED_EVENTS = 10_000;
 /** Size of the LRU cache that counts repeated events. */
-const maxRememberedEvents = 4_096;
+const MAX_REMEMBERED_EVENTS = 4_096;
 /** A repeat within this time raises the count of the first event (milliseconds). */
-export const repeatWindowMs = 600_000;
+export const REPEAT_WINDOW_MS = 600_000;
 /**
  * The rate limit for each object and reason, with the numbers of client-go's spam filter. Hosts on
  * the network and tenants can cause events, and must not be able to fill etcd with them.
  */
-export const eventBurst = 25;
-export const eventRefillMs = 300_000;
+export const EVENT_BURST = 25;
+export const EVENT_REFILL_MS = 300_000;
 /** Most rate limits that are remembered. */
-const maxBuckets = 20_000;
-const maxMessageLength = 1_024;
+const MAX_BUCKETS = 20_000;
+const MAX_MESSAGE_LENGTH = 1_024;
 /** Time between two attempts while the API server is overloaded or unreachable (milliseconds). */
-const retryMs = 1_000;
+const RETRY_MS = 1_000;
 
 /** What is remembered of an event, to count its repeats. */
 interface Entry {
@@ -83,18 +83,18 @@ export class EventRecorder {
       reason,
     ]);
     if (!this.#spendToken(subject)) return;
-    const body = { type, reason, message: message.slice(0, maxMessageLength) };
+    const body = { type, reason, message: message.slice(0, MAX_MESSAGE_LENGTH) };
     const key = `${subject} ${type} ${body.message}`;
     let entry = this.#entries.get(key);
-    if (entry === undefined || clock.now() - entry.repeatedMs > repeatWindowMs) {
+    if (entry === undefined || clock.now() - entry.repeatedMs > REPEAT_WINDOW_MS) {
       entry = this.#newEntry(reference);
     }
     entry.count += 1;
     entry.repeatedMs = clock.now();
     this.#entries.delete(key);
     this.#entries.set(key, entry);
-    dropOldest(this.#entries, maxRememberedEvents);
-    if (this.#queue.size < maxQueuedEvents || this.#queue.has(entry)) {
+    dropOldest(this.#entries, MAX_REMEMBERED_EVENTS);
+    if (this.#queue.size < MAX_QUEUED_EVENTS || this.#queue.has(entry)) {
       this.#queue.set(entry, this.#eventOf(entry, reference, body));
     }
     this.#writing ??= this.#writeAll();
@@ -108,11 +108,11 @@ export class EventRecorder {
   /** Returns false if the subject has had too many events. */
   #spendToken(subject: string): boolean {
     const now = this.#options.clock.now();
-    const fullAt = Math.max(now, this.#fullAt.get(subject) ?? now) + eventRefillMs;
-    if (fullAt > now + eventBurst * eventRefillMs) return false;
+    const fullAt = Math.max(now, this.#fullAt.get(subject) ?? now) + EVENT_REFILL_MS;
+    if (fullAt > now + EVENT_BURST * EVENT_REFILL_MS) return false;
     this.#fullAt.delete(subject);
     this.#fullAt.set(subject, fullAt);
-    dropOldest(this.#fullAt, maxBuckets);
+    dropOldest(this.#fullAt, MAX_BUCKETS);
     return true;
   }
 
@@ -160,7 +160,7 @@ export class EventRecorder {
       // A failed event goes to the end of the queue, so that an event that always fails doesn't
       // hold up the others.
       if (!this.#queue.has(entry)) this.#queue.set(entry, event);
-      await sleep(this.#options.clock, retryMs);
+      await sleep(this.#options.clock, RETRY_MS);
     }
     this.#writing = undefined;
   }

@@ -60,15 +60,15 @@ export interface InformerOptions<T extends KubeObject> extends InformerListener<
  * Exponential backoff after a failure. Half of each delay is jitter. The limit rises if the
  * failures last for more than ten minutes, as they do while a CRD is missing.
  */
-const baseBackoffMs = 200;
-const maxBackoffMs = 10_000;
+const BASE_BACKOFF_MS = 200;
+const MAX_BACKOFF_MS = 10_000;
 /**
  * The backoff grows beyond `OUTAGE_RETRY_MS` only slowly: it's at most this share of the time since
  * the last outage. An API server that is starting also answers 403 and 404 for a few seconds.
  */
-const backoffShare = 0.1;
+const BACKOFF_SHARE = 0.1;
 /** A watch that ends sooner without any event counts as a failure (milliseconds). */
-const shortWatchMs = 500;
+const SHORT_WATCH_MS = 500;
 
 /** By client: the informers that suffer from the present outage. They share one warning. */
 const outages = new WeakMap<KubeClient, Set<object>>();
@@ -203,7 +203,7 @@ export class Informer<T extends KubeObject> {
       }
       this.#isWatching = false;
       if (signal.aborted) break;
-      const hasLasted = openedAt !== undefined && clock.now() - openedAt >= shortWatchMs;
+      const hasLasted = openedAt !== undefined && clock.now() - openedAt >= SHORT_WATCH_MS;
       // A watch that delivers an event works, even if it is short.
       const worked = hasDelivered || hasLasted;
       if (worked) this.#failures = 0;
@@ -319,10 +319,10 @@ export class Informer<T extends KubeObject> {
     // something is wrong.
     if (this.#failures > 0) this.#stopFollowing();
     const { clock, random, log, type } = this.#options;
-    const longestMs = Math.max(OUTAGE_RETRY_MS, backoffShare * (clock.now() - this.#outageAt));
+    const longestMs = Math.max(OUTAGE_RETRY_MS, BACKOFF_SHARE * (clock.now() - this.#outageAt));
     const waitedMs = clock.now() - this.#failingSince;
-    const limitMs = pollPauseMs({ waitedMs, shortestMs: maxBackoffMs });
-    const backoffMs = Math.min(limitMs, longestMs, baseBackoffMs * 2 ** this.#failures);
+    const limitMs = pollPauseMs({ waitedMs, shortestMs: MAX_BACKOFF_MS });
+    const backoffMs = Math.min(limitMs, longestMs, BASE_BACKOFF_MS * 2 ** this.#failures);
     const jitteredMs = backoffMs / 2 + (backoffMs / 2) * random.next();
     const waitMs = Math.max(jitteredMs, retryAfterMs(error));
     this.#failures += 1;

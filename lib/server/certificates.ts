@@ -27,7 +27,7 @@ export interface CertificateRequest {
  * Timeout of the child process. It needs half a second of CPU time, which a starting container with
  * a CPU limit gets slowly.
  */
-const makeTimeoutMs = 300_000;
+const MAKE_TIMEOUT_MS = 300_000;
 
 /**
  * Creates a key and its certificate.
@@ -38,7 +38,7 @@ export async function issueCertificate(request: CertificateRequest): Promise<Iss
   const text = await runNodeProgram({
     entry: programEntry(),
     input: JSON.stringify(request),
-    timeoutMs: makeTimeoutMs,
+    timeoutMs: MAKE_TIMEOUT_MS,
   });
   // certificate-program.ts writes an object of this type.
   return JSON.parse(text) as IssuedCertificate;

@@ -2,7 +2,7 @@
 
 import { MAX_CONDITION_MESSAGE } from "../../controller/reconcile/conditions.ts";
 import { MAX_ENTRIES } from "../../lib/config/field-errors.ts";
-import { eventBurst, eventRefillMs } from "../../lib/kube/event-recorder.ts";
+import { EVENT_BURST, EVENT_REFILL_MS } from "../../lib/kube/event-recorder.ts";
 import { MAX_REPORTS } from "../../lib/status/speaker-status.ts";
 import { MAX_CLAIMS, MAX_INTERFACES, MAX_PEERS } from "../../speaker/election/messages/message.ts";
 import { MAX_CLIENTS } from "../../speaker/layer2/reverse-path.ts";
@@ -59,8 +59,8 @@ const LIMITS: readonly {
   },
   {
     what: "Events with the same reason that one pod of Herald records about one object",
-    limit: eventBurst,
-    effect: `One more every ${eventRefillMs / 60_000} minutes. The others are dropped`,
+    limit: EVENT_BURST,
+    effect: `One more every ${EVENT_REFILL_MS / 60_000} minutes. The others are dropped`,
   },
 ];
 

@@ -16,7 +16,7 @@ import { apiVersionOf, type KubeObject, type ResourceType } from "../objects.ts"
 import {
   HttpConnection,
   type HttpConnectionOptions,
-  maxResponseLength,
+  MAX_RESPONSE_LENGTH,
   statusError,
   toKubeError,
   type HttpRequest,
@@ -56,16 +56,16 @@ export interface HttpClient extends KubeClient {
  * Watches end after this time or up to twice as long, as client-go's do, so that their credentials
  * are checked again.
  */
-const watchSeconds = 300;
+const WATCH_SECONDS = 300;
 /** A watch that outlasts its timeout by this time is considered hung, for example in a proxy. */
-const watchGraceSeconds = 30;
+const WATCH_GRACE_SECONDS = 30;
 /** Maximum number of objects in one page of a list. */
-const pageSize = 500;
+const PAGE_SIZE = 500;
 /**
  * Timeout for the pages of a list after one has failed, as a multiple of the normal timeout. If all
  * speakers gave up early on an overloaded API server, it would never complete a list.
  */
-const patience = 6;
+const PATIENCE = 6;
 
 /**
  * Reads the file, or without one KUBECONFIG, ~/.kube/config, or the pod's service account, in this
@@ -147,7 +147,7 @@ class HttpKubeClient implements HttpClient {
   ): Promise<{ items: T[]; resourceVersion: string }> {
     const items: T[] = [];
     const { transform = unchanged, signal } = options;
-    let limit = pageSize;
+    let limit = PAGE_SIZE;
     let timeoutMs = this.#requestTimeoutMs;
     let next: string | undefined;
     for (;;) {
@@ -162,7 +162,7 @@ class HttpKubeClient implements HttpClient {
         const hasNoResponse = isUnanswered(error);
         if (limit === 1 || !hasNoResponse || signal?.aborted === true) throw error;
         limit = 1;
-        timeoutMs = patience * this.#requestTimeoutMs;
+        timeoutMs = PATIENCE * this.#requestTimeoutMs;
         continue;
       }
       const page = this.#parse<ListResponse>(text);
@@ -172,7 +172,7 @@ class HttpKubeClient implements HttpClient {
       if (next === undefined) {
         return { items, resourceVersion: page.metadata?.resourceVersion ?? "" };
       }
-      if (text.length < maxResponseLength / 4) limit = Math.min(2 * limit, pageSize);
+      if (text.length < MAX_RESPONSE_LENGTH / 4) limit = Math.min(2 * limit, PAGE_SIZE);
     }
   }
 
@@ -181,7 +181,7 @@ class HttpKubeClient implements HttpClient {
     options: WatchOptions,
   ): AsyncGenerator<WatchEvent<T>> {
     const { signal, resourceVersion, transform = unchanged } = options;
-    const timeoutSeconds = Math.floor(watchSeconds * (1 + this.#random.next()));
+    const timeoutSeconds = Math.floor(WATCH_SECONDS * (1 + this.#random.next()));
     const query = {
       ...selection(options),
       watch: "1",
@@ -206,8 +206,8 @@ class HttpKubeClient implements HttpClient {
         const lines = chunk.split("\n");
         lines[0] = rest + lines[0];
         rest = lines.pop() ?? "";
-        if (rest.length > maxResponseLength) {
-          throw new RangeError(`an event is longer than ${maxResponseLength} characters`);
+        if (rest.length > MAX_RESPONSE_LENGTH) {
+          throw new RangeError(`an event is longer than ${MAX_RESPONSE_LENGTH} characters`);
         }
         for (const line of lines) {
           if (line !== "") yield watchEvent<T>(line, transform);
@@ -232,7 +232,7 @@ class HttpKubeClient implements HttpClient {
   }
 
   #closeWhenIdle({ body, isMonitored }: HttpResponse, timeoutSeconds: number): void {
-    const idleMs = isMonitored ? (timeoutSeconds + watchGraceSeconds) * 1000 : this.#watchIdleMs;
+    const idleMs = isMonitored ? (timeoutSeconds + WATCH_GRACE_SECONDS) * 1000 : this.#watchIdleMs;
     body.setTimeout(idleMs, () => {
       const { server } = this.#connection;
       const message = `API server ${server}: a watch was silent for ${idleMs / 1000} s`;

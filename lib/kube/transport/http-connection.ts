@@ -22,14 +22,14 @@ import { loadCredentials, type Target } from "./target.ts";
  * Credentials are read again after this time (milliseconds): Kubernetes renews the token of a
  * service account every hour.
  */
-const credentialsMs = 60_000;
+const CREDENTIALS_MS = 60_000;
 /**
  * The longest response, and the longest event of a watch, in characters. etcd takes objects of 1.5
  * MiB, and JSON writes characters such as "<" as six bytes, so that one object has up to 9 MiB.
  */
-export const maxResponseLength = 16 * 1024 * 1024;
+export const MAX_RESPONSE_LENGTH = 16 * 1024 * 1024;
 /** Most HTTP/2 connections, if the server allows few streams on each. Further requests queue. */
-const maxLinks = 16;
+const MAX_LINKS = 16;
 
 export interface HttpRequest extends ChannelRequest {
   /**
@@ -159,7 +159,7 @@ export class HttpConnection {
       const connection = this.#link(index).usable;
       if (connection === undefined) {
         await this.#link(index).untilAlive(signal);
-      } else if (!connection.channel.hasRoom && index + 1 < maxLinks) {
+      } else if (!connection.channel.hasRoom && index + 1 < MAX_LINKS) {
         index += 1;
       } else {
         const { body } = request;
@@ -209,7 +209,7 @@ export class HttpConnection {
       const changed = new RefusedStream("the certificates have changed");
       for (const link of this.#links.splice(0)) link.close(changed);
     }
-    this.#reloadAt = clock.now() + credentialsMs;
+    this.#reloadAt = clock.now() + CREDENTIALS_MS;
   }
 }
 
@@ -228,8 +228,8 @@ function readText({ body }: ChannelResponse): Promise<string> {
     if (body.destroyed) reject(new Error("the response ended early"));
     body.setEncoding("utf8").on("data", (chunk: string) => {
       text += chunk;
-      if (text.length > maxResponseLength) {
-        body.destroy(new Error(`the response is longer than ${maxResponseLength} characters`));
+      if (text.length > MAX_RESPONSE_LENGTH) {
+        body.destroy(new Error(`the response is longer than ${MAX_RESPONSE_LENGTH} characters`));
       }
     });
     body.on("end", () => resolve(text));
