@@ -1,3 +1,8 @@
+/**
+ * Reads the Services and their endpoints. Nodes rarely go down, so no cache keeps them in memory.
+ * A list is also up to date if the node that is down ran an API server, and a watch may not be.
+ */
+
 import { isNotFound, type KubeClient, type ListOptions } from "../../lib/kube/client.ts";
 import {
   type CustomResource,
@@ -10,10 +15,6 @@ import {
   services,
 } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
-/**
- * Reads the Services and their endpoints. Nodes rarely go down, so no cache keeps them in memory.
- * A list is also up to date if the node that is down ran an API server, and a watch may not be.
- */
 import { leaderStatus, routeStatus } from "../../lib/status/parse-statuses.ts";
 
 export interface Workloads {

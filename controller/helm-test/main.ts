@@ -1,3 +1,9 @@
+/**
+ * The program of `helm test`: prints whether clients can use each Service, as its conditions say.
+ * Speakers test the connections. Exits with 1 if a Service is unreachable, or if Herald isn't
+ * running, because the conditions can then be stale.
+ */
+
 import { ADDRESS_ASSIGNED, ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import { messageOf } from "../../lib/error-message.ts";
 import { pods, type Service, services } from "../../lib/kube/objects.ts";
@@ -6,11 +12,6 @@ import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-
 import { sleep, systemClock as clock } from "../../lib/runtime/clock.ts";
 import { exit, printOut } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-/**
- * The program of `helm test`: prints whether clients can use each Service, as its conditions say.
- * Speakers test the connections. Exits with 1 if a Service is unreachable, or if Herald isn't
- * running, because the conditions can then be stale.
- */
 import { isReady, podsOf } from "../../lib/status/herald-pods.ts";
 import { conditionOf } from "../reconcile/conditions.ts";
 

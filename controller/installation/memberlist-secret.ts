@@ -1,8 +1,9 @@
-import { messageOf } from "../../lib/error-message.ts";
 /**
  * The Secret that encrypts the traffic between speakers. The first controller creates it. It has no
  * owner and no labels, so it outlives workloads that are pruned or recreated.
  */
+
+import { messageOf } from "../../lib/error-message.ts";
 import { isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";

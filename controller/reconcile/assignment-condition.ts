@@ -1,5 +1,6 @@
-import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
 /** The condition metallb.io/AddressAssigned: the controller's record of what it gave a Service. */
+
+import { ADDRESS_ASSIGNED } from "../../lib/config/service-conditions.ts";
 import type { Service } from "../../lib/kube/objects.ts";
 import type { IpAddress } from "../../lib/net/ip-address.ts";
 import type { Holding } from "../allocator/allocation.ts";

@@ -1,3 +1,5 @@
+/** An API server whose watches, answers and changes are late, for the controller's tests. */
+
 import {
   type KubeClient,
   KubeError,
@@ -7,7 +9,6 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from "../../lib/kube/client.ts";
-/** An API server whose watches, answers and changes are late, for the controller's tests. */
 import type { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { type KubeObject, type ResourceType, services } from "../../lib/kube/objects.ts";
 import type { World } from "./world-fake.ts";

@@ -1,6 +1,7 @@
+/** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
+
 import type { KubeClient } from "../../lib/kube/client.ts";
 import { EventRecorder } from "../../lib/kube/event-recorder.ts";
-/** A cluster in memory for the controller's tests. Controllers can start and stop in it. */
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import {
   type CoreEvent,

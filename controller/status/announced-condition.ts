@@ -1,8 +1,9 @@
-import { ANNOUNCED, wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 /**
  * The condition of a Service that says whether clients can use its address.
  * docs/reference/conditions-and-events.md lists all reasons.
  */
+
+import { ANNOUNCED, wasNeverAnnounced } from "../../lib/config/service-conditions.ts";
 import {
   isOnPurpose,
   type Reachability,

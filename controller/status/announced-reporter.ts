@@ -1,8 +1,9 @@
-import { isDeepStrictEqual } from "node:util";
 /**
  * The reconciler of the condition metallb.io/Announced: whether a Service is reachable, and if not,
  * why. `lib/diagnosis/` computes it with the speakers' rules. Address assignment has priority.
  */
+
+import { isDeepStrictEqual } from "node:util";
 import { type BgpConfig, parseBgp } from "../../lib/config/bgp/parse-bgp.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";

@@ -1,9 +1,10 @@
-import { ownNamespace } from "../../lib/kube/own-namespace.ts";
 /**
  * The process that serves the webhooks. The controller starts it with the controller's flags, and
  * restarts it when it exits. Any pod can send anything to the webhooks' port; in a separate
  * process, such requests can't delay the renewal of the Lease or fill the controller's memory.
  */
+
+import { ownNamespace } from "../../lib/kube/own-namespace.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { readStandardInput } from "../../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";

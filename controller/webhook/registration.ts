@@ -1,5 +1,6 @@
-import { isDeepStrictEqual } from "node:util";
 /** Injects the webhooks' certificate as the caBundle of their ValidatingWebhookConfiguration. */
+
+import { isDeepStrictEqual } from "node:util";
 import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import {
   validatingWebhookConfigurations,

@@ -1,13 +1,14 @@
-import {
-  type BgpResources,
-  type ConfiguredNodes,
-  parseBgp,
-} from "../../lib/config/bgp/parse-bgp.ts";
 /**
  * Validates a resource before the API server stores it, together with the existing ones. It uses
  * the same parsers as the controller and the speakers. An error in the object leads to a refusal. A
  * conflict with other objects leads to a warning, because the next change may solve it.
  */
+
+import {
+  type BgpResources,
+  type ConfiguredNodes,
+  parseBgp,
+} from "../../lib/config/bgp/parse-bgp.ts";
 import { describeFieldError, type FieldError } from "../../lib/config/config.ts";
 import { type ConfigResources, parseConfig } from "../../lib/config/parse-config.ts";
 import {

@@ -1,14 +1,14 @@
-import { createSocket } from "node:dgram";
-import type { EventEmitter } from "node:events";
-import { createServer } from "node:http";
-import { type AddressInfo, isIPv6 } from "node:net";
-import { createInterface } from "node:readline";
-
 /**
  * Answers for all ordinary pods of a node, in the network namespace of its pods: HTTP on each TCP
  * port and an echo on each UDP port. There is one process per node. It reads JSON lines from
  * standard input, and ends when that input ends.
  */
+
+import { createSocket } from "node:dgram";
+import type { EventEmitter } from "node:events";
+import { createServer } from "node:http";
+import { type AddressInfo, isIPv6 } from "node:net";
+import { createInterface } from "node:readline";
 
 /** A command with the complete list of pods to serve. */
 export interface BackendOrder {

@@ -1,3 +1,11 @@
+/**
+ * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
+ * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
+ * fault injection commands on a unix socket. Its process, log, and socket are named "player".
+ *
+ * Usage: node main.ts LAB
+ */
+
 import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
@@ -26,14 +34,6 @@ import {
   runningStatus,
   statusSays,
 } from "./pods.ts";
-
-/**
- * Simulates the scheduler and the kubelets of a lab, so that the real API server and controller
- * manager have Ready Nodes and running pods. It runs in the control host's namespace, and receives
- * fault injection commands on a unix socket. Its process, log, and socket are named "player".
- *
- * Usage: node main.ts LAB
- */
 
 /** A command for the kubelet simulator. The answer is `{}` or `{"error": "..."}`. */
 export type KubeletCommand =

@@ -1,6 +1,7 @@
+/** The conditions that Herald sets on Services. All others in the list belong to other programs. */
+
 import type { Condition, Service } from "../kube/objects.ts";
 import { nonEmpty } from "../non-empty.ts";
-/** The conditions that Herald sets on Services. All others in the list belong to other programs. */
 import { readServiceAnnotations } from "./annotations.ts";
 
 export const ADDRESS_ASSIGNED = "metallb.io/AddressAssigned";

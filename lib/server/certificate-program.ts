@@ -1,9 +1,10 @@
-import { messageOf } from "../error-message.ts";
 /**
  * The child process of `certificates.ts`. It reads a CertificateRequest as JSON from standard
  * input, and writes an IssuedCertificate to standard output. After an error it exits with 1 and a
  * message on standard error.
  */
+
+import { messageOf } from "../error-message.ts";
 import { readStandardInput } from "../runtime/child-process.ts";
 import { exit, printError, printOut } from "../runtime/process.ts";
 import { makeCertificate } from "./certificate-maker.ts";

@@ -1,8 +1,9 @@
-import { compareText } from "../compare-text.ts";
 /**
  * Reads the status objects that the speakers write. Another program could have written any content,
  * so nothing is assumed.
  */
+
+import { compareText } from "../compare-text.ts";
 import type { CustomResource } from "../kube/objects.ts";
 import type { IpFamily } from "../net/ip-address.ts";
 import { nonEmpty } from "../non-empty.ts";

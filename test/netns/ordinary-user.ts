@@ -1,10 +1,11 @@
-import { pause } from "../../lab/poll.ts";
-import { type Service, services } from "../../lib/kube/objects.ts";
 /**
  * An ordinary user, for `hostile-cluster.ts`: creates a Service again and again, waits for its
  * address, and deletes it. Sends the parent one message for each Service. A process of its own, so
  * that the attackers' work doesn't count as waiting.
  */
+
+import { pause } from "../../lab/poll.ts";
+import { type Service, services } from "../../lib/kube/objects.ts";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
 import { systemClock } from "../../lib/runtime/clock.ts";
 

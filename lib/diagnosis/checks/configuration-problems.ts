@@ -1,6 +1,7 @@
+/** Errors in Herald's custom resources. */
+
 import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
-/** Errors in Herald's custom resources. */
 import type { ClusterView } from "../view/cluster-view.ts";
 
 const EFFECT = "The other resources aren't affected.";

@@ -1,6 +1,7 @@
+/** Nodes that the speakers report as down or unreachable. */
+
 import type { Problem } from "../problem.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
-/** Nodes that the speakers report as down or unreachable. */
 import type { ClusterView } from "../view/cluster-view.ts";
 import { countOf, listOf } from "../wording.ts";
 

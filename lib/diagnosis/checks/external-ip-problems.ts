@@ -1,5 +1,6 @@
-import { namespacedNameOf } from "../../kube/objects.ts";
 /** Services that list an IP of a pool in `spec.externalIPs`, and expect Herald to announce it. */
+
+import { namespacedNameOf } from "../../kube/objects.ts";
 import { formatIpAddress, rangeContains } from "../../net/ip-address.ts";
 import { externalIpsOf } from "../../placement/external-ips.ts";
 import type { Problem } from "../problem.ts";

@@ -1,8 +1,9 @@
-import { namespacedNameOf } from "../../kube/objects.ts";
 /**
  * Problems that speakers and controllers report: closed ports, and other programs or machines that
  * use a Service's address.
  */
+
+import { namespacedNameOf } from "../../kube/objects.ts";
 import {
   CONTESTED_MS,
   type ContestedService,

@@ -1,7 +1,8 @@
+/** Controllers and speakers that don't run where they should. */
+
 import { flagValue, isReady, listPods, podsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 import type { NodeReport } from "../reports/node-report.ts";
-/** Controllers and speakers that don't run where they should. */
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 import { metalLbSpeakersProblem } from "./metallb-speakers.ts";

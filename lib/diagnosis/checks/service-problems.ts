@@ -1,9 +1,10 @@
+/** Services without an address, or with one that isn't reachable. */
+
 import { namespacedNameOf, splitKey } from "../../kube/objects.ts";
 import type { Problem } from "../problem.ts";
 import { CHECK_POD_NETWORK } from "../reachability/partial-failure.ts";
 import { isOnPurpose } from "../reachability/result.ts";
 import { assignmentOf, type ServiceReport } from "../reports/service-report.ts";
-/** Services without an address, or with one that isn't reachable. */
 import type { ClusterView } from "../view/cluster-view.ts";
 
 const CHECK_THE_PORT =

@@ -1,7 +1,8 @@
+/** BGP sessions that aren't established, or that don't announce everything. */
+
 import type { SessionStatus } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
 import { fixForSession, listSessions } from "../reachability/bgp.ts";
-/** BGP sessions that aren't established, or that don't announce everything. */
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
 

@@ -1,5 +1,6 @@
-import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 /** The cluster-wide state that the diagnosis of every Service depends on. */
+
+import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 import type { Config } from "../../config/config.ts";
 import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
 import type { ExternalIpUser } from "../../placement/external-ips.ts";

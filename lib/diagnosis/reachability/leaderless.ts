@@ -1,8 +1,9 @@
-import { isIpv6 } from "../../net/ip-address.ts";
 /**
  * Why a VIP has no leader although a candidate's speaker is ready. Only the speakers know, and they
  * report it in their SpeakerStatuses.
  */
+
+import { isIpv6 } from "../../net/ip-address.ts";
 import { advertisementsFor, type ServiceInfo } from "../../placement/eligibility.ts";
 import { describeConflict } from "../../status/network-faults.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";

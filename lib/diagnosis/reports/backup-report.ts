@@ -1,8 +1,9 @@
-import { ableCandidates, electedNode } from "../planning/succession.ts";
 /**
  * The nodes that can take over the address of a Service. This report is made for one Service at a
  * time, because making it for thousands would be slow.
  */
+
+import { ableCandidates, electedNode } from "../planning/succession.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface BackupReport {

@@ -1,10 +1,11 @@
-import { isAbout, type Problem } from "../problem.ts";
-import { poolOfService } from "../reachability/service-state.ts";
 /**
  * The problems of a cluster that concern one Service. `explain` and the live page select from the
  * list that `doctor` prints, and have no checks of their own. A problem counts unless its subject
  * is known to be unrelated, so a new check needs no change here.
  */
+
+import { isAbout, type Problem } from "../problem.ts";
+import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { assignmentOf } from "./service-report.ts";
 

@@ -1,10 +1,11 @@
-import { serviceKeyOfSlice } from "../../placement/object-info.ts";
-import { podsOf } from "../../status/herald-pods.ts";
-import type { Problem } from "../problem.ts";
 /**
  * Groups problems into one finding for each cause. A report has a problem for each affected object,
  * so one cause can produce many problems.
  */
+
+import { serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { podsOf } from "../../status/herald-pods.ts";
+import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A cause and its effects. Its severity is the worst of all of their severities. */

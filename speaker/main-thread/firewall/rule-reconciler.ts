@@ -1,5 +1,6 @@
-import { messageOf } from "../../../lib/error-message.ts";
 /** Keeps the rules of one feature and one IP family in the kernel. */
+
+import { messageOf } from "../../../lib/error-message.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Nftables } from "./nftables.ts";
 
