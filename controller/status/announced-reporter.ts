@@ -51,7 +51,12 @@ import type { Random } from "../../lib/runtime/random.ts";
 import { Turns } from "../../lib/runtime/turns.ts";
 import { speakersOf } from "../../lib/status/herald-pods.ts";
 import {
-  compareBySince,
+  leaderAmong,
+  type MissedBy,
+  missedByReports,
+  missedNodesOf,
+} from "../../lib/status/leader.ts";
+import {
   leaderStatus,
   type LeaderStatus,
   routeStatus,
@@ -133,6 +138,7 @@ export class AnnouncedReporter {
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
   #reports: SpeakerReports | undefined;
+  #missedBy: MissedBy = () => 0;
   /** When a speaker last created a ServiceL2Status. */
   #lastNewLeaderAt: number | undefined;
   /** Since when more urgent work has been waiting without a pause. */
@@ -200,7 +206,7 @@ export class AnnouncedReporter {
     options.speakerStatuses.listen({
       onChange: this.#onChangeOf((object) => {
         const { addressConflicts = [], addressesWithoutInterface = [] } = speakerStatusOf(object);
-        return [addressConflicts, addressesWithoutInterface];
+        return [addressConflicts, addressesWithoutInterface, missedNodesOf(object)];
       }),
     });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
@@ -368,10 +374,7 @@ export class AnnouncedReporter {
   }
 
   #leaderOf(key: string): LeaderStatus | undefined {
-    return this.#leaders
-      .of(key)
-      .map(leaderStatus)
-      .sort((a, b) => compareBySince(b, a))[0];
+    return leaderAmong(this.#leaders.of(key).map(leaderStatus), this.#missedBy);
   }
 
   #readCluster(): void {
@@ -397,7 +400,9 @@ export class AnnouncedReporter {
       externalIpUsers: externalIpUsers(this.#options.services.list()),
       speakers: speakersOf(this.#pods.list()),
     });
-    this.#reports = speakerReportsOf(this.#options.speakerStatuses.list(), this.#cluster.parts);
+    const speakerStatuses = this.#options.speakerStatuses.list();
+    this.#reports = speakerReportsOf(speakerStatuses, this.#cluster.parts);
+    this.#missedBy = missedByReports(speakerStatuses, this.#cluster.parts.speakers.ready);
     for (const service of this.#options.services.list()) {
       if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));
     }

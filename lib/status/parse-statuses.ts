@@ -3,7 +3,6 @@
  * so nothing is assumed.
  */
 
-import { compareText } from "../compare-text.ts";
 import type { CustomResource } from "../kube/objects.ts";
 import type { IpFamily } from "../net/ip-address.ts";
 import { nonEmpty } from "../non-empty.ts";
@@ -88,11 +87,6 @@ export function leaderStatus(resource: CustomResource): LeaderStatus {
     interfaces,
     test: connectionTestStatus(fieldsOf(status["test"])),
   };
-}
-
-/** The earliest leader first, and one without a time before all others. For `Array.sort`. */
-export function compareBySince(a: LeaderStatus, b: LeaderStatus): number {
-  return compareText(a.since ?? "", b.since ?? "");
 }
 
 function connectionTestStatus(

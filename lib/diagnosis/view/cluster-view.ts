@@ -16,8 +16,8 @@ import {
   unreachableNodesOf,
 } from "../../status/down-nodes.ts";
 import { speakersOf } from "../../status/herald-pods.ts";
+import { leaderAmong, missedByReports } from "../../status/leader.ts";
 import {
-  compareBySince,
   leaderStatus,
   type LeaderStatus,
   routeStatus,
@@ -156,7 +156,7 @@ function livenessOf(
 
 /** By Service, without stale statuses. */
 function leaderStatusesOf(
-  { l2Statuses, services, pods }: Snapshot,
+  { l2Statuses, speakerStatuses, services, pods }: Snapshot,
   nodes: Pick<ClusterParts, "speakers" | "notReady">,
 ): ReadonlyMap<string, LeaderStatus> {
   const servicesByKey = new Map(services.map((service) => [keyOf(service), service]));
@@ -166,9 +166,11 @@ function leaderStatusesOf(
     const object = servicesByKey.get(service);
     return object === undefined || isVouchedFor(object, pods);
   };
-  // While an address moves, the old and the new leader can both have an object.
-  const statuses = l2Statuses.map(leaderStatus).filter(counts).sort(compareBySince);
-  return new Map(statuses.map((status) => [status.service, status]));
+  const missedBy = missedByReports(speakerStatuses, nodes.speakers.ready);
+  const statuses = l2Statuses.map(leaderStatus).filter(counts);
+  const byService = Map.groupBy(statuses, ({ service }) => service);
+  const leaders = [...byService.values()].flatMap((each) => leaderAmong(each, missedBy) ?? []);
+  return new Map(leaders.map((status) => [status.service, status]));
 }
 
 function entriesOf(

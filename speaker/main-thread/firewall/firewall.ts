@@ -10,6 +10,8 @@ import { isNotReady } from "../../../lib/placement/object-info.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { describeFirewallProblem } from "../../../lib/status/firewall-problems.ts";
+import { leaderAmong } from "../../../lib/status/leader.ts";
+import { leaderStatus } from "../../../lib/status/parse-statuses.ts";
 import {
   type DrainingVip,
   type FirewallFeature,
@@ -235,14 +237,12 @@ export class Firewall {
 
   #readStatuses(): void {
     const { node: own, leaders, table } = this.#options;
-    const statuses = leaders.list().map((object) => {
-      const { node = own, since = "" } = (object.status ?? {}) as { node?: string; since?: string };
-      return { service: serviceOf(object), node, since: Date.parse(since) || 0 };
-    });
-    // During a move, a Service has two statuses. The newer one comes last, and wins.
-    for (const { service, node } of statuses.sort((a, b) => a.since - b.since)) {
-      if (service === undefined || node === own) continue;
-      for (const vip of table.addressesOf(service)) this.#former.reported(vip, node);
+    const missedBy = (node: string): number => (this.#members.get(node) === "alive" ? 0 : 1);
+    for (const [service, objects] of Map.groupBy(leaders.list(), serviceOf)) {
+      const others = objects.map(leaderStatus).filter(({ node }) => node !== own);
+      const leader = leaderAmong(others, missedBy);
+      if (service === undefined || leader === undefined) continue;
+      for (const vip of table.addressesOf(service)) this.#former.reported(vip, leader.node);
     }
   }
 
