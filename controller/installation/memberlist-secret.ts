@@ -4,7 +4,7 @@
  */
 
 import { messageOf } from "../../lib/error-message.ts";
-import { isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { isUnanswered, isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
@@ -48,7 +48,8 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
       pauseMs = pollPauseMs({ waitedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
     } catch (error) {
       const reason = messageOf(error);
-      if (reason !== logged) {
+      // Other parts of the controller report an API server that doesn't answer.
+      if (reason !== logged && !isUnanswered(error)) {
         log.error("memberlistSecretNotCreated", {
           msg:
             `Speakers can't start, because the controller can't create Secret ${name}: ` +

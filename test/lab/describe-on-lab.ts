@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe } from "vitest";
 import type { HeraldOptions } from "../../lab/cluster/herald-workloads.ts";
 import type { PodNetwork } from "../../lab/cluster/state.ts";
 import { Lab, whyNoLab } from "../../lab/lab.ts";
 import { addToSummary } from "../summary.ts";
+import { downAndCheckLogs } from "./logged-errors.ts";
 
 /** The lab for a group of tests. */
 export interface OnLabOptions {
@@ -27,7 +26,7 @@ export interface OnLabOptions {
 /**
  * A group of tests with its own lab, in which Herald is running. If this machine can't run a lab,
  * the group is skipped, and its title contains the reason. If a test fails, the logs and captures
- * are kept.
+ * are kept. The group also fails if Herald logs an error that `expectErrors` hasn't allowed.
  *
  * @param define declares the tests. Its argument returns the lab when they run.
  */
@@ -63,25 +62,13 @@ export function describeOnLab(
           failed = true;
         });
       });
-      afterAll(async () => {
-        const violations = running === undefined ? [] : violationsIn(running);
-        await running?.down({ failed: failed || violations.length > 0 });
-        assert.deepEqual(violations, [], "Herald violates no invariant");
-      });
+      afterAll(() => downAndCheckLogs(running, { failed }));
       define(() => {
         assert.ok(running, "the lab runs");
         return running;
       });
     },
   );
-}
-
-/** Herald's programs only log the violation of an invariant, but a test must fail. */
-function violationsIn({ logFolder }: Lab): string[] {
-  return readdirSync(logFolder)
-    .filter((file) => /^(speaker|controller)-.*\.log$/.test(file))
-    .flatMap((file) => readFileSync(join(logFolder, file), "utf8").split("\n"))
-    .filter((line) => line.includes('"event":"invariantViolated"'));
 }
 
 /** Deletes all Services, Deployments, pools, and advertisements for the next test. */

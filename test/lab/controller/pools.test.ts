@@ -15,6 +15,7 @@ import {
 } from "../../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import { service } from "../walkthrough/manifests.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;
@@ -25,6 +26,7 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
   afterEach(() => clear(lab()));
 
   test("an overlapping pool reports why, affects no other, and works once corrected", async () => {
+    expectErrors(lab(), "configurationRefused", "configRefused");
     const bad = pool("zbad", ["172.20.250.14-172.20.250.20"]);
     const says = new RegExp(
       String.raw`172\.20\.250\.14-172\.20\.250\.20.* overlaps with already defined CIDR ` +

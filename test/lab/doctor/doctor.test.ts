@@ -11,6 +11,7 @@ import { WITHIN, eventsOf, expectAddress, serviceOf } from "../../../lab/observe
 import { CHECKOUT, NODE, programPath, searchPath } from "../../../lab/programs.ts";
 import { advertisement } from "../../../lab/resources.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import { CLIENTS_FAIL, FAULTS, GOOD, LATE, patch, SPREAD } from "./faults.ts";
 
 interface Finding {
@@ -303,6 +304,7 @@ describeOnLab(
     });
 
     test("names an error in a resource", async () => {
+      expectErrors(lab(), "configRefused");
       await lab().apply(
         advertisement("wrong", {
           nodeSelectors: [{ matchExpressions: [{ key: "x", operator: "Nonsense" }] }],

@@ -10,6 +10,7 @@ import { expectAnswersMatchStatus } from "../../../lab/observers/leaders.ts";
 import { metricOf } from "../../../lab/observers/metrics.ts";
 import { WITHIN, expectAnswerFrom } from "../../../lab/observers/observe.ts";
 import { describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import {
   BUDGET,
   type Leaders,
@@ -119,6 +120,7 @@ describeOnLab(
     });
 
     test("a speaker without the key file reads the Secret, or exits and says why", async () => {
+      expectErrors(lab(), "membershipRefused");
       const env = { METALLB_ML_SECRET_KEY_PATH: "/nowhere" };
       await lab().stopHerald();
       // The backend's speaker replaces the one that never gets Ready.

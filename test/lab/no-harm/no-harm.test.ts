@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { onTestFinished, test } from "vitest";
 import { whyNoLab } from "../../../lab/lab.ts";
+import { downAndCheckLogs } from "../logged-errors.ts";
 import { HERALD, Testbed } from "../situations/scene/testbed.ts";
 import { NODES, playScenario } from "./scenario.ts";
 
@@ -10,7 +11,7 @@ test("pauses, a stall, restarts, and a new node cost no pod, session, or VIP", a
   context.skip(reason !== undefined, reason);
   const testbed = await Testbed.up({ name: "noharm", nodes: NODES, loadBalancer: HERALD });
   let failed = true;
-  onTestFinished(() => testbed.lab.down({ failed }));
+  onTestFinished(() => downAndCheckLogs(testbed.lab, { failed }));
 
   assert.deepEqual(await playScenario(testbed), {
     changedPods: [],

@@ -23,6 +23,7 @@ import {
 import { Heartbeats } from "../../../lab/outages/stalls.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const run = promisify(execFile);
@@ -66,6 +67,7 @@ describeOnLab(
     });
 
     test("the leader's metrics count requests, responses, and gratuitous ARP", async () => {
+      expectErrors(lab(), "configRefused");
       const { address, leader } = await announce(lab(), advertisement("ad"));
       const speaker = { node: leader, program: "speaker" } as const;
       const other = { node: leader === "node1" ? "node2" : "node1", program: "speaker" } as const;

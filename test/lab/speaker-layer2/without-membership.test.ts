@@ -15,6 +15,7 @@ import {
 import { answeringLeader, expectAddress } from "../../../lab/observers/observe.ts";
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
+import { expectErrors } from "../logged-errors.ts";
 import { app } from "../walkthrough/manifests.ts";
 
 const POOL = pool("main", ["172.20.250.10-172.20.250.60"]);
@@ -34,6 +35,7 @@ describeOnLab(
     });
 
     test("a speaker whose port for metrics is taken says so, and serves", async () => {
+      expectErrors(lab(), "metricsOff");
       await lab().kubectl(["label", "node", "node2", "node3", `${EXCLUDE_LABEL}=true`]);
       await lab().apply(CONFIGURATION + app({ name: "web" }));
       const address = await expectAddress(lab(), "web");

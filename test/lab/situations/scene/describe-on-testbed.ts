@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { afterAll, beforeEach, describe } from "vitest";
 import { whyNoLab } from "../../../../lab/lab.ts";
+import { downAndCheckLogs } from "../../logged-errors.ts";
 import { HERALD, Testbed, type TestbedOptions } from "./testbed.ts";
 
 /** As `describeOnLab`, for tests that share a testbed with Herald. */
@@ -21,7 +22,7 @@ export function describeOnTestbed(
       });
       testbed ??= await Testbed.up({ ...options, loadBalancer: HERALD });
     });
-    afterAll(async () => testbed?.lab.down({ failed }));
+    afterAll(() => downAndCheckLogs(testbed?.lab, { failed }));
     define(() => {
       assert.ok(testbed, "the testbed runs");
       return testbed;
