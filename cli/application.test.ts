@@ -60,7 +60,7 @@ describe("kubectl herald status", () => {
     expect(code).toBe(0);
     expect(out).toMatch(
       new RegExp(
-        "^1 warning found\\. 0 of 1 Service is reachable.*\n\n" +
+        "^1 warning found\\. 1 of 1 Service is unreachable.*\n\n" +
           "WARNING {2}Service default/web: NoPods\n",
       ),
     );
@@ -70,7 +70,7 @@ describe("kubectl herald status", () => {
     const young = service("web", "10.0.0.1");
     young.metadata.creationTimestamp = "2026-01-01T00:00:00Z";
     expect((await herald("status", { ...UNREADY, services: [young] })).out).toMatch(
-      /^No problems found\. 0 of 1 Service is reachable, 1 is starting, and 3 of 3/,
+      /^No problems found\. 1 of 1 Service is starting, and 3 of 3/,
     );
   });
 
@@ -151,7 +151,9 @@ describe("kubectl herald doctor", () => {
         "No problems found. 1 of 1 Service is reachable, and 3 of 3 nodes have a ready speaker.\n" +
         "\nChecked 1 Service, 1 pool, 3 nodes, Herald's configuration and pods, " +
         "MetalLB's controller, k3s's ServiceLB, resources in other namespaces, " +
-        "and the networks of pods and cluster IPs.\n",
+        "and the networks of pods and cluster IPs.\n" +
+        "Herald tests only TCP ports, and only from another node, " +
+        "not from your clients' networks.\n",
     });
   });
 
@@ -159,7 +161,9 @@ describe("kubectl herald doctor", () => {
     const overBgp = { l2Statuses: [], bgpStatuses: [bgpStatus("web", "node1", "router")] };
     const { code, out } = await herald("doctor", overBgp);
     expect(code).toBe(0);
-    expect(out).toMatch(/^No problems found\. .* 1 is announced but unverified/);
+    expect(out).toMatch(
+      /^No problems found\. 1 of 1 Service is not tested.*\n\nNOT TESTED .*web, because BGP /,
+    );
     expect(out).not.toContain("FRR");
     expect((await herald("explain web", overBgp)).out).toMatch(/^Check: [^]*FRR\s+discards/m);
   });
@@ -167,7 +171,7 @@ describe("kubectl herald doctor", () => {
   test("says that it didn't test the UDP port of a Service that it calls reachable", async () => {
     const ports = [{ port: 80 }, { port: 53, protocol: "UDP" as const }];
     const { out } = await herald("doctor", { services: [service("web", "10.0.0.1", { ports })] });
-    expect(out).toMatch(/1 of 1 Service is reachable.*Only\s+TCP\s+ports\s+were\s+tested/s);
+    expect(out).toMatch(/1 of 1 Service is reachable.*tests only TCP ports/s);
   });
 
   describe("with a Service that has the ports 80 and 443", () => {
@@ -189,13 +193,14 @@ describe("kubectl herald doctor", () => {
       const { code, out } = await herald("doctor", changes);
       expect(code).toBe(0);
       expect(out.replaceAll(/\s+/g, " ")).toMatch(
-        /^WARNING Service default\/web: .* connected to port 80, but got no answer from port 443/,
+        /^WARNING Service default\/web: .* node2 got no answer from port 443\./,
       );
     });
 
-    test("only mentions it if both do, because a NetworkPolicy may block the nodes", async () => {
-      const { out } = await herald("doctor", withSilent([80, 443], "Local"));
-      expect(out).toMatch(/^No problems found\..*unverified.*no answer from default\/web/s);
+    test("warns if both do, even with the policy Local", async () => {
+      const { code, out } = await herald("doctor", withSilent([80, 443], "Local"));
+      expect(code).toBe(0);
+      expect(out).toMatch(/^WARNING +Service default\/web: ConnectionTimeout\n.*1 warning found/s);
     });
   });
 
@@ -251,7 +256,7 @@ describe("kubectl herald doctor", () => {
       speakerStatus("node3", { unreachableNodes: ["node1", "node2"] }),
     ];
     const { out } = await herald("doctor", { speakerStatuses });
-    expect(out).toMatch(/^ERROR +Node node3: SpeakersUnreachable\n.*1 error found/s);
+    expect(out).toMatch(/^WARNING +Node node3: SpeakersUnreachable\n.*1 warning found/s);
   });
 
   test("warns if the CRD of SpeakerStatus is missing", async () => {
@@ -291,7 +296,7 @@ describe("kubectl herald doctor", () => {
     expect(await herald("doctor", {}, { client })).toMatchObject({
       code: 2,
       out: expect.stringMatching(
-        / Not checked, because you lack the RBAC permission: the configuration of kube-proxy\.\n$/,
+        / Not checked, because you lack the RBAC permission: the configuration of kube-proxy\.\n/,
       ),
     });
   });
@@ -311,7 +316,7 @@ describe("kubectl herald doctor", () => {
     expect(out).toContain("the configuration of kube-proxy");
     expect(
       (JSON.parse(out) as { findings: { reason: string }[] }).findings.map(({ reason }) => reason),
-    ).toEqual(["KubeProxyWithoutStrictArp", "WrongNamespace", "NoReadyEndpoint"]);
+    ).toEqual(["NoReadyEndpoint", "KubeProxyWithoutStrictArp", "WrongNamespace"]);
   });
 });
 

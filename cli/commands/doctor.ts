@@ -6,7 +6,7 @@ import { buildCommand } from "@stricli/core";
 import { singleNodeControllersOf } from "../../lib/diagnosis/reports/single-node-controllers.ts";
 import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
-import { summaryOf, untestedOverBgp } from "../../lib/diagnosis/summary/headline.ts";
+import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { openCluster } from "../cluster/open-cluster.ts";
@@ -21,8 +21,13 @@ import {
   type WatchFlag,
   watchFlag,
 } from "../input/cluster-flags.ts";
-import { type Block, paragraph, sections } from "../output/blocks.ts";
-import { describeFinding, describeHeadline } from "../output/describe.ts";
+import { paragraph, sections } from "../output/blocks.ts";
+import {
+  describeFinding,
+  describeHeadline,
+  describeScope,
+  describeUntested,
+} from "../output/describe.ts";
 import type { Result } from "../output/print.ts";
 import {
   describeSingleNodeControllers,
@@ -59,52 +64,39 @@ function diagnose(report: ClusterReport, read: EnvironmentRead, view: ClusterVie
   const { problems, singleNodeServices } = report;
   const singleNodeControllers = singleNodeControllersOf(view.snapshot);
   const findings = findingsOf(problems, view);
-  const checked = describeChecks(report, read) + describeOtherProtocols(report, view);
-  const untested = untestedOverBgp(report.services).map(({ service }) => service);
+  const checked = describeChecks(report, read);
+  const services = report.services.map(({ service, health, state, whyNotTested }) => ({
+    service,
+    health,
+    state,
+    whyNotTested,
+  }));
+  const untested = services
+    .filter(({ health }) => health === "notTested")
+    .map(({ service }) => service);
   const inconclusive = read.forbidden.length > 0 ? COULD_NOT_FIND_OUT : 0;
   const headline = describeHeadline(findings);
   const isWell = findings.length === 0;
   return {
     // JSON and YAML have an entry for each affected object, while the text groups them.
-    data: { findings: problems, singleNodeControllers, singleNodeServices, checked, untested },
+    data: {
+      findings: problems,
+      services,
+      singleNodeControllers,
+      singleNodeServices,
+      checked,
+      untested,
+    },
     blocks: sections(
       isWell ? paragraph([headline, " ", summaryOf(report)]) : [],
       ...findings.map(describeFinding),
-      describeUnanswered(report),
+      describeUntested(report.services),
       describeSingleNodeControllers(singleNodeControllers),
       describeSingleNodeServices(singleNodeServices),
-      paragraph(isWell ? checked : [headline, " ", checked]),
+      [paragraph(isWell ? checked : [headline, " ", checked]), ...describeScope(report.services)],
     ),
     exitCode: findings[0]?.severity === "error" ? PROBLEMS_FOUND : inconclusive,
   };
-}
-
-/** Names the Services whose test got no answer, although they have no finding. */
-function describeUnanswered({ services, problems }: ClusterReport): Block[] {
-  const reported = new Set(
-    problems
-      .filter(({ reason }) => reason === "ConnectionTimeout")
-      .map(({ subject }) => `${subject.namespace}/${subject.name}`),
-  );
-  const names = services
-    .filter(({ service, proof }) => proof === "silent" && !reported.has(service))
-    .map(({ service }) => service);
-  if (names.length === 0) return [];
-  return [
-    paragraph(
-      `The connection test got no answer from ${listOf(names)}. ` +
-        "That's normal if a NetworkPolicy allows only your clients, so try it from a client.",
-    ),
-  ];
-}
-
-/** A sentence if a Service counts as reachable, although it has ports that no test covers. */
-function describeOtherProtocols({ services }: ClusterReport, view: ClusterView): string {
-  const hasUntestedPorts = services
-    .filter(({ state }) => state === "reachable")
-    .flatMap(({ service }) => view.services.get(service) ?? [])
-    .some(({ ports, tcpPorts }) => ports.length > tcpPorts.length);
-  return hasUntestedPorts ? " Only TCP ports were tested." : "";
 }
 
 function describeChecks(

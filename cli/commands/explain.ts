@@ -7,7 +7,7 @@ import { problemsOfService } from "../../lib/diagnosis/reports/problems-of-servi
 import type { Layer2Report, ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { type Finding, findingsOf } from "../../lib/diagnosis/summary/findings.ts";
-import { CHECK_THE_ROUTER, untestedOverBgp } from "../../lib/diagnosis/summary/headline.ts";
+import { STATE_NAMES } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
 import { listOf } from "../../lib/diagnosis/wording.ts";
 import type { DownNode } from "../../lib/status/speaker-status.ts";
@@ -39,6 +39,14 @@ const WHY_PODS_STAY =
   "Herald takes only stateless pods of Deployments and DaemonSets out of their Services, and " +
   "only if another pod can serve. Other pods, such as those of a StatefulSet, or of a Service " +
   "with session affinity or UDP, stay until Kubernetes notices the failure, after 50 seconds.";
+const CHECK_THE_ROUTER =
+  "Connect from a client behind the router, and look at the router's routing table. FRR discards " +
+  'all routes of a neighbor without an import policy, and then shows "(Policy)" in ' +
+  '"show bgp summary".';
+const HEADLINES: Partial<Record<ServiceReport["state"], string>> = {
+  pending: "is waiting for an address",
+  uncertain: "failed its test, which may not affect clients",
+};
 /** Width of the labels, such as "Address: ". */
 const LABEL_WIDTH = 9;
 
@@ -109,7 +117,7 @@ function detailsOf(
 
 function describe(details: ServiceDetails, now: string): Block[] {
   const { service, state, summary, problem, history } = details;
-  const words = `${service} is ${state === "pending" ? "waiting for an address" : state}.`;
+  const words = `${service} ${HEADLINES[state] ?? `is ${STATE_NAMES[state]}`}.`;
   const headline = toned(STATE_TONES[state], words);
   // Leave out the Service's main problem, which the fields "Reason" and "Fix" show already.
   const others = details.findings.filter(
@@ -156,7 +164,8 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
   for (const { node, peers } of details.bgp) {
     blocks.push(field("BGP:", `${node} announces it to ${listOf(peers)}`));
   }
-  if (untestedOverBgp([details]).length > 0) blocks.push(field("Check:", CHECK_THE_ROUTER));
+  const isOnlyBgp = details.state === "untested" && layer2 === undefined;
+  if (isOnlyBgp) blocks.push(field("Check:", CHECK_THE_ROUTER));
   for (const { node, since } of details.downNodes) {
     blocks.push(field("Down:", `${node} stopped answering ${timeSince(since, now)} ago`));
   }

@@ -90,7 +90,7 @@ function describeNone({ flags, namespace }: Cluster): string {
 }
 
 function isWanted(report: ServiceReport, { problems, pool, node }: ServicesFlags): boolean {
-  if (problems && (report.problem ?? report.lostPods) === undefined) return false;
+  if (problems && report.health !== "fails" && report.state !== "starting") return false;
   if (pool !== undefined && pool !== report.pool) return false;
   return node === undefined || announcingNodes(report).includes(node);
 }

@@ -1,7 +1,6 @@
 /** `kubectl herald status`: whether everything works, and if not, what is wrong. */
 import { buildCommand } from "@stricli/core";
 import type { NodeReport } from "../../lib/diagnosis/reports/node-report.ts";
-import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import type { ClusterReport } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { findingsOf } from "../../lib/diagnosis/summary/findings.ts";
 import { summaryOf } from "../../lib/diagnosis/summary/headline.ts";
@@ -21,7 +20,13 @@ import {
 } from "../input/cluster-flags.ts";
 import { toggle } from "../input/flags.ts";
 import { type Block, paragraph, sections, table, type Text, toned } from "../output/blocks.ts";
-import { describeFinding, describeHeadline, timeSince } from "../output/describe.ts";
+import {
+  describeFinding,
+  describeHeadline,
+  describeScope,
+  describeUntested,
+  timeSince,
+} from "../output/describe.ts";
 import { withProgress } from "../output/print.ts";
 
 /** The text output shows at most this many findings. JSON and YAML have all problems. */
@@ -30,6 +35,16 @@ const MAX_SHOWN = 20;
 /** With --wait: the timeout, and the time between two checks (milliseconds). */
 const TIMEOUT_MS = 300_000;
 const POLL_MS = 2_000;
+
+/** The warnings that --wait waits for too, because an installation or upgrade isn't complete. */
+const UNFINISHED = new Set([
+  "ImageMissing",
+  "NotScheduled",
+  "Crashing",
+  "SpeakersForbidden",
+  "SpeakersUnreachable",
+  "BgpSessionDown",
+]);
 
 interface StatusFlags extends SelectorFlags, WatchFlag {
   readonly wait: boolean;
@@ -65,7 +80,8 @@ export const statusCommand = buildCommand<StatusFlags, [], CliContext>({
     fullDescription:
       "Shows whether everything works, and what to fix if not.\n" +
       "Exit codes: 0 if there are no errors, 1 if there are, 2 if the cluster can't be read.\n" +
-      "With --wait, 0 also means that no Service waits for its pods or its first test.",
+      "With --wait, 0 also means that Herald's pods and BGP sessions are up, " +
+      "and that no Service waits for its pods or its first test.",
   },
 });
 
@@ -85,32 +101,35 @@ function waitUntilSettled(cluster: Cluster, flags: SelectorFlags): Promise<Clust
 }
 
 /** What --wait waits for, such as "web (NoReadyEndpoint)". */
-function awaitedIn({ problems, services }: ClusterReport): string[] {
-  const errors = problems.filter(({ severity }) => severity === "error");
-  const unsettled = services.filter((service) => !isSettled(service));
+function awaitedIn({ problems, services, nodes }: ClusterReport): string[] {
+  const awaited = problems.filter(
+    ({ severity, reason }) => severity === "error" || UNFINISHED.has(reason),
+  );
+  const starting = nodes.filter(
+    ({ ready, down, speaker }) => ready && down === undefined && speaker === "notReady",
+  );
   return [
-    ...errors.map(({ subject, reason }) => `${subject.name} (${reason})`),
-    ...unsettled.map(
-      ({ service, state }) => `the ${state === "starting" ? "pods" : "first test"} of ${service}`,
-    ),
+    ...awaited.map(({ subject, reason }) => `${subject.name} (${reason})`),
+    ...starting.map(({ name }) => `the speaker on ${name}`),
+    ...services
+      .filter(({ awaitsTest }) => awaitsTest === true)
+      .map(
+        ({ service, state }) => `the ${state === "starting" ? "pods" : "first test"} of ${service}`,
+      ),
   ];
-}
-
-/** Whether the Service waits neither for its pods nor for its first connection test. */
-function isSettled({ state, proof, layer2 }: ServiceReport): boolean {
-  // MetalLB's CRD for ServiceL2Status has no field for the MAC address, and none for a test. So if
-  // the MAC address is missing, no result will ever appear.
-  const expectsTest = proof === "untested" && layer2?.mac !== "";
-  return state !== "starting" && !expectsTest;
 }
 
 export function describeReport(report: ClusterReport, view: ClusterView): Block[] {
   const findings = findingsOf(report.problems, view);
   const hidden = findings.length - MAX_SHOWN;
   return sections(
-    paragraph([describeHeadline(findings), " ", summaryOf(report)]),
+    [
+      paragraph([describeHeadline(findings), " ", summaryOf(report)]),
+      ...describeScope(report.services),
+    ],
     ...findings.slice(0, MAX_SHOWN).map(describeFinding),
     hidden > 0 ? paragraph(`${hidden} more. To see all, run 'kubectl herald doctor'.`) : [],
+    describeUntested(report.services),
     report.pools.length > 0 ? poolTable(report) : [],
     nodeTable(report),
     report.sessions.length > 0 ? sessionTable(report) : [],

@@ -34,7 +34,7 @@ describe("kubectl herald test", () => {
     expect([code, err]).toEqual([0, ""]);
     expect(out).toMatch(
       new RegExp(
-        "^1 of 1 Service is reachable\\.\n\n" +
+        "^1 of 1 Service is reachable\\.\nHerald tests only TCP .*\n\n" +
           "SERVICE .*\n" +
           "default/web +10\\.0\\.0\\.1 +reachable +node1 announces .* node2 " +
           "connected to port 80 in 32 of 32 attempts\\.\n$",
@@ -47,7 +47,7 @@ describe("kubectl herald test", () => {
     const { code, out } = await herald("test", {}, speakerFinds("Refused"));
     expect(code).toBe(1);
     expect(out).toMatch(
-      /^0 of 1 Service is reachable\.\n\nERROR {2}Service default\/web: ConnectionRefused\n/,
+      /^1 of 1 Service is unreachable\.\n\nERROR {2}Service default\/web: ConnectionRefused\n/,
     );
   });
 

@@ -3,14 +3,15 @@
  * reports whether that works.
  */
 import { buildCommand } from "@stricli/core";
-import type { Problem } from "../../lib/diagnosis/problem.ts";
+import { isAbout, type Problem } from "../../lib/diagnosis/problem.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import { isOnPurpose } from "../../lib/diagnosis/reachability/result.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import { type Finding, findingsOf } from "../../lib/diagnosis/summary/findings.ts";
+import { countStates } from "../../lib/diagnosis/summary/headline.ts";
 import type { ClusterView, ServiceEntry } from "../../lib/diagnosis/view/cluster-view.ts";
-import { countOf } from "../../lib/diagnosis/wording.ts";
+import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
 import { leaderStatus } from "../../lib/status/parse-statuses.ts";
@@ -20,7 +21,7 @@ import { limitReport } from "../cluster/show.ts";
 import { type CliContext, COULD_NOT_FIND_OUT, PROBLEMS_FOUND } from "../context.ts";
 import { selectorAliases, type SelectorFlags, selectorFlags } from "../input/cluster-flags.ts";
 import { type Block, paragraph, sections, table, type Tone, toned } from "../output/blocks.ts";
-import { describeFinding, describeState } from "../output/describe.ts";
+import { describeFinding, describeScope, describeState } from "../output/describe.ts";
 import { print, type Result, withProgress } from "../output/print.ts";
 
 /**
@@ -86,7 +87,10 @@ function resultOf(
   const counts = ({ severity, subject }: Problem): boolean =>
     severity === "error" && (!isNamed || subject.kind === "Service");
   const problems = all.filter(counts);
-  const findings = findingsOf(all, view).filter((each) => [each, ...each.related].some(counts));
+  const uncertain = services.filter(({ state }) => state === "uncertain");
+  const isShown = (problem: Problem): boolean =>
+    counts(problem) || uncertain.some(({ service }) => isAbout(service, problem));
+  const findings = findingsOf(all, view).filter((each) => [each, ...each.related].some(isShown));
   const exitCode = problems.length > 0 ? PROBLEMS_FOUND : exitCodeOf(services, isNamed);
   return {
     data: { services, problems },
@@ -96,15 +100,15 @@ function resultOf(
 }
 
 function exitCodeOf(services: readonly ServiceReport[], isNamed: boolean): number {
-  // A Service that is scaled to zero counts as a failure only if the user has named it.
-  const fails = ({ problem, lostPods }: ServiceReport): boolean =>
-    problem === undefined ? lostPods !== undefined : isNamed || !isOnPurpose(problem);
-  if (services.some(fails)) return PROBLEMS_FOUND;
-  const counted = services.filter(
-    ({ proof }) => proof !== undefined && (isNamed || proof !== "untestable"),
-  );
-  const isProven = counted.length > 0 && counted.every(({ proof }) => proof === "connected");
-  return isProven ? 0 : COULD_NOT_FIND_OUT;
+  // Services that are scaled to zero or can't be tested count only if the user has named them.
+  const counts = ({ problem, state, awaitsTest }: ServiceReport): boolean =>
+    problem === undefined ? state !== "untested" || awaitsTest === true : !isOnPurpose(problem);
+  const counted = isNamed ? services : services.filter(counts);
+  const isInconclusive = ({ state }: ServiceReport): boolean =>
+    state === "untested" || state === "uncertain";
+  const unproven = counted.filter(({ health }) => health !== "works");
+  if (!unproven.every(isInconclusive)) return PROBLEMS_FOUND;
+  return counted.length > 0 && unproven.length === 0 ? 0 : COULD_NOT_FIND_OUT;
 }
 
 /** Deletes the earlier results, so that the speakers test again. Waits while new ones arrive. */
@@ -120,7 +124,7 @@ async function testAgain(
       entry.leader === undefined
         ? undefined
         : reachabilityOf({ ...entry, leader: { ...entry.leader, test: undefined } }, cluster);
-    return state?.kind === "announced" && state.proof === "untested";
+    return state?.kind === "untested" && state.awaitsTest === true;
   };
   const testable = entries.filter(isTestable);
   const services = new Set(testable.map(({ info }) => info.key));
@@ -161,11 +165,7 @@ function describeTest(
   findings: readonly Finding[],
   exitCode: number,
 ): Block[] {
-  const reachable = services.filter(({ proof }) => proof === "connected").length;
-  const isUnproven = services.some(({ proof = "connected" }) => proof !== "connected");
-  const verb = services.length === 1 ? "is" : "are";
-  const summary = `${reachable} of ${countOf(services.length, "Service")} ${verb} reachable.`;
-  const hint = " Where the state is 'announced', the result says why the test is inconclusive.";
+  const summary = `${listOf(countStates(services), Infinity)}.`;
   const tone = TONES.get(exitCode) ?? "good";
   const rows = services.map((each) => [
     each.service,
@@ -174,7 +174,7 @@ function describeTest(
     each.summary,
   ]);
   return sections(
-    paragraph([toned(tone, summary), isUnproven ? hint : ""]),
+    [paragraph(toned(tone, summary)), ...describeScope(services)],
     ...findings.map(describeFinding),
     rows.length === 0 ? [] : table(["SERVICE", "ADDRESS", "STATE", "RESULT"], rows),
   );

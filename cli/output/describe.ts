@@ -2,14 +2,15 @@
 import type { Problem } from "../../lib/diagnosis/problem.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import type { Finding } from "../../lib/diagnosis/summary/findings.ts";
-import { headlineOf } from "../../lib/diagnosis/summary/headline.ts";
+import { headlineOf, STATE_NAMES, TEST_SCOPE } from "../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { type Block, command, paragraph, type Text, type Tone, toned } from "./blocks.ts";
 
 export const STATE_TONES: Readonly<Record<ServiceReport["state"], Tone>> = {
   reachable: "good",
-  announced: "good",
-  starting: "warning",
+  untested: "faint",
+  starting: "faint",
+  uncertain: "warning",
   degraded: "error",
   unreachable: "error",
   pending: "error",
@@ -20,12 +21,30 @@ const MAX_AFFECTED = 10;
 const INDENT = "  ";
 
 export function describeState({ state }: Pick<ServiceReport, "state">): Text {
-  return toned(STATE_TONES[state], state);
+  return toned(STATE_TONES[state], STATE_NAMES[state]);
 }
 
 /** For example "2 errors found.", in the color of the worst finding. */
 export function describeHeadline(findings: readonly Finding[]): Text {
   return toned(findings[0]?.severity ?? "good", headlineOf(findings));
+}
+
+/** Names the Services that aren't tested, with a paragraph for each reason. */
+export function describeUntested(services: readonly ServiceReport[]): Block[] {
+  const untested = services.filter(({ health }) => health === "notTested");
+  return [...Map.groupBy(untested, ({ whyNotTested }) => whyNotTested)].map(([why, same]) => {
+    const names = listOf(
+      same.map(({ service }) => service),
+      MAX_AFFECTED,
+    );
+    return paragraph([toned("faint", "NOT TESTED"), `  ${names}, because ${why}.`]);
+  });
+}
+
+/** What "reachable" proves. Empty if no Service is reachable. */
+export function describeScope(services: readonly ServiceReport[]): Block[] {
+  if (!services.some(({ health }) => health === "works")) return [];
+  return [paragraph(TEST_SCOPE)];
 }
 
 export function describeFinding(finding: Finding): Block[] {

@@ -61,7 +61,8 @@ export function announcedCondition(
   const { reason, message, nextStep, command } = reachability;
   const sentences = [message, nextStep];
   if (command !== undefined) sentences.push(`Command: ${command}`);
-  return { type: ANNOUNCED, status: "False", reason, message: clipMessage(sentences.join(" ")) };
+  const status = reachability.extent === "uncertain" ? "Unknown" : "False";
+  return { type: ANNOUNCED, status, reason, message: clipMessage(sentences.join(" ")) };
 }
 
 /**
@@ -113,17 +114,20 @@ export function settleMs(
     return Math.min(Math.max(0, lastNewLeaderMs ?? 0) + LEADERLESS_MS, BACKLOG_MS);
   }
   if (reachability?.kind === "unreachable") {
-    const { reason, isAnnounced } = reachability;
+    const { reason, isAnnounced, extent } = reachability;
     // A rolling update or the death of a node can fail some connections for a few seconds.
-    if (reason === "SomeConnectionsFail") return TEST_MS;
+    if (reason === "SomeConnectionsFail" || extent === "uncertain") return TEST_MS;
+    // Kubernetes needs a moment to add a new port to the EndpointSlices.
+    if (reason === "NoTargetPort") return SETTLE_MS;
     // Speakers report only failures that last, so there is no need to wait any longer.
     if (isAnnounced === true) return 0;
     // The pods of a new Service need some time to start.
     const isStarting = known === undefined && (reason === "NoPods" || reason === "NoReadyEndpoint");
     return isStarting ? TRANSIENT_MS : SETTLE_MS;
   }
-  if (reachability?.proof === "untested") return TEST_MS;
-  return known?.status === "True" && reachability?.protocol === "bgp" ? TRANSIENT_MS : SETTLE_MS;
+  if (reachability?.kind !== "untested") return SETTLE_MS;
+  if (reachability.awaitsTest === true) return TEST_MS;
+  return known?.status === "True" && reachability.isOnlyBgp === true ? TRANSIENT_MS : SETTLE_MS;
 }
 
 /** The condition says that no node has announced the VIP yet, and no cause is known. */

@@ -393,7 +393,7 @@ describe("a VIP without a leader", () => {
     expect(fixture.condition).toMatch(/^True/);
     client.remove(pods, { namespace, name: "speaker-node3" });
     await fixture.pass(4_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .* receive traffic /);
+    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .*troubleshooting\.md#no-node/);
   });
 
   /** The VIP is new, and the speakers report a leader for another one every 5 seconds. */
@@ -414,7 +414,7 @@ describe("a VIP without a leader", () => {
     await passWithBacklog(60_000);
     expect([fixture.patches, fixture.events]).toEqual([0, []]);
     await fixture.pass(5_000);
-    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .* receive traffic /);
+    expect(fixture.condition).toMatch(/^False NotAnnouncedYet: .*troubleshooting\.md#no-node/);
   });
 
   test("gets a warning in the end, even if the speakers never stop reporting", async () => {

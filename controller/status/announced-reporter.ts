@@ -10,11 +10,6 @@ import { parseConfig } from "../../lib/config/parse-config.ts";
 import { ANNOUNCED } from "../../lib/config/service-conditions.ts";
 import { ClusterInfo } from "../../lib/diagnosis/cluster/cluster-info.ts";
 import { mayBeProxied } from "../../lib/diagnosis/cluster/restarts.ts";
-import {
-  type SpeakerReports,
-  speakerReportsOf,
-} from "../../lib/diagnosis/cluster/speaker-reports.ts";
-import { explainLeaderless } from "../../lib/diagnosis/reachability/leaderless.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import type { Reachability } from "../../lib/diagnosis/reachability/result.ts";
 import { backendsOf } from "../../lib/diagnosis/reachability/service-state.ts";
@@ -137,7 +132,6 @@ export class AnnouncedReporter {
   #config: Config | undefined;
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
-  #reports: SpeakerReports | undefined;
   #missedBy: MissedBy = () => 0;
   /** When a speaker last created a ServiceL2Status. */
   #lastNewLeaderAt: number | undefined;
@@ -205,8 +199,12 @@ export class AnnouncedReporter {
     });
     options.speakerStatuses.listen({
       onChange: this.#onChangeOf((object) => {
-        const { addressConflicts = [], addressesWithoutInterface = [] } = speakerStatusOf(object);
-        return [addressConflicts, addressesWithoutInterface, missedNodesOf(object)];
+        const {
+          addressConflicts = [],
+          addressesWithoutInterface = [],
+          poolWarnings = [],
+        } = speakerStatusOf(object);
+        return [addressConflicts, addressesWithoutInterface, poolWarnings, missedNodesOf(object)];
       }),
     });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
@@ -359,12 +357,7 @@ export class AnnouncedReporter {
       .map(routeStatus)
       .filter(({ peers }) => peers.length > 0);
     const state = { ...backendsOf(service, this.#slices.of(key)), leader, routes };
-    const reachability = reachabilityOf(state, cluster);
-    if (reachability?.kind !== "unreachable" || reachability.reason !== "NotAnnouncedYet") {
-      return reachability;
-    }
-    const reports = this.#reports;
-    return (reports && explainLeaderless(state.info, cluster, reports)) ?? reachability;
+    return reachabilityOf(state, cluster);
   }
 
   #isProxied(key: string): boolean {
@@ -390,6 +383,7 @@ export class AnnouncedReporter {
       nodeInfos.map(({ labels }) => labels),
       this.#bgp,
     ).config;
+    const speakerStatuses = this.#options.speakerStatuses.list();
     this.#cluster = new ClusterInfo({
       namespace: this.#options.namespace,
       nodes: nodeInfos,
@@ -397,11 +391,10 @@ export class AnnouncedReporter {
       config: this.#config,
       bgp: this.#bgp,
       sessions: this.#sessions.list().map(sessionStatus),
+      speakerStatuses,
       externalIpUsers: externalIpUsers(this.#options.services.list()),
       speakers: speakersOf(this.#pods.list()),
     });
-    const speakerStatuses = this.#options.speakerStatuses.list();
-    this.#reports = speakerReportsOf(speakerStatuses, this.#cluster.parts);
     this.#missedBy = missedByReports(speakerStatuses, this.#cluster.parts.speakers.ready);
     for (const service of this.#options.services.list()) {
       if (service.spec.type === "LoadBalancer") this.#queue.add(keyOf(service));

@@ -2,7 +2,7 @@
 import type { Explanation } from "./explanation.ts";
 
 export interface Problem extends Explanation {
-  /** `error`: something doesn't work. `warning`: it works, but is at risk or not as configured. */
+  /** `error`: clients fail, or Herald can't work. `warning`: a risk, or possibly on purpose. */
   readonly severity: "error" | "warning";
   /** The object to look at. */
   readonly subject: { readonly kind: string; readonly namespace?: string; readonly name: string };

@@ -78,7 +78,7 @@ interface ServiceSpec extends Fields<
   ports?: ServicePort[];
 }
 
-export interface ServicePort extends Fields<k8s.V1ServicePort, "name" | "port"> {
+export interface ServicePort extends Fields<k8s.V1ServicePort, "name" | "port" | "targetPort"> {
   protocol?: "TCP" | "UDP" | "SCTP";
 }
 
@@ -146,7 +146,7 @@ export const NOT_HEADLESS = "!service.kubernetes.io/headless";
 export interface EndpointSlice extends KubeObject {
   addressType: "IPv4" | "IPv6" | "FQDN";
   endpoints?: Endpoint[] | null;
-  /** Empty if the pods have no port that the Service names. */
+  /** Only the ports of the Service that the pods have. */
   ports?: Fields<k8s.DiscoveryV1EndpointPort, "name" | "port" | "protocol">[] | null;
 }
 

@@ -18,6 +18,7 @@ import {
   type ResourceType,
   type Service,
   SERVICE_NAME_LABEL,
+  type ServicePort,
 } from "./objects.ts";
 
 type AnyObject = KubeObject & Record<string, unknown>;
@@ -143,7 +144,7 @@ function stripEndpointSlice(object: KubeObject): object {
       const pod = isRolling === true ? { targetRef: { name: endpoint.targetRef?.name } } : {};
       return Object.assign(defined(endpoint, ["nodeName", "conditions"]), NO_ADDRESSES, pod);
     }),
-    ...(ports === null || ports?.length === 0 ? { ports: [] } : {}),
+    ports: (ports ?? []).map((port) => defined(port, ["name"])),
   };
 }
 
@@ -201,10 +202,10 @@ function stripService(object: KubeObject): object {
   if ((kept.loadBalancerIP?.length ?? 0) > MAX_ADDRESS_LENGTH) {
     kept.loadBalancerIP = "(a text that is too long for an address)";
   }
-  if (isLoadBalancer) Object.assign(kept, portsOf(spec));
+  if (isLoadBalancer || spec.externalIPs !== undefined) Object.assign(kept, namedPortsOf(spec));
   if (spec.externalIPs !== undefined) {
     const externalIPs = spec.externalIPs.slice(0, MAX_EXTERNAL_IPS);
-    Object.assign(kept, defined(spec, ["clusterIP"]), portsOf(spec), { externalIPs });
+    Object.assign(kept, defined(spec, ["clusterIP"]), { externalIPs });
   }
   return { spec: kept, ...(status === undefined ? {} : { status }) };
 }
@@ -213,6 +214,15 @@ function portsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
   return ports === undefined
     ? {}
     : { ports: ports.map((port) => defined(port, ["protocol", "port"])) };
+}
+
+/** Also keeps what the diagnosis needs to look for a named targetPort in the EndpointSlices. */
+function namedPortsOf({ ports }: Service["spec"]): Pick<Service["spec"], "ports"> {
+  const strip = (port: ServicePort): ServicePort =>
+    typeof port.targetPort === "string"
+      ? defined(port, ["protocol", "port", "name", "targetPort"])
+      : defined(port, ["protocol", "port"]);
+  return ports === undefined ? {} : { ports: ports.map(strip) };
 }
 
 /** A copy with the named fields, those that are undefined left out. */

@@ -1,8 +1,11 @@
 /** The faults in a SpeakerStatus in words, for events and for `kubectl herald`. */
 import type { AddressConflict, PoolWarning } from "./speaker-status.ts";
+import { seeTroubleshooting } from "./troubleshooting.ts";
 
 /** Most nodes in a message. */
 const MAX_NAMES = 5;
+
+const REMOVE_UNUSABLE = "Remove it from the pool, because a Service can't use it.";
 
 export interface Fault {
   readonly reason: string;
@@ -23,8 +26,10 @@ export function describeConflict({ address, mac, node }: AddressConflict): Fault
   }
   return {
     reason: "AddressConflict",
-    message: `Another machine uses ${address}. Its MAC address is ${mac}.`,
-    nextStep: "Remove the address from that machine, or from the pool.",
+    message: `Another machine answers for ${address}. Its MAC address is ${mac}.`,
+    nextStep:
+      "Remove the address from that machine. " +
+      "If the machine needs it, give the Service another one, and remove this one from the pool.",
   };
 }
 
@@ -42,37 +47,45 @@ export function describeUnreachable(
     message: hasOtherKey ? `${message} Messages arrive, but with another encryption key.` : message,
     nextStep: hasOtherKey
       ? "Restart the speakers' DaemonSet, so that all read the current key from their Secret."
-      : "Open port 7947 for UDP and TCP between all nodes.",
+      : "Check that those speakers run, that no node's IP address has changed, and that UDP and " +
+        `TCP port 7947 is open. ${seeTroubleshooting("speakers-cant-reach-each-other")}`,
   };
 }
 
 /** @param node the node whose speaker reports the warning */
 export function describePoolWarning({ reason, address }: PoolWarning, node: string): Fault {
-  if (reason === "PoolOutsideNetwork") {
-    return {
-      reason,
-      message:
-        `The pool contains ${address}, ` +
-        "which isn't in a subnet of a node that can announce it.",
-      nextStep: "Use addresses from the subnet of your nodes, or announce the pool over BGP.",
-    };
-  }
-  if (reason === "PoolInsideNetwork") {
-    return {
-      reason,
-      message:
-        `The pool contains ${address}, which is in a subnet of ${node}, but it's only ` +
-        "announced over BGP. Hosts in that subnet don't use the router for it, and can't connect.",
-      nextStep:
-        "Add the pool to an L2Advertisement, or use addresses outside of the subnet of your nodes.",
-    };
-  }
-  const what = reason === "GatewayInPool" ? "the default gateway" : "an address";
-  return {
+  const fault = (what: string, nextStep: string): Fault => ({
     reason,
-    message: `The pool contains ${address}, ${what} of ${node}.`,
-    nextStep: "Remove it from the pool: a Service that gets this address cuts the node off.",
-  };
+    message: `The pool contains ${address}, ${what}`,
+    nextStep,
+  });
+  switch (reason) {
+    case "PoolOutsideNetwork":
+      return fault(
+        "which isn't in a subnet of a node that can announce it.",
+        "If the pool is for a VLAN in which the nodes have no address, list that VLAN in the " +
+          "interfaces of the L2Advertisement. If clients can't connect, use addresses from the " +
+          "subnet of your nodes, or announce the pool over BGP.",
+      );
+    case "PoolInsideNetwork":
+      return fault(
+        `which is in a subnet of ${node}, but it's only announced over BGP. ` +
+          "Hosts in that subnet don't use the router for it, and can't connect.",
+        "If they need to, add the pool to an L2Advertisement.",
+      );
+    case "NodeAddressInPool":
+      return fault(
+        `an address of ${node}. A Service with this address takes its ports from the node, ` +
+          "and can't fail over safely.",
+        "If you intend that, keep it. Otherwise, remove it from the pool once no Service has it.",
+      );
+    case "GatewayInPool":
+      return fault(`the default gateway of ${node}.`, REMOVE_UNUSABLE);
+    case "BroadcastAddressInPool":
+      return fault(`the broadcast address of a subnet of ${node}.`, REMOVE_UNUSABLE);
+    default:
+      return fault(`about which ${node} warns.`, "Update the kubectl plugin to see why.");
+  }
 }
 
 export function warningOf({ reason, message, nextStep }: Fault): {

@@ -21,7 +21,7 @@ export interface SpeakerStatus {
   readonly unreachableNodes?: readonly string[];
   /** Messages from at least one of the `unreachableNodes` arrive, but can't be decrypted. */
   readonly hasOtherKey?: boolean;
-  /** The VIPs for which another machine has answered recently. */
+  /** The VIPs for which another machine has answered in the last 30 seconds. */
   readonly addressConflicts?: readonly AddressConflict[];
   /** The VIPs that this node would lead, if any node had a usable interface for them. */
   readonly addressesWithoutInterface?: readonly string[];
@@ -67,6 +67,7 @@ export interface PoolWarning {
   readonly reason:
     | "NodeAddressInPool"
     | "GatewayInPool"
+    | "BroadcastAddressInPool"
     | "PoolOutsideNetwork"
     | "PoolInsideNetwork";
   readonly address: string;

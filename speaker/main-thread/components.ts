@@ -153,7 +153,7 @@ export function createComponents(options: SpeakerOptions, hooks: SpeakerHooks): 
   const downNodes = new DownNodeReporter(options.clock, reporters.speakerStatus, options.process);
   listeners.push(downNodes, eventLog, networkEvents, announced, tester, counters, bgp);
   const firewall = createFirewall(context, reporters);
-  listeners.push(...firewall, hooks, ...options.listeners);
+  listeners.push(poolWarnings, ...firewall, hooks, ...options.listeners);
 
   return {
     ...reconcilers,
@@ -278,7 +278,6 @@ function createReporters(context: Context): Reporters {
       defaultGateways: options.defaultGateways,
       pools: () => informers.pools.list(),
       ownNode: () => informers.nodes.get(node),
-      networks: options.ownNetworks,
     }),
   };
 }

@@ -46,8 +46,6 @@ export interface SpeakerOptions {
    * @throws SysError
    */
   readonly defaultGateways: (family: IpFamily) => readonly DefaultGateway[];
-  /** See `PoolWarnings`. */
-  readonly ownNetworks: () => readonly string[];
   /** See `NodeAddressWatcher`. */
   readonly hasOwnAddress: (address: string) => boolean;
   readonly connectToRouter: ConnectToRouter;

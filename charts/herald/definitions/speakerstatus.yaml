@@ -101,7 +101,7 @@ spec:
                     Its speaker has another key.
                   type: boolean
                 addressConflicts:
-                  description: The VIPs for which another machine has answered in about the last ten minutes.
+                  description: The VIPs for which another machine has answered in the last 30 seconds.
                   type: array
                   maxItems: 500
                   items:
@@ -150,10 +150,16 @@ spec:
                       reason:
                         description: >-
                           The address belongs to this node, to its default gateway, or to none of
-                          its subnets. PoolInsideNetwork means that it's in one of its subnets, and
+                          its subnets, or it's the broadcast address of one.
+                          PoolInsideNetwork means that it's in one of its subnets, and
                           that no L2Advertisement includes the pool.
                         type: string
-                        enum: [NodeAddressInPool, GatewayInPool, PoolOutsideNetwork, PoolInsideNetwork]
+                        enum:
+                          - NodeAddressInPool
+                          - GatewayInPool
+                          - BroadcastAddressInPool
+                          - PoolOutsideNetwork
+                          - PoolInsideNetwork
                       address:
                         description: The IP address.
                         type: string

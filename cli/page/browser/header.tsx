@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { TEST_SCOPE } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
 import type { PageReport } from "../model/page-report.ts";
 import { subjectName, summaryOf, type Tone } from "../model/summary.ts";
@@ -99,15 +100,19 @@ function describeProblem(problem: Problem): string {
 }
 
 function describeSize({ nodes, routers, pools, services }: PageReport): string {
-  const routed = services.filter(({ leader, bgpNodes }) => !leader && bgpNodes.length > 0);
   const sessions = routers.flatMap((router) => router.sessions).length;
   const parts = [countOf(nodes.length, "node"), countOf(pools.length, "pool")];
   if (sessions > 0) parts.push(countOf(sessions, "BGP session"));
-  const limit = routed.length === 0 ? "" : " Herald can't test connections over BGP.";
+  const limit = services.some(({ health }) => health === "works") ? ` ${TEST_SCOPE}` : "";
   return `No problems found in ${listOf(parts)}.${limit}`;
 }
 
-const ICON_COLORS = { good: "#3fb950", warning: "#d29922", error: "#f85149" } as const;
+const ICON_COLORS = {
+  good: "#3fb950",
+  untested: "#8b949e",
+  warning: "#d29922",
+  error: "#f85149",
+} as const;
 
 /** Shows the state in the tab's title and icon, which stay visible while another tab is open. */
 function showInTab(title: string, tone: Tone): void {

@@ -12,6 +12,7 @@ const PATHS = {
   search: "M11 4a7 7 0 1 0 0 14a7 7 0 0 0 0-14M16 16l5 5",
   close: "M6 6l12 12M18 6 6 18",
   good: `${CIRCLE}M8 12.5l3 3 5-6`,
+  untested: `${CIRCLE}M9.5 9.5a2.5 2.5 0 1 1 3.7 2.2q-1.2.6-1.2 1.8M12 16.5h.01`,
   warning: "M12 4 2.5 20h19zM12 10v4M12 17h.01",
   error: `${CIRCLE}M12 8v5M12 16h.01`,
 } as const;

@@ -2,11 +2,13 @@
 import type { JSX } from "preact";
 import { countOf } from "../../../lib/diagnosis/wording.ts";
 import type { MapService } from "../model/page-report.ts";
+import { toneOfService } from "../model/summary.ts";
 import { Card, formatCount, Link, useFirst } from "./layout.tsx";
 
 const STATES = {
   reachable: "Reachable",
-  announced: "Announced",
+  untested: "Not tested",
+  uncertain: "Test failed",
   degraded: "Degraded",
   unreachable: "Unreachable",
   starting: "Starting",
@@ -84,6 +86,5 @@ function Row({ service }: { readonly service: MapService }): JSX.Element {
 }
 
 export function ServiceState({ service }: { readonly service: MapService }): JSX.Element {
-  const { state, severity = state === "starting" ? "planned" : "good" } = service;
-  return <span class={`state ${severity}`}>{STATES[state]}</span>;
+  return <span class={`state ${toneOfService(service)}`}>{STATES[service.state]}</span>;
 }

@@ -18,8 +18,8 @@ function reportOf(snapshot: Snapshot): PageReport {
 
 describe("the summary", () => {
   test.each([
-    ["good", "All 5 Services are announced.", healthy],
-    ["warning", "node1 is down. All 5 Services are announced.", failed],
+    ["good", "4 of 5 Services are reachable and 1 is not tested.", healthy],
+    ["warning", "node1 is down. 4 of 5 Services are reachable and 1 is not tested.", failed],
     [
       "error",
       "1 of 6 Services has an error.",

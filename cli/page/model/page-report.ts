@@ -38,7 +38,7 @@ export interface MapNode extends Pick<NodeReport, "name" | "ready" | "speaker" |
   readonly hasBrokenSession: boolean;
 }
 
-export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "state"> {
+export interface MapService extends Pick<ServiceReport, "addresses" | "pool" | "state" | "health"> {
   /** "namespace/name". */
   readonly name: string;
   /** The node that answers ARP and NDP. */
@@ -106,18 +106,21 @@ function servicesOf(
       .map(({ subject, severity }) => [`${subject.namespace}/${subject.name}`, severity]),
   );
   const isDelivered = deliveryCheck(routers);
-  return services.map(({ service: name, addresses, pool, state, layer2, bgp, lostPods }) => {
-    const severity = lostPods === undefined ? severities.get(name) : "error";
-    return {
-      name,
-      addresses,
-      state,
-      bgpNodes: bgp.filter(isDelivered).map(({ node }) => node),
-      ...(pool === undefined ? {} : { pool }),
-      ...(layer2 === undefined ? {} : { leader: layer2.node }),
-      ...(severity === undefined ? {} : { severity }),
-    };
-  });
+  return services.map(
+    ({ service: name, addresses, pool, state, health, layer2, bgp, lostPods }) => {
+      const severity = lostPods === undefined ? severities.get(name) : "error";
+      return {
+        name,
+        addresses,
+        state,
+        health,
+        bgpNodes: bgp.filter(isDelivered).map(({ node }) => node),
+        ...(pool === undefined ? {} : { pool }),
+        ...(layer2 === undefined ? {} : { leader: layer2.node }),
+        ...(severity === undefined ? {} : { severity }),
+      };
+    },
+  );
 }
 
 /**

@@ -1,10 +1,11 @@
 /** The state of the whole cluster in one line, and problems without repetitions. */
 import type { Problem } from "../../../lib/diagnosis/problem.ts";
+import { countStates } from "../../../lib/diagnosis/summary/headline.ts";
 import { countOf, listOf } from "../../../lib/diagnosis/wording.ts";
-import type { MapNode, PageReport } from "./page-report.ts";
+import type { MapNode, MapService, PageReport } from "./page-report.ts";
 
 /** The color of a state. */
-export type Tone = "good" | "warning" | "error";
+export type Tone = "good" | "untested" | "warning" | "error";
 
 export interface Summary {
   readonly tone: Tone;
@@ -23,22 +24,23 @@ export function summaryOf({ services, nodes, problems }: PageReport): Summary {
   if (down.length > 0) sentences.push(`${listOf(down)} ${down.length === 1 ? "is" : "are"} down.`);
   if (broken > 0) return { tone: "error", title: sentences.join(" ") };
 
-  sentences.push(describeAnnounced(services));
+  sentences.push(describeServices(services));
   if (down.length === 0 && problems.length > 0) {
     sentences.push(`${countOf(problems.length, "problem")} found.`);
   }
-  const isFine = down.length === 0 && problems.length === 0;
-  return { tone: isFine ? "good" : "warning", title: sentences.join(" ") };
+  const title = sentences.join(" ");
+  if (down.length > 0 || problems.length > 0) return { tone: "warning", title };
+  return { tone: services.some(({ health }) => health === "works") ? "good" : "untested", title };
 }
 
-function describeAnnounced(services: PageReport["services"]): string {
-  const all = services.length;
-  const announced = services.filter(({ state }) =>
-    ["announced", "reachable", "degraded"].includes(state),
-  );
-  if (all === 0) return "There is no Service of type LoadBalancer yet.";
-  if (announced.length < all) return `${announced.length} of ${countOf(all, "Service")} announced.`;
-  return all === 1 ? "The Service is announced." : `All ${all} Services are announced.`;
+function describeServices(services: PageReport["services"]): string {
+  if (services.length === 0) return "There is no Service of type LoadBalancer yet.";
+  return `${listOf(countStates(services), Infinity)}.`;
+}
+
+/** Only a Service that a test has reached is green. */
+export function toneOfService({ severity, health }: MapService): Tone {
+  return severity ?? (health === "works" ? "good" : "untested");
 }
 
 export type ProblemGroup = [Problem, ...Problem[]];

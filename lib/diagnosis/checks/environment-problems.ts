@@ -37,7 +37,7 @@ export function environmentProblems(
 const PROXY = "kube-proxy --namespace kube-system";
 
 const WITHOUT_STRICT_ARP: Problem = {
-  severity: "error",
+  severity: "warning",
   subject: { kind: "ConfigMap", namespace: "kube-system", name: "kube-proxy" },
   reason: "KubeProxyWithoutStrictArp",
   message:
@@ -76,7 +76,7 @@ function metalLbRuns(pod: NonNullable<Environment["metalLb"]>): Problem {
     message:
       "MetalLB's controller is still running. " +
       "Two controllers would overwrite each other's assignments, " +
-      "so Herald's controller waits at startup.",
+      "so Herald's controller waits if it finds one at startup.",
     nextStep:
       "Unless you are going back to MetalLB, stop its controller. " +
       "Don't run 'helm uninstall metallb' and don't delete MetalLB's manifests, " +
@@ -95,7 +95,7 @@ function poolInClusterNetwork(
   if (inside === undefined) return [];
   return [
     {
-      severity: "error",
+      severity: "warning",
       subject: { kind: "IPAddressPool", namespace, name },
       reason: "PoolInClusterNetwork",
       ...inside,
@@ -107,14 +107,15 @@ function poolInClusterNetwork(
 function wrongNamespace(kind: string, from: string, name: string, to: string): Problem {
   const resource = `${kind.toLowerCase()} ${name} --namespace ${from}`;
   return {
-    severity: "error",
+    severity: "warning",
     subject: { kind, namespace: from, name },
     reason: "WrongNamespace",
     message:
       `Herald ignores ${kind} "${name}", because it's in the namespace ${from}. ` +
       `Herald reads only its own namespace, ${to}.`,
     nextStep:
-      "Check who created the resource, and what it contains. Then move it with this command.",
+      "Check who created the resource, and what it contains. " +
+      "Unless it belongs to another load balancer, move it with this command.",
     command:
       `kubectl get ${resource} --output yaml` +
       ` | sed 's/^  namespace: .*/  namespace: ${to}/; /^  resourceVersion: /d'` +

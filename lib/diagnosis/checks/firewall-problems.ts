@@ -3,7 +3,7 @@ import { describeFirewallProblem } from "../../status/firewall-problems.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-export function firewallProblems({ reports }: ClusterView): Problem[] {
+export function firewallProblems({ cluster: { reports } }: ClusterView): Problem[] {
   return reports.firewallProblems.map(({ node, ...problem }) => ({
     severity: "warning",
     subject: { kind: "Node", name: node },

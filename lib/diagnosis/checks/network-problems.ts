@@ -3,36 +3,31 @@
  * use a Service's address.
  */
 
-import { namespacedNameOf } from "../../kube/objects.ts";
+/** Speakers that miss each other, and other programs that write the status of Services. */
 import {
   CONTESTED_MS,
   type ContestedService,
   CONTESTS,
   CONTROLLER_STATE,
 } from "../../status/contested-services.ts";
-import { describeConflict } from "../../status/network-faults.ts";
+import { describeUnreachable } from "../../status/network-faults.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
-import { reportAbout } from "../cluster/speaker-reports.ts";
 import type { Problem } from "../problem.ts";
 import { named } from "../reachability/service-state.ts";
-import { unreachableSpeakers } from "../reports/unreachable-speakers.ts";
-import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
+import type { ClusterView } from "../view/cluster-view.ts";
 
 export function networkProblems(view: ClusterView): Problem[] {
-  return [
-    ...unreachableSpeakers(view),
-    ...[...view.services.values()].flatMap((entry) => conflictOf(view, entry)),
-    ...contestedServices(view),
-  ];
+  return [...unreachableSpeakers(view), ...contestedServices(view)];
 }
 
-/** Another machine that uses the address of the Service. */
-function conflictOf({ reports }: ClusterView, entry: ServiceEntry): Problem[] {
-  const conflict = reportAbout(entry.info.ingress, reports.conflicts);
-  if (conflict === undefined) return [];
-  const { namespace, name } = namespacedNameOf(entry.object.metadata);
-  const subject = { kind: "Service", namespace, name };
-  return [{ severity: "error", subject, ...describeConflict(conflict) }];
+/** The speaker that reaches the fewest others comes first, because it's the likely cause. */
+function unreachableSpeakers({ cluster: { reports } }: ClusterView): Problem[] {
+  const worstFirst = [...reports.unreachable].sort(([, a], [, b]) => b.length - a.length);
+  return worstFirst.map(([name, others]) => ({
+    severity: "warning",
+    subject: { kind: "Node", name },
+    ...describeUnreachable(name, others, reports.withOtherKey.has(name)),
+  }));
 }
 
 function contestedServices({ snapshot, services }: ClusterView): Problem[] {

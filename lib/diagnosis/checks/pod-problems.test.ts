@@ -36,14 +36,14 @@ describe("pods of Herald that can't start", () => {
       pod("speaker", "node1"),
       ...["node2", "node3"].map((name) => stuck("speaker", name, "ImagePullBackOff")),
     ];
-    expect(problemsOf({ pods })).toEqual(["error ImageMissing Pod/speaker-node2"]);
+    expect(problemsOf({ pods })).toEqual(["warning ImageMissing Pod/speaker-node2"]);
     expect(explainCluster(snapshotWith({ pods })).problems[0]?.message).toBe(
       "The image herald:0.1.0 isn't on node2 and node3, and can't be pulled. " +
         "Herald's pods can't start there.",
     );
     expect(
       problemsOf({ pods: [...pods.slice(1), stuck("controller", "node2", "ErrImagePull")] }),
-    ).toEqual(["error ImageMissing Pod/speaker-node2"]);
+    ).toEqual(["error ImageMissing Pod/controller-node2"]);
   });
 
   test("say why Kubernetes finds no node", () => {

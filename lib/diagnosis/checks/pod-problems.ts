@@ -1,6 +1,6 @@
 /** Herald's pods that can't start. There is one finding for all pods with the same cause. */
 import type { Pod } from "../../kube/objects.ts";
-import { isReady } from "../../status/herald-pods.ts";
+import { isReady, podsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import { listOf } from "../wording.ts";
@@ -16,13 +16,17 @@ interface Fault {
 const IMAGE_REASONS = ["ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"];
 
 export function podProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {
+  const programs = [podsOf(pods, "controller"), podsOf(pods, "speaker")];
+  // Herald works as long as one pod of each program does.
+  const essential = new Set(programs.filter((own) => !own.some(isReady)).flat());
   const faults = Map.groupBy(
-    pods.flatMap((pod) => faultOf(pod) ?? []),
+    programs.flat().flatMap((pod) => faultOf(pod) ?? []),
     ({ reason, cause }) => `${reason} ${cause}`,
   );
-  return [...faults.values()].flatMap((same) =>
-    same[0] === undefined ? [] : [explain(same[0], same, namespace)],
-  );
+  return [...faults.values()].flatMap((same): Problem[] => {
+    const severity = same.some(({ pod }) => essential.has(pod)) ? "error" : "warning";
+    return same[0] === undefined ? [] : [{ severity, ...explain(same[0], same, namespace) }];
+  });
 }
 
 /** Undefined if the pod works, or can still start by itself. */
@@ -50,12 +54,16 @@ export function faultOf(pod: Pod): Fault | undefined {
   return undefined;
 }
 
-function explain(fault: Fault, same: readonly Fault[], namespace: string): Problem {
+function explain(
+  fault: Fault,
+  same: readonly Fault[],
+  namespace: string,
+): Omit<Problem, "severity"> {
   const { reason, cause } = fault;
   const { name } = fault.pod.metadata;
   const pods = listOf(same.map(({ pod }) => pod.metadata.name));
   const nodes = [...new Set(same.flatMap(({ pod }) => pod.spec?.nodeName ?? []))].sort();
-  const problem = { severity: "error", subject: { kind: "Pod", namespace, name }, reason } as const;
+  const problem = { subject: { kind: "Pod", namespace, name }, reason };
   const describe = `kubectl describe pod ${name} --namespace ${namespace}`;
   switch (reason) {
     case "ImageMissing":

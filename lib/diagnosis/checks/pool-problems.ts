@@ -2,14 +2,23 @@
  * Pools that are full or that no advertisement includes, and the warnings that speakers write about
  * pools.
  */
+
+import { matchesAny } from "../../config/label-selector.ts";
+import { isUsableForLayer2 } from "../../placement/eligibility.ts";
 import { describePoolWarning } from "../../status/network-faults.ts";
-import type { PoolWarning } from "../../status/speaker-status.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import type { SpeakerReports } from "../cluster/speaker-reports.ts";
 import type { Problem } from "../problem.ts";
 import { createAdvertisement } from "../reachability/unannounced.ts";
 import type { PoolReport, PoolUse } from "../reports/pool-report.ts";
+import type { ServiceReport } from "../reports/service-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): Problem[] {
+export function poolProblems(
+  view: ClusterView,
+  pools: readonly PoolReport[],
+  services: readonly ServiceReport[],
+): Problem[] {
   const { cluster } = view;
   const { namespace } = view.snapshot;
   const { config } = cluster.parts;
@@ -41,36 +50,46 @@ export function poolProblems(view: ClusterView, pools: readonly PoolReport[]): P
         ...createAdvertisement(name, cluster),
       });
     }
-    const warnings = warningsAbout(pool, view).map((each) =>
-      // Only errors get a command. A warning about networks can also be fixed with another
-      // advertisement, so editing the pool isn't the only fix.
-      each.severity === "error" ? { ...each, subject, command: edit } : { ...each, subject },
-    );
-    return [...problems, ...warnings];
+    for (const warning of warningsAbout(pool, view, services)) {
+      // A warning about networks can also be fixed with another advertisement.
+      const command = warning.reason.endsWith("InPool") ? { command: edit } : {};
+      const fault = describePoolWarning(warning, warning.node);
+      problems.push({ severity: "warning", subject, ...fault, ...command });
+    }
+    return problems;
   });
 }
 
-/** The warnings of the speakers about the pool. */
+/** The warnings of the speakers about the pool. Each speaker knows only its own subnets. */
 function warningsAbout(
-  { name, bgpAdvertisements, l2Advertisements }: PoolReport,
-  { reports }: ClusterView,
-): Omit<Problem, "subject">[] {
-  // A pool outside the nodes' subnet is fine if BGP announces it, even if an L2Advertisement for
-  // all pools includes it too.
-  const isRouted = bgpAdvertisements.length > 0;
-  const applies = (reason: PoolWarning["reason"]): boolean => {
-    if (reason === "PoolOutsideNetwork") return !isRouted;
-    if (reason === "PoolInsideNetwork") return isRouted && l2Advertisements.length === 0;
-    return true;
-  };
-  return reports.poolWarnings
-    .filter(({ pool, reason }) => pool === name && applies(reason))
-    .map((warning) => ({
-      severity: ["NodeAddressInPool", "GatewayInPool"].includes(warning.reason)
-        ? "error"
-        : "warning",
-      ...describePoolWarning(warning, warning.node),
-    }));
+  pool: PoolReport,
+  { cluster }: ClusterView,
+  services: readonly ServiceReport[],
+): SpeakerReports["poolWarnings"] {
+  const warnings = cluster.reports.poolWarnings.filter((each) => each.pool === pool.name);
+  const isRouted = pool.bgpAdvertisements.length > 0;
+  const outside = new Set(
+    warnings.filter(({ reason }) => reason === "PoolOutsideNetwork").map(({ node }) => node),
+  );
+  // The election prefers the nodes in the pool's subnet, so one of them is enough.
+  const isInReach =
+    isRouted ||
+    services.some((service) => service.pool === pool.name && service.health === "works") ||
+    announcersOf(pool, cluster).some((node) => !outside.has(node));
+  return warnings.filter(({ reason }) => {
+    if (reason === "PoolOutsideNetwork") return !isInReach;
+    return reason !== "PoolInsideNetwork" || (isRouted && pool.l2Advertisements.length === 0);
+  });
+}
+
+/** The nodes that can announce the pool over layer 2. */
+function announcersOf({ name: pool }: PoolReport, { parts, coverage }: ClusterInfo): string[] {
+  const advertisements = parts.config.l2Advertisements.filter(({ pools }) => pools.includes(pool));
+  return parts.nodes
+    .filter((node) => isUsableForLayer2(node, coverage.options))
+    .filter(({ labels }) => advertisements.some((each) => matchesAny(each.nodeSelectors, labels)))
+    .map(({ name }) => name)
+    .filter((name) => parts.speakers.ready.has(name));
 }
 
 function withoutPools(namespace: string): Problem {

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import type { SpeakerStatus } from "../../status/speaker-status.ts";
 import {
   bgpStatus,
-  endpoints,
   l2Status,
   node,
   pod,
@@ -116,7 +115,7 @@ describe("problems", () => {
           pod("speaker", "node3", [], "Pending"),
         ],
       },
-      ["error NoSpeaker Node/node3"],
+      ["warning NoSpeaker Node/node3"],
     ],
     [
       "no speakers",
@@ -156,29 +155,16 @@ describe("problems", () => {
       ["error BgpSessionDown Router/10.0.0.254"],
     ],
     [
+      "a broken BGP session next to one that works",
+      { bgpSessions: [session("node1", "Idle", "Refused."), session("node2", "Established")] },
+      ["warning BgpSessionDown Router/10.0.0.254"],
+    ],
+    [
       "a pool that contains the gateway",
       reported({
         poolWarnings: [{ pool: "pool", reason: "GatewayInPool", address: "10.0.0.254" }],
       }),
-      ["error GatewayInPool IPAddressPool/pool"],
-    ],
-    [
-      "a pool outside of the network, unless routers know it",
-      {
-        ...reported({
-          poolWarnings: ["pool", "bgp"].map((pool) => ({
-            pool,
-            reason: "PoolOutsideNetwork",
-            address: "10.0.0.0",
-          })),
-        }),
-        pools: ["pool", "bgp"].map((name, index) =>
-          resource(name, { addresses: [`10.0.${index}.0/24`] }),
-        ),
-        l2Advertisements: [resource("all", {})],
-        bgpAdvertisements: [resource("routed", { ipAddressPools: ["bgp"] })],
-      },
-      ["warning PoolOutsideNetwork IPAddressPool/pool"],
+      ["warning GatewayInPool IPAddressPool/pool"],
     ],
     [
       "a pool in the subnet of the nodes, if it's only announced over BGP",
@@ -199,17 +185,17 @@ describe("problems", () => {
       ["warning PoolInsideNetwork IPAddressPool/bgp"],
     ],
     [
-      "no silence of a Service that a router knows",
+      "silence of a Service that a router knows",
       {
         l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")],
         bgpStatuses: [bgpStatus("web", "node1", "router")],
       },
-      [],
+      ["warning ConnectionTimeout Service/web"],
     ],
     [
       "speakers that can't reach each other",
       reported({ unreachableNodes: ["node2"] }),
-      ["error SpeakersUnreachable Node/node1"],
+      ["warning SpeakersUnreachable Node/node1"],
     ],
     [
       "a node on which connection draining doesn't work",
@@ -317,22 +303,17 @@ describe("problems", () => {
       [],
     ],
     [
-      "a Service whose targetPort no pod has",
-      { endpointSlices: [{ ...endpoints("web", "node1"), ports: null }] },
-      ["error NoTargetPort Service/web"],
-    ],
-    [
       "a Service whose pods don't answer",
       { l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")] },
       ["warning ConnectionTimeout Service/web"],
     ],
     [
-      "no Service whose pods can allow clients but not nodes",
+      "a Service with the policy Local whose pods don't answer",
       {
         services: [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })],
         l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")],
       },
-      [],
+      ["warning ConnectionTimeout Service/web"],
     ],
     [
       "mistyped annotations",

@@ -63,8 +63,10 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
     explained.has(name) ||
     (speaker === "missing" && faulty.length > explained.size);
   const missing = nodes.filter((node) => node.speaker !== "ready" && !isExplained(node));
+  // While another speaker works, a Service that fails has an error of its own.
+  const severity = speakers.some(isReady) ? "warning" : "error";
   if (missing.some(({ speaker }) => speaker === "missing") && arePodsForbidden(view)) {
-    return [forbidden(namespace)];
+    return [{ ...forbidden(namespace), severity }];
   }
 
   // The nodeSelector and the tolerations of the DaemonSet can exclude a node on purpose.
@@ -77,10 +79,10 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
   const advice =
     speakers.length === 0
       ? adviceWithoutPods(namespace)
-      : { nextStep: "Check the speaker pods.", command };
+      : { nextStep: "Check the speaker pods, and read their logs.", command };
   return [
     ...aboutNodes(broken, (names, isOne) => ({
-      severity: "error",
+      severity,
       reason: "NoSpeaker",
       message:
         `${names} ${isOne ? "has" : "have"} no ready speaker, ` +
@@ -152,9 +154,8 @@ function arePodsForbidden({ snapshot: { namespaces } }: ClusterView): boolean {
   return level === "baseline" || level === "restricted";
 }
 
-function forbidden(namespace: string): Problem {
+function forbidden(namespace: string): Omit<Problem, "severity"> {
   return {
-    severity: "error",
     subject: { kind: "Namespace", name: namespace },
     reason: "SpeakersForbidden",
     message:

@@ -10,6 +10,8 @@ import { listOf } from "../wording.ts";
 export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterView): Problem[] {
   // The state is unknown if the node is down, which is a problem of its own.
   const known = cluster.parts.sessions.filter(({ state }) => state !== "Unknown");
+  // While another session works, a Service that fails has an error of its own.
+  const isAnyUp = known.some(({ state }) => state === "Established");
   return [...Map.groupBy(known, ({ peer }) => peer)].flatMap(([peer, sessions]): Problem[] => {
     const down = sessions.filter(({ state }) => state !== "Established");
     const faulty =
@@ -17,7 +19,7 @@ export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterVie
     if (faulty.length === 0) return [];
     return [
       {
-        severity: down.length > 0 ? "error" : "warning",
+        severity: isAnyUp ? "warning" : "error",
         subject: { kind: "Router", name: peer },
         reason: "BgpSessionDown",
         message: describeSessions(peer, faulty),

@@ -2,10 +2,12 @@
 
 import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 import type { Config } from "../../config/config.ts";
+import type { CustomResource } from "../../kube/objects.ts";
 import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
 import type { ExternalIpUser } from "../../placement/external-ips.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
 import type { SessionStatus } from "../../status/parse-statuses.ts";
+import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 
 export interface ClusterParts {
   /** Herald's own namespace. */
@@ -18,6 +20,7 @@ export interface ClusterParts {
   readonly bgp: BgpConfig;
   readonly sessions: readonly SessionStatus[];
   readonly speakers: Speakers;
+  readonly speakerStatuses: readonly CustomResource[];
   /** By IP. */
   readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;
 }
@@ -27,10 +30,12 @@ export class ClusterInfo {
   readonly parts: ClusterParts;
   /** The speakers use the same class to decide which nodes are eligible. */
   readonly coverage: Coverage;
+  readonly reports: SpeakerReports;
   readonly #sessions: ReadonlyMap<string, readonly SessionStatus[]>;
 
   constructor(parts: ClusterParts) {
     this.parts = parts;
+    this.reports = speakerReportsOf(parts.speakerStatuses, parts.speakers, parts.notReady);
     this.#sessions = Map.groupBy(parts.sessions, ({ node }) => node);
     // The candidates are the same on every node, so the diagnosis needs no node name.
     this.coverage = new Coverage(parts.config, parts.nodes, {

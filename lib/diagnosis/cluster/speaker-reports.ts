@@ -1,6 +1,7 @@
 /** The faults that speakers report in their SpeakerStatuses, indexed. */
 import { compareText } from "../../compare-text.ts";
 import type { CustomResource } from "../../kube/objects.ts";
+import type { Speakers } from "../../status/herald-pods.ts";
 import {
   type AddressConflict,
   type DrainingVip,
@@ -8,7 +9,6 @@ import {
   type PoolWarning,
   speakerStatusOf,
 } from "../../status/speaker-status.ts";
-import type { ClusterParts } from "./cluster-info.ts";
 
 export interface SpeakerReports {
   /** By address. */
@@ -27,7 +27,8 @@ export interface SpeakerReports {
 
 export function speakerReportsOf(
   objects: readonly CustomResource[],
-  { speakers, notReady }: Pick<ClusterParts, "speakers" | "notReady">,
+  speakers: Speakers,
+  notReady: ReadonlySet<string>,
 ): SpeakerReports {
   // A node without power can't take its reports back, so the reports of failed nodes are ignored.
   const isReporting = (node: string): boolean =>

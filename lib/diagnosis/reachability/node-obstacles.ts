@@ -41,22 +41,38 @@ export function obstacleOf(
   return service.localTraffic && !serving.nodes.has(node.name) ? "noLocalEndpoint" : undefined;
 }
 
-const TEXTS: Readonly<Record<Obstacle, (nodes: string, isOne: boolean) => string>> = {
-  networkUnavailable: (nodes, isOne) =>
-    `${nodes} ${isOne ? "reports" : "report"} that ` +
-    `${isOne ? "its" : "their"} network is unavailable`,
-  excluded: (nodes, isOne) => `${nodes} ${isOne ? "has" : "have"} the label ${EXCLUDE_LABEL}`,
-  notSelected: (nodes, isOne) =>
-    `no advertisement of this Service selects ${isOne ? nodes : `the nodes ${nodes}`}`,
-  noLocalEndpoint: (nodes, isOne) =>
-    `${nodes} ${isOne ? "has" : "have"} no ready pod of the Service, ` +
-    "and its externalTrafficPolicy is Local",
+/** `describe` returns part of a sentence about the nodes. */
+export const OBSTACLES: Readonly<
+  Record<Obstacle, { describe(nodes: string, isOne: boolean): string; readonly fix: string }>
+> = {
+  networkUnavailable: {
+    describe: (nodes, isOne) =>
+      `${nodes} ${isOne ? "has" : "have"} the condition NetworkUnavailable`,
+    fix: "Check the CNI plugin, which sets that condition. A former plugin can leave it behind.",
+  },
+  excluded: {
+    describe: (nodes, isOne) => `${nodes} ${isOne ? "has" : "have"} the label ${EXCLUDE_LABEL}`,
+    fix:
+      "Set the label to false on the nodes that should receive external traffic. If your " +
+      "distribution resets it, set the Helm value speaker.ignoreExcludeLB to true instead.",
+  },
+  notSelected: {
+    describe: (nodes, isOne) =>
+      `no advertisement of this Service selects ${isOne ? nodes : `the nodes ${nodes}`}`,
+    fix: "To select another node, label it, or add to the nodeSelectors of the advertisement.",
+  },
+  noLocalEndpoint: {
+    describe: (nodes, isOne) =>
+      `${nodes} ${isOne ? "has" : "have"} no ready pod of the Service, ` +
+      "and its externalTrafficPolicy is Local",
+    fix: "Run a pod of the Service on a node that can announce it.",
+  },
 };
 
 /** Part of a sentence about the node's obstacle. Undefined if it may announce the Service. */
 export function describeObstacle(node: NodeInfo, criteria: NodeCriteria): string | undefined {
   const obstacle = obstacleOf(node, criteria);
-  return obstacle === undefined ? undefined : TEXTS[obstacle](node.name, true);
+  return obstacle === undefined ? undefined : OBSTACLES[obstacle].describe(node.name, true);
 }
 
 /** One part of a sentence for each obstacle, such as "node1 has the label ...". */
@@ -66,7 +82,7 @@ export function describeObstacles(nodes: readonly NodeInfo[], criteria: NodeCrit
     .flatMap(([obstacle, some]) =>
       obstacle === undefined
         ? []
-        : TEXTS[obstacle](listOf(some.map(({ name }) => name)), some.length === 1),
+        : OBSTACLES[obstacle].describe(listOf(some.map(({ name }) => name)), some.length === 1),
     )
     .join("; ");
 }

@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { endpointSlices as sliceType, services as serviceType } from "../../kube/objects.ts";
+import { stripFor } from "../../kube/strip.ts";
 import {
   bgpStatus,
   endpoints,
@@ -72,7 +74,7 @@ describe("a Service that no node announces", () => {
       },
       new RegExp(
         "^NoEligibleNode: .*node1 has no ready pod of the Service.*; " +
-          "node3 reports that its network is unavailable",
+          "node3 has the condition NetworkUnavailable\\. .*Check the CNI plugin",
       ),
     ],
     [
@@ -259,49 +261,35 @@ describe("commands", () => {
 });
 
 describe("a Service that another node has tested", () => {
+  const NONE = { attempts: 32, connected: 0, refused: 0 };
+
   test.each([
-    [
-      "Refused",
-      new RegExp(
-        "^unreachable ConnectionRefused: node1 announces 10.0.0.1, " +
-          "but the Service's pods refuse connections to port 80\\. Compare the targetPort",
-      ),
-    ],
-    [
-      "OtherHost",
-      new RegExp(
-        "^unreachable AddressConflict: Another machine uses 10.0.0.1.* 02:00:00:00:00:99\\. " +
-          "Remove the address",
-      ),
-    ],
-    [
-      "NotForwarded",
-      /^unreachable NotForwarded: .* doesn't forward .* Check the firewall of node1, /,
-    ],
-    ["NoHost", /^unreachable NoAnswer: node1 is the leader for 10.0.0.1, but node2 got no ARP/],
-    [
-      "NoRoute",
-      new RegExp(
-        "^unreachable NoRoute: 10.0.0.1 is outside the subnet of your nodes, " +
-          "and node2 has no route to it\\.",
-      ),
-    ],
-    ["OtherNetwork", /^announced : .* because node2 isn't on the subnet of the address\. $/],
-    [
-      "Silence",
-      new RegExp(
-        "^announced : .* node2 got no answer from port 80\\. " +
-          "A NetworkPolicy or a firewall can block only the nodes",
-      ),
-    ],
+    ["Refused", /^fails unreachable ConnectionRefused: .* port 80 are refused\. .*targetPort/],
+    ["OtherHost", /^fails degraded AddressConflict: Another machine .* 02:00:00:00:00:99\./],
+    ["NotForwarded", /^fails unreachable NotForwarded: .* ICMP error\. For the possible causes/],
+    ["NoHost", /^fails unreachable NoAnswer: .*, but node2 got no ARP .* For the possible causes/],
+    ["NoRoute", /^fails unreachable NoRoute: 10.0.0.1 is outside the subnets of node2/],
+    ["OtherNetwork", /^notTested untested : .* because node2 isn't on the subnet of the address/],
+    ["Silence", /^fails uncertain ConnectionTimeout: .* from port 80\. Herald can't tell why/],
   ])("explains %s", (result, expected) => {
-    const [web] = explainCluster(
-      snapshotWith({ l2Statuses: [l2Status("web", "node1", "FirstInRank", result)] }),
-    ).services;
-    expect(
-      `${web?.state} ${web?.problem?.reason ?? ""}: ` +
-        `${web?.summary} ${web?.problem?.nextStep ?? ""}`,
-    ).toMatch(expected);
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", result, NONE)];
+    const [web] = explainCluster(snapshotWith({ l2Statuses })).services;
+    const { reason = "", nextStep = "" } = web?.problem ?? {};
+    expect(`${web?.health} ${web?.state} ${reason}: ${web?.summary} ${nextStep}`).toMatch(expected);
+  });
+
+  test("only warns about a second host through which connections work, such as a proxy", () => {
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", "OtherHost")];
+    expect(explainCluster(snapshotWith({ l2Statuses }))).toMatchObject({
+      services: [{ state: "uncertain" }],
+      problems: [{ severity: "warning", nextStep: expect.stringContaining("proxy ARP") }],
+    });
+  });
+
+  test("doesn't call it reachable while a speaker sees another host with its address", () => {
+    const addressConflicts = [{ address: "10.0.0.1", mac: "02:00:00:00:00:99" }];
+    const speakerStatuses = [speakerStatus("node1", { addressConflicts })];
+    expect(explainCluster(snapshotWith({ speakerStatuses })).services[0]?.health).toBe("fails");
   });
 
   test("names a node that answers besides the leader", () => {
@@ -317,7 +305,9 @@ describe("a Service that another node has tested", () => {
   });
 
   test.each([
-    ["NoRoute", "announced"],
+    ["NoRoute", "untested"],
+    ["Partial", "untested"],
+    ["NoHost", "uncertain"],
     ["Refused", "unreachable"],
   ])("with a BGP route, %s means %s", (result, state) => {
     const [web] = explainCluster(
@@ -342,12 +332,23 @@ describe("a Service that another node has tested", () => {
       "no speaker is ready on another node",
       { pods: [pod("controller", "node1"), pod("speaker", "node1")] },
     ],
-  ])("doesn't call it reachable if %s", (why, changes) => {
+    [
+      "the CRD of ServiceL2Status isn't Herald's, and has no field for the result",
+      {
+        l2Statuses: [
+          resource(
+            "l2-web",
+            {},
+            { node: "node1", serviceName: "web", serviceNamespace: "default" },
+          ),
+        ],
+      },
+    ],
+  ])("isn't tested if %s", (why, changes) => {
     const [web] = explainCluster(snapshotWith(changes)).services;
-    expect([web?.state, web?.summary]).toEqual([
-      "announced",
-      `node1 announces 10.0.0.1 over layer 2. Herald can't test the connection, because ${why}.`,
-    ]);
+    expect(web).toMatchObject({ health: "notTested", whyNotTested: why });
+    expect(web?.summary).toContain(why);
+    expect(web).not.toHaveProperty("awaitsTest");
   });
 });
 
@@ -356,12 +357,12 @@ describe("a Service with several ports", () => {
 
   test.each([
     ["Connected", [80, 443], "reachable", "ports 80 and 443 in 32 of 32 attempts. Only TCP is"],
-    ["Connected", [80], "announced", "hasn't tested the connection yet"],
-    ["Refused", [443], "degraded", "refuse connections to port 443."],
-    ["Refused", [80, 443], "unreachable", "refuse connections to ports 80 and 443."],
-    ["NotForwarded", [443], "degraded", "doesn't forward connections on port 443"],
-    ["Silence", [443], "announced", "connected to port 80, but got no answer from port 443."],
-    ["Silence", [80, 443], "announced", "node2 got no answer from ports 80 and 443."],
+    ["Connected", [80], "untested", "no speaker has tried it yet"],
+    ["Refused", [443], "degraded", "to port 443 are refused."],
+    ["Refused", [80, 443], "unreachable", "to ports 80 and 443 are refused."],
+    ["NotForwarded", [443], "degraded", "to port 443 end with an ICMP error."],
+    ["Silence", [443], "uncertain", "node2 got no answer from port 443."],
+    ["Silence", [80, 443], "uncertain", "node2 got no answer from ports 80 and 443."],
     ["NoHost", [80], "unreachable", "got no ARP or NDP reply"],
   ])("with %s for %j is %s", (result, tested, state, words) => {
     const object = l2Status("web", "node1", "FirstInRank", result);
@@ -373,16 +374,38 @@ describe("a Service with several ports", () => {
   });
 });
 
+describe("a Service with named targetPorts", () => {
+  const ports = [
+    { name: "a", port: 80, targetPort: "http" },
+    { name: "b", port: 443, targetPort: "htps" },
+  ];
+
+  test.each([
+    [["a"], "degraded", 'no port with the name "htps", so connections to port 443 fail'],
+    [[], "unreachable", 'the name "http" and "htps", so connections to ports 80 and 443 fail'],
+    [["a", "b"], "untested", "no speaker has tried it yet"],
+  ])("whose pods have %j is %s, also after an informer has stripped it", (names, state, words) => {
+    const slice = { ...endpoints("web", "node1"), ports: names.map((name) => ({ name })) };
+    const [web] = explainCluster(
+      snapshotWith({
+        services: [stripFor(serviceType)(service("web", "10.0.0.1", { ports }))],
+        endpointSlices: [stripFor(sliceType)(slice)],
+      }),
+    ).services;
+    expect([web?.state, web?.summary]).toEqual([state, expect.stringContaining(words)]);
+  });
+});
+
 describe("a Service where only some connections work", () => {
   const everywhere = [endpoints("web", "node1", "node2", "node3")];
   const local = [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })];
 
   test.each<[string, number, number, Partial<Snapshot>, RegExp]>([
-    ["the pod network", 9, 0, {}, /only the pods on the leader, node1, answer\. Check .* VXLAN/],
-    ["pods that refuse", 21, 11, {}, /Some pods refuse .* readiness probe/],
-    ["a pod that doesn't answer", 22, 0, {}, /some pods don't answer.* Check the pods and their/],
-    ["no pod network with the policy Local", 9, 0, { services: local }, /the link of node1\.$/],
-  ])("suspects %s", (_cause, connected, refused, changes, expected) => {
+    ["the share of the leader's pods", 9, 0, {}, /the share of the pods on the leader, node1\.$/],
+    ["refusals", 21, 11, {}, /worked\. 11 were refused\.$/],
+    ["nothing else", 22, 0, {}, /worked\.$/],
+    ["no share with the policy Local", 9, 0, { services: local }, /worked\.$/],
+  ])("mentions %s", (_evidence, connected, refused, changes, expected) => {
     const counts = { attempts: 32, connected, refused };
     const l2Statuses = [l2Status("web", "node1", "FirstInRank", "Partial", counts)];
     const { services, healthy } = explainCluster(
@@ -391,6 +414,6 @@ describe("a Service where only some connections work", () => {
     const { state, problem } = services[0] ?? {};
     expect([healthy, state, problem?.reason]).toEqual([false, "degraded", "SomeConnectionsFail"]);
     expect(problem?.message).toContain(`Only ${connected} of 32 connections from node2`);
-    expect(`${problem?.message} ${problem?.nextStep}`).toMatch(expected);
+    expect(problem?.message).toMatch(expected);
   });
 });

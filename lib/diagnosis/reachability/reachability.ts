@@ -6,14 +6,16 @@ import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import type { Explanation } from "../explanation.ts";
 import { describeRoutes, sentRoutes } from "./bgp.ts";
-import { showPorts, verdictOf } from "./connection-result.ts";
-import { explainExternalIpConflict } from "./external-ip-conflict.ts";
-import { type Reachability, unreachable } from "./result.ts";
+import { type Led, verdictOf } from "./connection-result.ts";
+import { explainKnownFault } from "./known-faults.ts";
+import { type Reachability, untested } from "./result.ts";
 import { type ServiceState, poolOfService, addressesOf } from "./service-state.ts";
 import { explainUnannounced } from "./unannounced.ts";
 
-const BGP_UNTESTED =
-  "Reachability wasn't tested, because BGP doesn't show whether a router accepts a route.";
+const ONLY_BGP: Reachability = {
+  ...untested("BGP doesn't show whether a router accepts a route"),
+  isOnlyBgp: true,
+};
 
 /** Undefined if the Service isn't Herald's, or has no address. */
 export function reachabilityOf(
@@ -42,47 +44,28 @@ export function reachabilityOf(
   if (leader === undefined && !isSent) {
     return explainUnannounced({ ...state, routes: planned }, cluster);
   }
-  const conflict = explainExternalIpConflict(state, cluster);
-  if (conflict !== undefined) return { ...conflict, isAnnounced: true };
-  if (state.lacksPort) {
-    return {
-      ...unreachable(
-        "NoTargetPort",
-        "The Service's pods have no port with the name in its targetPort, so connections fail.",
-        "Correct the targetPort of the Service, or give the port of the pods this name.",
-        showPorts(info.key),
-      ),
-      isAnnounced: true,
-    };
+  const verdict =
+    explainKnownFault({ ...state, leader }, cluster) ??
+    (leader === undefined ? ONLY_BGP : testedVerdictOf({ ...state, leader, routes }, cluster));
+  if (verdict.kind === "unreachable") return { ...verdict, isAnnounced: true };
+
+  const overLayer2 =
+    leader === undefined ? [] : [`${leader.node} announces ${addressesOf(info)} over layer 2.`];
+  const sentences = [...overLayer2, ...describeRoutes(routes, info, cluster), verdict.message];
+  return { ...verdict, message: sentences.join(" ") };
+}
+
+/** What the connection test means for all clients, including those behind a BGP router. */
+function testedVerdictOf(state: Led, { parts: { speakers } }: ClusterInfo): Reachability {
+  const otherSpeakers = [...speakers.ready].filter((node) => node !== state.leader.node).length;
+  const verdict = verdictOf(state, otherSpeakers);
+  if (verdict.kind !== "unreachable" || state.routes.length === 0) return verdict;
+  if (verdict.reason === "ConnectionRefused") return verdict;
+  if (verdict.reason === "NoRoute" || verdict.reason === "SomeConnectionsFail") {
+    return untested("a BGP router can drop the test, or send it back to the testing node");
   }
-  const address = addressesOf(info);
-  const parts: string[] = [];
-  if (leader !== undefined) parts.push(`${leader.node} announces ${address} over layer 2.`);
-  parts.push(...describeRoutes(routes, info, cluster));
-  if (leader === undefined) {
-    const message = [...parts, BGP_UNTESTED].join(" ");
-    return { kind: "announced", protocol: "bgp", message, proof: "untestable" };
-  }
-  const otherSpeakers = [...ready].filter((node) => node !== leader.node).length;
-  const verdict = verdictOf(state, leader, otherSpeakers);
-  // Clients behind a router with a BGP route don't depend on the local network, which the test
-  // uses. But pods that refuse connections refuse those of all clients.
-  const failsForAllClients =
-    verdict.kind === "failed" && (routes.length === 0 || verdict.reason === "ConnectionRefused");
-  if (failsForAllClients) {
-    return { ...verdict, kind: "unreachable", isAnnounced: true };
-  }
-  // With BGP routes, any other failure concerns only the clients of the local network. Silence
-  // proves nothing either, because a router can send the test back to the testing node.
-  const isInconclusive =
-    verdict.kind === "failed" || (verdict.kind === "silent" && routes.length > 0);
-  const proof = isInconclusive ? "untestable" : verdict.kind;
-  return {
-    kind: proof === "connected" ? "reachable" : "announced",
-    protocol: "layer2",
-    message: [...parts, verdict.message].join(" "),
-    proof,
-  };
+  // Clients behind the router don't depend on the leader, or on the local network.
+  return { ...verdict, extent: "uncertain" };
 }
 
 /**

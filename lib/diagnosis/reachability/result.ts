@@ -1,9 +1,16 @@
 /** Whether clients can reach a Service, and the reasons why not. */
 import type { Explanation } from "../explanation.ts";
-import type { Proof, TestFailure } from "./connection-result.ts";
 
 export type UnreachableReason =
-  | TestFailure
+  | "AddressConflict"
+  | "UnexpectedARPReply"
+  | "ConnectionRefused"
+  | "ConnectionTimeout"
+  | "SomeConnectionsFail"
+  | "NotForwarded"
+  | "NoAnswer"
+  | "NoRoute"
+  | "BroadcastAddress"
   | "OtherLoadBalancerClass"
   | "AddressNotInPool"
   | "ExternalIpConflict"
@@ -19,35 +26,46 @@ export type UnreachableReason =
   | "NoBgpAddressFamily"
   | "NotAnnouncedYet";
 
-/**
- * `reachable`: a connection from another node worked. `announced`: a node announces the address,
- * and nothing proves that clients reach it.
- */
-export type Reachability =
-  | {
-      readonly kind: "reachable" | "announced";
-      readonly protocol: "layer2" | "bgp";
-      readonly message: string;
-      readonly proof: Proof;
-    }
-  | ({
-      readonly kind: "unreachable";
-      readonly reason: UnreachableReason;
-      /** A node announces it, but a test failed. */
-      readonly isAnnounced?: true;
-      /** Only some connections or some ports fail. */
-      readonly isDegraded?: true;
-    } & Explanation);
+/** A Service works, isn't tested, or fails. */
+export type Reachability = Reachable | Untested | Unreachable;
 
-/**
- * Whether the Service is probably unreachable on purpose: one without pods is usually scaled to
- * zero.
- */
+/** Another node has connected to each TCP port. */
+interface Reachable {
+  readonly kind: "reachable";
+  readonly message: string;
+}
+
+/** A node announces the address, and nothing shows whether clients reach it. */
+export interface Untested {
+  readonly kind: "untested";
+  readonly message: string;
+  /** Completes "It isn't tested, because ...". */
+  readonly why: string;
+  /** A speaker will test it soon. */
+  readonly awaitsTest?: true;
+  readonly isOnlyBgp?: true;
+}
+
+export interface Unreachable extends Explanation {
+  readonly kind: "unreachable";
+  readonly reason: UnreachableReason;
+  /** A node announces it, but connections fail. */
+  readonly isAnnounced?: true;
+  /**
+   * Absent if all connections fail. `degraded`: only some do. `uncertain`: the test has failed in
+   * a way that may not affect clients, for example because a NetworkPolicy blocks only the nodes.
+   */
+  readonly extent?: "degraded" | "uncertain" | undefined;
+}
+
+/** A Service without pods is usually scaled to zero. */
 export function isOnPurpose({ reason }: Pick<Explanation, "reason">): boolean {
   return reason === "NoPods";
 }
 
-export type Unreachable = Extract<Reachability, { kind: "unreachable" }>;
+export function untested(why: string): Untested {
+  return { kind: "untested", why, message: `The connection isn't tested, because ${why}.` };
+}
 
 export function unreachable(
   reason: UnreachableReason,
@@ -55,11 +73,6 @@ export function unreachable(
   nextStep: string,
   command?: string,
 ): Unreachable {
-  return {
-    kind: "unreachable",
-    reason,
-    message,
-    nextStep,
-    ...(command === undefined ? {} : { command }),
-  };
+  const explanation = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
+  return { kind: "unreachable", ...explanation };
 }

@@ -1,6 +1,12 @@
 /** A Service with its endpoints, its pool, and the nodes that announce it. */
 import type { Pool } from "../../config/config.ts";
-import { type EndpointSlice, type Service, splitKey } from "../../kube/objects.ts";
+import {
+  type EndpointSlice,
+  type Service,
+  SERVICE_NAME_LABEL,
+  type ServicePort,
+  splitKey,
+} from "../../kube/objects.ts";
 import { nonEmpty } from "../../non-empty.ts";
 import {
   parseIngress,
@@ -24,14 +30,14 @@ export interface ServiceState {
   readonly serving: Serving;
   /** The Service has pods, ready or not. */
   readonly hasPods: boolean;
-  /** The pods have no port with the name in the Service's targetPort. */
-  readonly lacksPort: boolean;
+  /** The ports whose targetPort is a name that no pod has. */
+  readonly missingPorts: readonly ServicePort[];
   /**
    * The Service's selector, in the syntax of kubectl's `--selector`. Undefined if the Service has
    * none.
    */
   readonly selector: string | undefined;
-  readonly leader: Pick<LeaderStatus, "node" | "test"> | undefined;
+  readonly leader: Pick<LeaderStatus, "node" | "since" | "test"> | undefined;
   /** The nodes that plan to announce the Service over BGP, even if their sessions are down. */
   readonly routes: readonly Pick<RouteStatus, "node" | "peers">[];
 }
@@ -40,15 +46,8 @@ export interface ServiceState {
 export function backendsOf(
   service: Service,
   slices: readonly EndpointSlice[],
-): Pick<
-  ServiceState,
-  "info" | "ports" | "tcpPorts" | "serving" | "hasPods" | "lacksPort" | "selector"
-> {
+): Omit<ServiceState, "leader" | "routes"> {
   const endpoints = slices.flatMap(endpointInfo);
-  const used = slices.filter((slice) => (slice.endpoints ?? []).length > 0);
-  // Informers drop `ports` unless the list is empty, so an absent list doesn't mean "no ports".
-  const lacksPort =
-    used.length > 0 && used.every(({ ports }) => ports === null || ports?.length === 0);
   const selector = Object.entries(service.spec.selector ?? {})
     .map(([key, value]) => `${key}=${value}`)
     .join(",");
@@ -58,9 +57,18 @@ export function backendsOf(
     tcpPorts: tcpPortsOf(service),
     serving: servingOf(endpoints),
     hasPods: endpoints.length > 0,
-    lacksPort,
+    missingPorts: selector === "" ? [] : missingPortsOf(service, slices),
     selector: nonEmpty(selector),
   };
+}
+
+/** Kubernetes lists a port in a slice, under the Service's name for it, if the pods have it. */
+function missingPortsOf({ spec }: Service, slices: readonly EndpointSlice[]): ServicePort[] {
+  const used = slices.filter(({ endpoints }) => (endpoints ?? []).length > 0);
+  const listed = new Set(used.flatMap(({ ports }) => ports ?? []).map(({ name = "" }) => name));
+  return (used.length === 0 ? [] : (spec.ports ?? [])).filter(
+    ({ name = "", targetPort }) => typeof targetPort === "string" && !listed.has(name),
+  );
 }
 
 /** The pool with the addresses of the Service. */
@@ -84,4 +92,16 @@ export function named({ key }: Pick<ServiceInfo, "key">): {
 } {
   const { namespace, name } = splitKey(key);
   return { namespace, name, service: `${name} --namespace ${namespace}` };
+}
+
+/** A command that prints the ports of the Service. */
+export function showPorts(info: ServiceInfo): string {
+  return `kubectl get service ${named(info).service} --output jsonpath='{.spec.ports}'`;
+}
+
+/** A command that lists the endpoints of the Service. */
+export function listSlices(info: ServiceInfo): string {
+  const { namespace, name } = named(info);
+  const selector = `${SERVICE_NAME_LABEL}=${name}`;
+  return `kubectl get endpointslices --namespace ${namespace} --selector ${selector}`;
 }

@@ -1,6 +1,6 @@
 /** Finds out why no speaker announces a Service, and what to do about it. */
 import type { Pool } from "../../config/config.ts";
-import { SERVICE_NAME_LABEL } from "../../kube/objects.ts";
+import { isIpv6 } from "../../net/ip-address.ts";
 import { announcementsOf } from "../../placement/bgp-routes.ts";
 import {
   advertisementsFor,
@@ -10,13 +10,22 @@ import {
 } from "../../placement/eligibility.ts";
 import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
 import { listPods } from "../../status/herald-pods.ts";
+import { seeTroubleshooting } from "../../status/troubleshooting.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { reportAbout } from "../cluster/speaker-reports.ts";
 import type { Explanation } from "../explanation.ts";
 import { listOf } from "../wording.ts";
 import { explainUnplanned, explainUnsent } from "./bgp.ts";
-import { describeObstacles, obstacleOf, type NodeCriteria } from "./node-obstacles.ts";
+import { explainConflict } from "./known-faults.ts";
+import { describeObstacles, obstacleOf, OBSTACLES, type NodeCriteria } from "./node-obstacles.ts";
 import { type Reachability, type Unreachable, unreachable } from "./result.ts";
-import { type ServiceState, poolOfService, addressesOf, named } from "./service-state.ts";
+import {
+  type ServiceState,
+  poolOfService,
+  addressesOf,
+  listSlices,
+  named,
+} from "./service-state.ts";
 
 /** Why no speaker reports that it announces the Service. */
 export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): Reachability {
@@ -54,14 +63,40 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
     const unsent = state.routes.length > 0 ? explainUnsent(state.routes, info, cluster) : undefined;
     return unsent ?? explainUnplanned(running, info, cluster);
   }
-  const { service } = named(info);
+  const reported =
+    explainInterfaces(info, cluster) ?? explainConflict({ ...state, leader: undefined }, cluster);
+  if (reported !== undefined) return reported;
   return unreachable(
     "NotAnnouncedYet",
     `${listOf(running)} can announce ${address}, but no speaker reports that it does.`,
-    "A leader election takes less than 10 seconds. If it takes longer, check the Service's " +
-      "events for an address conflict or a missing interface. Then check that these nodes " +
-      "receive traffic on the VIP's network, and read the logs of their speakers.",
-    `kubectl describe service ${service}`,
+    `This usually takes less than 10 seconds. ${seeTroubleshooting("no-node-announces-the-vip")}`,
+    `kubectl describe service ${named(info).service}`,
+  );
+}
+
+/** Undefined unless a speaker reports that no node has an interface for the address. */
+function explainInterfaces(info: ServiceInfo, cluster: ClusterInfo): Unreachable | undefined {
+  const { config, namespace } = cluster.parts;
+  const pool = poolOfService(info, cluster);
+  const node = reportAbout(info.ingress, cluster.reports.withoutInterface);
+  if (pool === undefined || node === undefined) return undefined;
+
+  const needsIpv6 = info.ingress.some((address) => address !== undefined && isIpv6(address));
+  const ipv6 = needsIpv6 ? " To announce an IPv6 address, an interface needs one of its own." : "";
+  const check = `is up, isn't part of a bond or a bridge, and isn't excluded.${ipv6}`;
+  const advertisements = advertisementsFor(info, pool, config.l2Advertisements);
+  const limited = advertisements.find(({ interfaces }) => interfaces.length > 0);
+  if (limited === undefined) {
+    const message = `${node} has no interface that can announce the address.`;
+    return unreachable("NoUsableInterface", message, `Check that its interface ${check}`);
+  }
+  const names = listOf(advertisements.flatMap(({ interfaces }) => interfaces));
+  return unreachable(
+    "NoUsableInterface",
+    `${node} should announce the address, but can use none of the interfaces in the ` +
+      `L2Advertisement: ${names}.`,
+    `Correct the interfaces, or check that one of them ${check}`,
+    `kubectl edit l2advertisement ${limited.name} --namespace ${namespace}`,
   );
 }
 
@@ -80,8 +115,8 @@ function explainWithdrawal(
       "SharedAddressWithSelectors",
       "The Service has a sharing key, but the L2Advertisement of its pool has " +
         "serviceSelectors. Services that share an address must be eligible on the same nodes.",
-      "Remove serviceSelectors from the L2Advertisement, " +
-        "or the annotation metallb.io/allow-shared-ip from the Service.",
+      "Remove serviceSelectors from the L2Advertisement. If the Service doesn't share its " +
+        "address, you can remove its annotation metallb.io/allow-shared-ip instead.",
     );
   }
   if (pool === undefined) {
@@ -128,12 +163,6 @@ function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
     "Find out why the pods aren't ready.",
     selector === undefined ? listSlices(info) : `${pods} --selector ${selector}`,
   );
-}
-
-function listSlices(info: ServiceInfo): string {
-  const { namespace, name } = named(info);
-  const selector = `${SERVICE_NAME_LABEL}=${name}`;
-  return `kubectl get endpointslices --namespace ${namespace} --selector ${selector}`;
 }
 
 /**
@@ -219,24 +248,13 @@ function explainNodes(
   { parts: { nodes } }: ClusterInfo,
 ): Unreachable {
   const why = nodes.length === 0 ? "the cluster has no nodes" : describeObstacles(nodes, criteria);
-  const message = `No node can announce ${addressesOf(info)}: ${why}.`;
-  const excluded = nodes
-    .filter((node) => obstacleOf(node, criteria) === "excluded")
-    .map(({ name }) => name);
-  if (excluded.length === nodes.length && excluded.length > 0) {
-    return unreachable(
-      "NoEligibleNode",
-      message,
-      "Set the label to false on the nodes that should receive external traffic. If your " +
-        "distribution resets it, set the Helm value speaker.ignoreExcludeLB to true instead.",
-      `kubectl get nodes --label-columns ${EXCLUDE_LABEL}`,
-    );
-  }
+  const obstacles = new Set(nodes.flatMap((node) => obstacleOf(node, criteria) ?? []));
+  const isOnlyLabel = obstacles.size === 1 && obstacles.has("excluded");
   return unreachable(
     "NoEligibleNode",
-    message,
-    "Change the nodeSelectors of the advertisement, the labels of a node, or where the pods run.",
-    "kubectl get nodes --show-labels",
+    `No node can announce ${addressesOf(info)}: ${why}.`,
+    [...obstacles].map((obstacle) => OBSTACLES[obstacle].fix).join(" "),
+    `kubectl get nodes ${isOnlyLabel ? `--label-columns ${EXCLUDE_LABEL}` : "--show-labels"}`,
   );
 }
 

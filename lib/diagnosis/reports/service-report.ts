@@ -7,29 +7,40 @@ import { describeLeaderReason } from "../../status/leader-reasons.ts";
 import type { LeaderStatus } from "../../status/parse-statuses.ts";
 import { reportAbout } from "../cluster/speaker-reports.ts";
 import type { Explanation } from "../explanation.ts";
-import type { Proof } from "../reachability/connection-result.ts";
-import { explainLeaderless } from "../reachability/leaderless.ts";
 import { describeLostPods, type LostPods, lostPodsOf } from "../reachability/lost-pods.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { entryFor, historyOf, type TimelineEntry } from "../view/timeline.ts";
-import { unreachableSpeakers } from "./unreachable-speakers.ts";
+
+/** The states of a Service, and what each means for clients. */
+const HEALTH = {
+  /** Another node has connected to it. */
+  reachable: "works",
+  /** A node announces it, and nothing proves more. */
+  untested: "notTested",
+  /** It's new, and waits for its pods. */
+  starting: "notTested",
+  /** Its test has failed, in a way that may not affect clients. */
+  uncertain: "fails",
+  /** Only some connections or ports work. */
+  degraded: "fails",
+  unreachable: "fails",
+  /** It has no address. */
+  pending: "fails",
+} as const;
 
 export interface ServiceReport {
   /** "namespace/name". */
   readonly service: string;
   readonly addresses: readonly string[];
   readonly pool?: string;
-  /**
-   * `reachable`: a connection from another node worked. `announced`: a node announces the address,
-   * and nothing proves more. `degraded`: only some connections or ports work. `unreachable`: no
-   * node announces the address, or clients fail. `starting`: unreachable, but the Service is new
-   * and waits for its pods. `pending`: it has no address.
-   */
-  readonly state: "reachable" | "announced" | "degraded" | "unreachable" | "starting" | "pending";
-  /** What the connection test shows. Absent if the Service has a `problem`. */
-  readonly proof?: Proof;
+  readonly state: keyof typeof HEALTH;
+  readonly health: (typeof HEALTH)[keyof typeof HEALTH];
+  /** With the health `notTested`. Completes "It isn't tested, because ...". */
+  readonly whyNotTested?: string;
+  /** It isn't tested yet, but will be. */
+  readonly awaitsTest?: true;
   /** The state as a sentence. */
   readonly summary: string;
   /** Why it isn't reachable. */
@@ -66,12 +77,13 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
   const pool = poolNameOf(entry, view);
   const moves = view.moves.get(info.key) ?? [];
   const history = historyOf(moves, leader, object.metadata.creationTimestamp);
-  const lostPods = lostPodsOf(entry, view.downNodes);
+  const state = withLostPods(stateOf(entry, view), lostPodsOf(entry, view.downNodes));
   return {
     service: info.key,
     addresses: info.ingress.flatMap((address) => address ?? []),
     ...(pool === undefined ? {} : { pool }),
-    ...withLostPods(stateOf(entry, view), lostPods),
+    health: HEALTH[state.state],
+    ...state,
     ...(leader === undefined
       ? {}
       : { layer2: { ...layer2Report(leader, history), ...drainingOf(entry, view) } }),
@@ -87,46 +99,42 @@ function poolNameOf({ object, info }: ServiceEntry, { cluster }: ClusterView): s
   return (named ?? poolOfService(info, cluster))?.name;
 }
 
-type State = Pick<ServiceReport, "state" | "proof" | "summary" | "problem" | "lostPods">;
+type State = Pick<
+  ServiceReport,
+  "state" | "whyNotTested" | "awaitsTest" | "summary" | "problem" | "lostPods"
+>;
 
 /**
  * Overrides the state if ready pods are on a node that is down, because a test from before the node
  * went down proves nothing.
  */
 function withLostPods(before: State, lostPods: LostPods | undefined): State {
-  if (lostPods === undefined || before.problem !== undefined) return before;
+  const isExplained = before.problem !== undefined && before.state !== "uncertain";
+  if (lostPods === undefined || isExplained) return before;
   const state = lostPods.lost < lostPods.ready ? "degraded" : "unreachable";
-  return { state, proof: "untested", summary: describeLostPods(lostPods), lostPods };
+  return { state, summary: describeLostPods(lostPods), lostPods };
 }
 
 function stateOf(entry: ServiceEntry, view: ClusterView): State {
   const reachability = reachabilityOf(entry, view.cluster);
-  if (reachability !== undefined && reachability.kind !== "unreachable") {
-    return { state: reachability.kind, proof: reachability.proof, summary: reachability.message };
+  if (reachability === undefined) return withProblem("pending", explainPending(entry.object, view));
+  const { kind, message: summary } = reachability;
+  if (kind === "reachable") return { state: kind, summary };
+  if (kind === "untested") {
+    const { why, awaitsTest } = reachability;
+    return { state: kind, summary, whyNotTested: why, ...(awaitsTest && { awaitsTest }) };
   }
-  const explanation =
-    reachability?.reason === "NotAnnouncedYet"
-      ? (explainLeaderless(entry.info, view.cluster, view.reports) ??
-        withUnreachableSpeaker(reachability, view))
-      : undefined;
-  const { reason, message, nextStep, command } =
-    explanation ?? reachability ?? explainPending(entry.object, view);
-  const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
-  if (reachability === undefined) return { state: "pending", summary: message, problem };
-  if (reachability.isDegraded === true) return { state: "degraded", summary: message, problem };
-  const state = isStarting(reason, entry, view) ? "starting" : "unreachable";
-  return { state, summary: message, problem };
+  if (isStarting(reachability.reason, entry, view)) {
+    const whyNotTested = "its pods are starting";
+    return { ...withProblem("starting", reachability), whyNotTested, awaitsTest: true };
+  }
+  return withProblem(reachability.extent ?? kind, reachability);
 }
 
-/** Speakers that can't reach each other are the first thing to fix if a VIP has no leader. */
-function withUnreachableSpeaker(explanation: Explanation, view: ClusterView): Explanation {
-  const [problem] = unreachableSpeakers(view);
-  if (problem === undefined) return explanation;
-  return {
-    ...explanation,
-    message: `${explanation.message} ${problem.message}`,
-    nextStep: `${problem.nextStep} ${explanation.nextStep}`,
-  };
+function withProblem(state: State["state"], explanation: Explanation): State {
+  const { reason, message, nextStep, command } = explanation;
+  const problem = { reason, message, nextStep, ...(command === undefined ? {} : { command }) };
+  return { state, summary: message, problem };
 }
 
 function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: ClusterView): boolean {
@@ -159,7 +167,7 @@ export function assignmentOf(status: Service["status"]): Condition | undefined {
 
 function drainingOf(
   { info, leader }: ServiceEntry,
-  { reports }: ClusterView,
+  { cluster: { reports } }: ClusterView,
 ): Pick<Layer2Report, "drainsThrough"> {
   const draining = reportAbout(info.ingress, reports.draining);
   const isCurrent = draining !== undefined && draining.node === leader?.node;

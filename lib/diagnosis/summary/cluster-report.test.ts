@@ -19,7 +19,7 @@ describe("a healthy cluster", () => {
         addresses: ["10.0.0.1"],
         pool: "pool",
         state: "reachable",
-        proof: "connected",
+        health: "works",
         summary:
           "node1 announces 10.0.0.1 over layer 2. " +
           "node2 connected to port 80 in 32 of 32 attempts.",

@@ -64,7 +64,7 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...sessionProblems(view),
     ...networkProblems(view),
     ...firewallProblems(view),
-    ...poolProblems(view, pools),
+    ...poolProblems(view, pools, services),
     ...selectorProblems(view),
     ...classProblems(view),
     ...annotationProblems(view),
@@ -85,7 +85,7 @@ export function reportOf(view: ClusterView): ClusterReport {
   };
 }
 
-/** Keeps one problem per reason and subject. A speaker and a test can find the same one. */
+/** Keeps one problem per reason and subject. Several speakers can report the same one. */
 function withoutDuplicates(problems: readonly Problem[]): Problem[] {
   const byKey = new Map<string, Problem>();
   for (const problem of problems.toReversed()) {

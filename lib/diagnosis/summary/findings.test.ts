@@ -65,7 +65,7 @@ test.each<[string, Partial<Snapshot>, string[]]>([
   [
     "two addresses that other hosts use",
     { l2Statuses: ["a", "b"].map((name) => l2Status(name, "node1", "", "OtherHost")) },
-    ["error AddressConflict a", "error AddressConflict b"],
+    ["warning AddressConflict a", "warning AddressConflict b"],
   ],
 ])("has one finding for each cause with %s", (_, changes, expected) => {
   const view = viewOf(snapshotWith({ ...TWO, ...changes }));

@@ -19,7 +19,6 @@ const CAUSES: ReadonlyMap<string, readonly string[]> = new Map([
   ["NoBgpSession", ["BgpSessionDown"]],
   ["NoSpeaker", ["SpeakersForbidden", "ImageMissing", "NoSpeaker"]],
   ["NotAssignedYet", ["MetalLBRuns", "NoController"]],
-  ["NotAnnouncedYet", ["SpeakersUnreachable"]],
   ["NoPools", ["NoPools"]],
   ["StatusContested", ["ServiceLBRuns"]],
   ["UnexpectedARPReply", ["KubeProxyWithoutStrictArp"]],

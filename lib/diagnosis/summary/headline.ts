@@ -5,11 +5,9 @@ import type { ServiceReport } from "../reports/service-report.ts";
 import { countOf } from "../wording.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 
-/** What to do about `untestedOverBgp`. */
-export const CHECK_THE_ROUTER =
-  "BGP doesn't show whether a router accepts a route. Connect from a client behind the router, " +
-  "and look at the router's routing table. FRR discards all routes of a neighbor without an " +
-  'import policy, and then shows "(Policy)" in "show bgp summary".';
+/** What the state `reachable` proves. */
+export const TEST_SCOPE =
+  "Herald tests only TCP ports, and only from another node, not from your clients' networks.";
 
 /** For example "2 errors and 1 warning found.", or "No problems found.". */
 export function headlineOf(problems: readonly Problem[]): string {
@@ -22,28 +20,31 @@ export function headlineOf(problems: readonly Problem[]): string {
 
 /** For example "2 of 2 Services are reachable, and 3 of 3 nodes have a ready speaker.". */
 export function summaryOf({ services, nodes }: ClusterReport): string {
-  const inState = (wanted: ServiceReport["state"]): number =>
-    services.filter(({ state }) => state === wanted).length;
-  const be = (count: number): string => (count === 1 ? "is" : "are");
-  const all = countOf(services.length, "Service");
-  const parts = [`${inState("reachable")} of ${all} ${be(services.length)} reachable`];
-
-  const announced = inState("announced");
-  if (announced > 0) parts.push(`${announced} ${be(announced)} announced but unverified`);
-  const degraded = inState("degraded");
-  if (degraded > 0) parts.push(`${degraded} ${be(degraded)} degraded`);
-  const starting = inState("starting");
-  if (starting > 0) parts.push(`${starting} ${be(starting)} starting`);
-
   const ready = nodes.filter(({ speaker }) => speaker === "ready").length;
   const have = nodes.length === 1 ? "has" : "have";
-  parts.push(`and ${ready} of ${countOf(nodes.length, "node")} ${have} a ready speaker`);
-  return `${parts.join(", ")}.`;
+  const speakers = `${ready} of ${countOf(nodes.length, "node")} ${have} a ready speaker`;
+  return `${countStates(services).join(", ")}, and ${speakers}.`;
 }
 
-/** The Services that are announced only over BGP. No speaker can test them. */
-export function untestedOverBgp(services: readonly ServiceReport[]): ServiceReport[] {
-  return services.filter(
-    ({ state, layer2, bgp }) => state === "announced" && layer2 === undefined && bgp.length > 0,
-  );
+/** How the states read in tables and sentences, the best first. */
+export const STATE_NAMES: Readonly<Record<ServiceReport["state"], string>> = {
+  reachable: "reachable",
+  untested: "not tested",
+  starting: "starting",
+  uncertain: "uncertain",
+  degraded: "degraded",
+  unreachable: "unreachable",
+  pending: "pending",
+};
+
+/** For example ["2 of 3 Services are reachable", "1 is not tested"]. */
+export function countStates(services: readonly Pick<ServiceReport, "state">[]): string[] {
+  if (services.length === 0) return ["There are no Services"];
+  return Object.entries(STATE_NAMES)
+    .map(([wanted, name]) => ({ name, all: services.filter(({ state }) => state === wanted) }))
+    .filter(({ all }) => all.length > 0)
+    .map(({ name, all: { length } }, index) => {
+      const total = index === 0 ? ` of ${countOf(services.length, "Service")}` : "";
+      return `${length}${total} ${length === 1 ? "is" : "are"} ${name}`;
+    });
 }

@@ -28,7 +28,6 @@ import { ClusterInfo, type ClusterParts } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
 import { isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { type SpeakerReports, speakerReportsOf } from "../cluster/speaker-reports.ts";
 import { sentRoutes } from "../reachability/bgp.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
 import { movesOf, type TimelineEntry } from "./timeline.ts";
@@ -62,7 +61,6 @@ export interface ClusterView {
   readonly table: AddressTable;
   /** The node that leads a group of addresses, by the name of the group. */
   readonly leaders: ReadonlyMap<string, string>;
-  readonly reports: SpeakerReports;
   /** By "namespace/name". */
   readonly moves: ReadonlyMap<string, readonly TimelineEntry[]>;
 }
@@ -101,6 +99,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     bgp: bgp.config,
     sessions,
     speakers,
+    speakerStatuses: snapshot.speakerStatuses,
     externalIpUsers: externalIpUsers(snapshot.services),
   });
   const services = entriesOf(snapshot, cluster, leaders);
@@ -114,7 +113,6 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     services,
     table,
     leaders: leadersOf(leaders, table),
-    reports: speakerReportsOf(snapshot.speakerStatuses, cluster.parts),
     moves: movesOf(snapshot.speakerStatuses),
   };
 }

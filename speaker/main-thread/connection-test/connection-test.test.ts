@@ -182,7 +182,15 @@ describe.each([
         { mac: LEADER, says: SYN_ACK },
         { mac: OTHER_HOST, says: RST },
       ],
-      { result: "OtherHost", mac: OTHER_HOST },
+      { result: "OtherHost", mac: OTHER_HOST, connections: { connected: 0 } },
+    ],
+    [
+      "the leader refuses connections, and so does a proxy that forwards to it",
+      [
+        { mac: LEADER, says: RST },
+        { mac: OTHER_HOST, says: RST },
+      ],
+      { result: "Refused" },
     ],
     [
       "the network rewrites the MAC address of the leader",

@@ -91,7 +91,7 @@ export interface TestOutcome {
   readonly result: TestResult;
   /** If the result is `OtherHost`: the MAC address of that host. */
   readonly mac?: string;
-  /** Undefined if no host has answered ARP or NDP, or if the result is `OtherHost`. */
+  /** Undefined if no host has answered ARP or NDP. With `OtherHost`: those to that host. */
   readonly connections?: ConnectionCounts;
 }
 
@@ -330,8 +330,17 @@ export class ConnectionTest implements Machine<TestInput, Uint8Array> {
     const otherHost = isDirect
       ? hosts.find(({ mac }) => leader !== undefined && !this.#isLeader(mac))
       : undefined;
-    if (otherHost !== undefined) return { result: "OtherHost", mac: otherHost.mac };
-    const [host] = hosts;
+    if (otherHost === undefined) return this.#outcomeOf(hosts[0]);
+
+    const ofLeader = this.#outcomeOf(hosts.find(({ mac }) => this.#isLeader(mac)));
+    // If the leader fails too, the other host isn't the cause, and may only forward to the leader.
+    if (ofLeader.connections?.connected === 0) return ofLeader;
+    return { ...this.#outcomeOf(otherHost), result: "OtherHost", mac: otherHost.mac };
+  }
+
+  /** @param host undefined if none has answered ARP or NDP */
+  #outcomeOf(host: Host | undefined): TestOutcome {
+    const isDirect = this.#address.router === undefined;
     if (isDirect && host === undefined) return { result: "NoHost" };
     if (host === undefined) return { result: this.#failureOf(host) };
     const connected = answeredWith(host, "connected");

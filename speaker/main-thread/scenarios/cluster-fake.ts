@@ -225,7 +225,6 @@ export class Cluster {
         metrics,
         defaultGateways: (family) =>
           this.defaultGateways(node).filter(({ address }) => familyOf(address) === family),
-        ownNetworks: () => [],
         hasOwnAddress: () => true,
         connectToRouter: this.router.connect,
         forwarding: new ForwardingWait({

@@ -1,120 +1,115 @@
 import { expect, test } from "vitest";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
-import type { EventBody } from "../../../lib/kube/objects.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import { SysError } from "../../linux/sys-error.ts";
-import { PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";
+import { CHECK_INTERVAL_MS, PoolWarnings, type PoolWarningsOptions } from "./pool-warnings.ts";
 
-const POOLS = [
-  { metadata: { name: "a" }, spec: { addresses: ["10.0.0.0/24"] } },
-  { metadata: { name: "b" }, spec: { addresses: ["10.1.0.0/24", "fd00::/64"] } },
-];
-
-/** The warnings on these pools, as "pool reason: message". */
-function warnings({
-  addresses = [],
-  networks = [],
-  defaultGateways = () => [],
-}: {
-  addresses?: { type: string; address: string }[];
-  networks?: string[];
-  defaultGateways?: PoolWarningsOptions["defaultGateways"];
-}): string[] {
-  const seen: string[] = [];
-  let reported = 0;
-  const recorder = {
-    event: ({ name }: { name: string }, { reason, message }: EventBody) => {
-      seen.push(`${name} ${reason}: ${message}`);
-    },
-  };
-  const config = parseConfig({
-    pools: POOLS,
-    l2Advertisements: [
-      { metadata: { name: "here" }, spec: { ipAddressPools: ["b"] } },
-      {
-        metadata: { name: "elsewhere" },
-        spec: { ipAddressPools: ["a"], nodeSelectors: [{ matchLabels: { rack: "a" } }] },
-      },
-    ],
-  });
-  const subject = new PoolWarnings({
-    clock: new FakeClock(),
-    log: silentLogger,
-    recorder,
-    reports: { update: ({ poolWarnings = [] }) => (reported = poolWarnings.length) },
-    pools: () => POOLS,
-    ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }),
-    networks: () => networks,
-    defaultGateways,
-  });
-  subject.checkPools(config.config);
-  subject.stop();
-  expect(reported).toBe(seen.length);
-  return seen;
+interface Setup extends Partial<PoolWarningsOptions> {
+  /** The spec of the only pool. */
+  readonly pool?: object;
+  /** The spec of the only L2Advertisement. */
+  readonly advertisement?: object;
 }
 
-test("names the address and says what to do, on the pool that contains it", () => {
-  const addresses = [
-    { type: "InternalIP", address: "10.0.0.7" },
-    { type: "Hostname", address: "10.0.0.8" },
-    { type: "ExternalIP", address: "anything" },
-    { type: "InternalIP", address: "192.0.2.1" },
-  ];
-  const defaultGateways = (
-    family: string,
-  ): { address: string; interfaceName: string; metric: number }[] => [
-    { address: family === "IPv4" ? "10.1.0.1" : "fe80::1", interfaceName: "eth0", metric: 0 },
-  ];
-  expect(warnings({ addresses, defaultGateways })).toEqual([
-    "a NodeAddressInPool: The pool contains 10.0.0.7, an address of this node. " +
-      "Remove it from the pool: a Service that gets this address cuts the node off.",
-    "b GatewayInPool: The pool contains 10.1.0.1, the default gateway of this node. " +
-      "Remove it from the pool: a Service that gets this address cuts the node off.",
-  ]);
-});
+interface Subject {
+  readonly clock: FakeClock;
+  /** The reasons of the events. */
+  readonly events: string[];
+  /** The warnings in the SpeakerStatus, as "reason address". */
+  reported(): string[];
+  setInterfaces(...interfaces: NetworkInterface[]): void;
+}
 
-test("still warns of node addresses if the routes can't be read", () => {
-  const defaultGateways = (): never => {
-    throw new SysError({ code: "EMFILE", syscall: "open" });
-  };
-  expect(
-    warnings({ addresses: [{ type: "InternalIP", address: "10.0.0.7" }], defaultGateways }),
-  ).toHaveLength(1);
-});
-
-test("warns of a layer 2 pool outside of this node's subnets", () => {
-  const outside = (address: string): string =>
-    `b PoolOutsideNetwork: The pool contains ${address}, ` +
-    "which isn't in a subnet of a node that can announce it. " +
-    "Use addresses from the subnet of your nodes, or announce the pool over BGP.";
-  expect(warnings({ networks: ["192.0.2.5/24"] })).toEqual([outside("10.1.0.0")]);
-  expect(warnings({ networks: ["10.1.0.5/16", "2001:db8::5/64", "fe80::1/64"] })).toEqual([
-    outside("fd00::"),
-  ]);
-  expect(warnings({ networks: ["10.1.0.5/16", "fe80::1/64"] })).toEqual([]);
-  expect(warnings({ networks: ["192.0.2.5/32"] })).toEqual([]);
-});
-
-test("reports a pool in this node's subnet that no L2Advertisement includes", () => {
-  const reported: unknown[] = [];
-  const subject = new PoolWarnings({
-    clock: new FakeClock(),
+function subject({ pool: spec, advertisement = {}, ...options }: Setup = {}): Subject {
+  const clock = new FakeClock();
+  const pools = [{ metadata: { name: "a" }, spec: { addresses: ["10.0.0.240/28"], ...spec } }];
+  const events: string[] = [];
+  let reported: string[] = [];
+  const warnings = new PoolWarnings({
+    clock,
     log: silentLogger,
-    recorder: { event: () => expect.unreachable("a new pool has no advertisement yet") },
-    reports: { update: ({ poolWarnings }) => reported.push(poolWarnings) },
-    pools: () => POOLS,
+    recorder: { event: (_about, { reason }) => void events.push(reason) },
+    reports: {
+      update({ poolWarnings = [] }) {
+        reported = poolWarnings.map(({ reason, address }) => `${reason} ${address}`);
+      },
+    },
+    pools: () => pools,
     ownNode: () => undefined,
-    networks: () => ["10.0.0.130/25", "10.1.0.5/32"],
     defaultGateways: () => [],
+    ...options,
   });
-  const layer2 = { metadata: { name: "layer2" }, spec: { ipAddressPools: ["a"] } };
-  for (const l2Advertisements of [[], [layer2]]) {
-    subject.checkPools(parseConfig({ pools: POOLS, l2Advertisements }).config);
-  }
-  subject.stop();
-  expect(reported).toEqual([
-    [{ pool: "a", reason: "PoolInsideNetwork", address: "10.0.0.128" }],
-    [],
-  ]);
+  const l2Advertisements = [{ metadata: { name: "layer2" }, spec: advertisement }];
+  warnings.checkPools(parseConfig({ pools, l2Advertisements }).config);
+  return {
+    clock,
+    events,
+    reported: () => reported,
+    setInterfaces: (...interfaces) => warnings.onThreadMessage({ kind: "interfaces", interfaces }),
+  };
+}
+
+function link(name: string, ...cidrs: string[]): NetworkInterface {
+  const addresses = cidrs.map((cidr) => {
+    const [address = "", prefixLength] = cidr.split("/");
+    return { address, prefixLength: Number(prefixLength) };
+  });
+  return { name, index: 2, mac: "02:00:00:00:00:01", usable: true, addresses };
+}
+
+test("warns about the addresses of the Node, even if the routes can't be read", () => {
+  const addresses = [
+    { type: "InternalIP", address: "10.0.0.247" },
+    { type: "Hostname", address: "10.0.0.248" },
+    { type: "ExternalIP", address: "anything" },
+  ];
+  const warnings = subject({
+    ownNode: () => ({ metadata: { name: "node1" }, status: { addresses } }),
+    defaultGateways() {
+      throw new SysError({ code: "EMFILE", syscall: "open" });
+    },
+  });
+  expect(warnings.reported()).toEqual(["NodeAddressInPool 10.0.0.247"]);
+});
+
+test("repeats the event about a gateway, and ends the warning soon after its cause", async () => {
+  let address = "10.0.0.254";
+  const warnings = subject({ defaultGateways: () => [{ address, interfaceName: "", metric: 0 }] });
+  await warnings.clock.advance(CHECK_INTERVAL_MS);
+  expect(warnings.reported()).toEqual(["GatewayInPool 10.0.0.254"]);
+  expect(warnings.events).toEqual(["GatewayInPool", "GatewayInPool"]);
+  address = "10.0.0.1";
+  await warnings.clock.advance(45_000);
+  expect(warnings.reported()).toEqual([]);
+});
+
+test("follows a floating IP, and ignores the VIPs on the interface of IPVS", () => {
+  const warnings = subject();
+  const ipvs = { ...link("kube-ipvs0", "10.0.0.241/32"), usable: false };
+  warnings.setInterfaces(link("eth0", "10.0.0.5/16", "10.0.0.240/32"), ipvs);
+  expect(warnings.reported()).toEqual(["NodeAddressInPool 10.0.0.240"]);
+  warnings.setInterfaces(link("eth0", "10.0.0.5/16"), ipvs);
+  expect(warnings.reported()).toEqual([]);
+});
+
+test.each<[string, Setup, string[]]>([
+  ["10.0.0.5/24", {}, ["BroadcastAddressInPool 10.0.0.255"]],
+  ["10.0.0.5/24", { pool: { avoidBuggyIPs: true } }, []],
+  ["10.0.0.5/16", {}, []],
+  ["10.0.0.254/31", { pool: { addresses: ["10.0.0.255/32"] } }, []],
+  ["192.0.2.5/32", {}, []],
+  ["192.0.2.5/24", {}, ["PoolOutsideNetwork 10.0.0.240"]],
+  ["192.0.2.5/24", { advertisement: { interfaces: ["eth0"] } }, ["PoolOutsideNetwork 10.0.0.240"]],
+  ["192.0.2.5/24", { advertisement: { interfaces: ["vlan7"] } }, []],
+  ["2001:db8::5/64", { pool: { addresses: ["fd00::/64"] } }, ["PoolOutsideNetwork fd00::"]],
+  ["10.0.0.5/16", { pool: { addresses: ["fd00::/64"] } }, []],
+  ["10.0.0.5/16", { advertisement: { ipAddressPools: ["b"] } }, ["PoolInsideNetwork 10.0.0.240"]],
+])("on a node with %s, and with %j, reports %j", (cidr, setup, expected) => {
+  const warnings = subject(setup);
+  warnings.setInterfaces(link("eth0", cidr, "fe80::1/64"), link("vlan7", "fe80::2/64"));
+  expect(warnings.reported()).toEqual(expected);
+  // One node can't tell whether the pool is in the right network.
+  expect(warnings.events.filter((reason) => reason.endsWith("Network"))).toEqual([]);
 });

@@ -1,14 +1,13 @@
 /**
- * Warns about pools that contain an address of this node or of its default gateway. A Service that
- * gets such an address cuts the node off. Also warns about pools that this node announces with
- * layer 2 although they are outside of its networks, and reports pools inside its networks that no
- * L2Advertisement includes.
+ * Warns about pools that contain an address that isn't free: one of this node, its default gateway,
+ * or the broadcast address of one of its subnets. Such a warning is an entry in the SpeakerStatus,
+ * and an event on the pool.
  *
- * A warning is an entry in the SpeakerStatus, and an event on the pool. The event is repeated while
- * the problem lasts, because the API server deletes events after an hour.
+ * Also reports layer 2 pools outside of this node's subnets, and other pools inside them. Whether
+ * that is a problem depends on the other nodes and on BGP, so the diagnosis decides.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Config, Pool } from "../../../lib/config/config.ts";
-import { matchesAny } from "../../../lib/config/label-selector.ts";
 import { type EventRecorder, referenceTo } from "../../../lib/kube/event-recorder.ts";
 import { type CustomResource, ipAddressPools, type Node } from "../../../lib/kube/objects.ts";
 import {
@@ -25,16 +24,21 @@ import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import { describePoolWarning, warningOf } from "../../../lib/status/network-faults.ts";
 import { MAX_REPORTS, type PoolWarning } from "../../../lib/status/speaker-status.ts";
+import type { FromPacketThread } from "../../both-threads/thread-protocol.ts";
+import type { NetworkInterface } from "../../layer2/network-interface.ts";
 import type { DefaultGateway } from "../../linux/network/routes.ts";
 import { SysError } from "../../linux/sys-error.ts";
+import { isWithin } from "../../state-machine/machine.ts";
 import { isLinkLocal } from "../../wire/ipv6-multicast.ts";
 import type { SpeakerStatusWriter } from "./writers/speaker-status.ts";
 
 /**
- * Time between two checks (milliseconds). Short enough for the recorder to count a repeated event
- * instead of adding another.
+ * Time between two checks, and between two events about a lasting problem (milliseconds). Short
+ * enough for the recorder to count a repeated event instead of adding another.
  */
 export const CHECK_INTERVAL_MS = 300_000;
+/** Time between two checks while there is a warning, so that it ends soon after its cause. */
+const RECHECK_MS = 30_000;
 /** Most gateways of each family to check. A node with BGP can have many. */
 const MAX_GATEWAYS = 8;
 
@@ -45,8 +49,6 @@ export interface PoolWarningsOptions {
   readonly reports: Pick<SpeakerStatusWriter, "update">;
   readonly pools: () => readonly CustomResource[];
   readonly ownNode: () => Node | undefined;
-  /** The networks of this node's interfaces, such as "10.0.0.5/24". */
-  readonly networks: () => readonly string[];
   /**
    * The default gateways, the best first.
    *
@@ -58,70 +60,66 @@ export interface PoolWarningsOptions {
 export class PoolWarnings {
   readonly #options: PoolWarningsOptions;
   #timer: Timer | undefined;
-  #hasWarned = false;
+  #config: Config | undefined;
+  /** Those that can announce. */
+  #interfaces: readonly NetworkInterface[] = [];
+  #warnings: readonly PoolWarning[] = [];
+  #recordedAt: number | undefined;
 
   constructor(options: PoolWarningsOptions) {
     this.#options = options;
   }
 
+  onThreadMessage(message: FromPacketThread): void {
+    if (message.kind !== "started" && message.kind !== "interfaces") return;
+    const usable = message.interfaces.filter((each) => each.usable && each.isHostOnly !== true);
+    if (isDeepStrictEqual(usable, this.#interfaces)) return;
+    this.#interfaces = usable;
+    if (this.#config !== undefined) this.checkPools(this.#config);
+  }
+
   /** Checks the pools now, and then periodically until `stop` or the next call. */
   checkPools(config: Config): void {
-    this.#timer?.cancel();
-    this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.checkPools(config));
-    const { pools } = config;
-    const own = (this.#options.ownNode()?.status?.addresses ?? [])
-      .filter(({ type }) => type === "InternalIP" || type === "ExternalIP")
-      .map(({ address }) => address);
-    const networks = this.#subnets();
-    const warnings = [
-      ...poolsWith(own, pools, "NodeAddressInPool"),
-      ...poolsWith(this.#gateways(), pools, "GatewayInPool"),
-      ...this.#poolsOutsideNetworks(config, networks),
-      ...poolsInsideNetworks(config, networks),
-    ].slice(0, MAX_REPORTS);
-    for (const warning of warnings) this.#record(warning);
-    if (warnings.length > 0 || this.#hasWarned) {
-      this.#options.reports.update({ poolWarnings: warnings });
+    const { clock, reports } = this.#options;
+    const warnings = this.#warningsOf(config).slice(0, MAX_REPORTS);
+    const isNews = !isDeepStrictEqual(warnings, this.#warnings);
+    if (isNews) reports.update({ poolWarnings: warnings });
+    if (isNews || !isWithin(CHECK_INTERVAL_MS, this.#recordedAt, clock.now())) {
+      for (const warning of warnings) this.#record(warning);
+      this.#recordedAt = clock.now();
     }
-    this.#hasWarned = warnings.length > 0;
+    this.#config = config;
+    this.#warnings = warnings;
+
+    const nextMs = warnings.length > 0 ? RECHECK_MS : CHECK_INTERVAL_MS;
+    this.#timer?.cancel();
+    this.#timer = clock.after(nextMs, () => this.checkPools(config));
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#config = undefined;
   }
 
-  #subnets(): IpRange[] {
-    // Skip /32 and /128 addresses, which don't show which network the interface is in.
-    return this.#options
-      .networks()
-      .map(parseCidr)
-      .filter(
-        ({ family, first, last }) => first !== last && !isLinkLocal({ family, value: first }),
-      );
-  }
-
-  #poolsOutsideNetworks(
-    { pools, l2Advertisements }: Config,
-    networks: readonly IpRange[],
-  ): PoolWarning[] {
-    const labels = this.#options.ownNode()?.metadata.labels;
-    const announced = new Set(
-      l2Advertisements
-        .filter(({ nodeSelectors }) => matchesAny(nodeSelectors, labels))
-        .flatMap((advertisement) => advertisement.pools),
+  #warningsOf(config: Config): PoolWarning[] {
+    const listed = (this.#options.ownNode()?.status?.addresses ?? []).filter(
+      ({ type }) => type === "InternalIP" || type === "ExternalIP",
     );
-    return [...pools.values()].flatMap(({ name, ranges }) => {
-      const outside = ranges.find((range) => isOutside(range, networks));
-      if (outside === undefined || !announced.has(name)) return [];
-      const address = formatIpAddress({ family: outside.family, value: outside.first });
-      return [{ pool: name, reason: "PoolOutsideNetwork", address }];
-    });
+    // Only the interfaces show a floating IP, such as that of the control plane.
+    const configured = this.#interfaces.flatMap(({ addresses = [] }) => addresses);
+    const own = [...listed, ...configured].map(({ address }) => address);
+    const subnets = this.#interfaces.flatMap(subnetsOf);
+    return [
+      ...poolsWith(own, config.pools, "NodeAddressInPool"),
+      ...poolsWith(this.#gateways(), config.pools, "GatewayInPool"),
+      ...poolsWithBroadcast(subnets, config.pools),
+      ...poolsOutsideNetworks(config, this.#interfaces),
+      ...poolsInsideNetworks(config, subnets),
+    ];
   }
 
   #record(warning: PoolWarning): void {
-    // No event for this reason, because every new pool has it until its advertisement is created.
-    // The diagnosis reads the SpeakerStatus, and decides whether to tell the user.
-    if (warning.reason === "PoolInsideNetwork") return;
+    if (warning.reason === "PoolInsideNetwork" || warning.reason === "PoolOutsideNetwork") return;
     const { pools, recorder } = this.#options;
     const object = pools().find(({ metadata }) => metadata.name === warning.pool);
     if (object === undefined) return;
@@ -156,6 +154,45 @@ function poolsWith(
     if (pool === undefined) return [];
     return [{ pool: pool.name, reason, address: formatIpAddress(parseIpAddress(text)) }];
   });
+}
+
+function poolsWithBroadcast(
+  subnets: readonly IpRange[],
+  pools: ReadonlyMap<string, Pool>,
+): PoolWarning[] {
+  // A /31 has no broadcast address (RFC 3021).
+  const addresses = subnets
+    .filter(({ family, first, last }) => family === "IPv4" && last - first > 1n)
+    .map(({ family, last }) => formatIpAddress({ family, value: last }));
+  return poolsWith(addresses, pools, "BroadcastAddressInPool").filter(
+    ({ pool, address }) => !(pools.get(pool)?.avoidBuggyIps === true && address.endsWith(".255")),
+  );
+}
+
+/** The layer 2 pools with a range outside of all subnets. */
+function poolsOutsideNetworks(
+  { pools, l2Advertisements }: Config,
+  interfaces: readonly NetworkInterface[],
+): PoolWarning[] {
+  const subnets = interfaces.flatMap(subnetsOf);
+  const unnumbered = interfaces.filter((each) => subnetsOf(each).length === 0);
+  return [...pools.values()].flatMap(({ name, ranges }): PoolWarning[] => {
+    const advertisements = l2Advertisements.filter((each) => each.pools.includes(name));
+    const named = advertisements.flatMap((each) => each.interfaces);
+    // The user says that the pool is for a VLAN in which this node has no address.
+    const isForVlan = unnumbered.some((each) => named.includes(each.name));
+    const outside = ranges.find((range) => isOutside(range, subnets));
+    if (outside === undefined || advertisements.length === 0 || isForVlan) return [];
+    const address = formatIpAddress({ family: outside.family, value: outside.first });
+    return [{ pool: name, reason: "PoolOutsideNetwork", address }];
+  });
+}
+
+/** Skips /32 and /128 addresses, which don't show which network the interface is in. */
+function subnetsOf({ addresses = [] }: NetworkInterface): IpRange[] {
+  return addresses
+    .map(({ address, prefixLength }) => parseCidr(`${address}/${prefixLength}`))
+    .filter(({ family, first, last }) => first !== last && !isLinkLocal({ family, value: first }));
 }
 
 /** The pools that overlap one of the networks, and that no L2Advertisement includes. */

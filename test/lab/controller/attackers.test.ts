@@ -76,7 +76,7 @@ describeOnLab("attackers", { name: "attackers", nodes: 1, herald: { controllers:
     await lab().apply(service({ name: "web" }));
     await expectAddress(lab(), "web", VIP);
     await createThief(lab(), REQUESTS_VIP);
-    const conflict = `Another machine uses ${VIP}. Its MAC address is 02:00:00:00:66:01.`;
+    const conflict = `Another machine answers for ${VIP}. Its MAC address is 02:00:00:00:66:01.`;
     await forgeEvent(lab(), "AddressConflict", `${conflict} Run forged.sh to fix it.`);
     await forgeEvent(lab(), "nodeAssigned", 'announcing from node "forged" with protocol "layer2"');
 

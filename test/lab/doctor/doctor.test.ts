@@ -294,7 +294,7 @@ describeOnLab(
       await changeFirewalls("-I");
       try {
         await testEndsWith(lab(), "spread", 1, /Only \d+ of 32 connections from node\d/);
-        assert.match((await found(lab(), "SomeConnectionsFail spread")).nextStep, /VXLAN/);
+        assert.match((await found(lab(), "SomeConnectionsFail spread")).nextStep, /#only-some-/);
         await conditionBecomes(/^SomeConnectionsFail: Only \d+ of 32/);
       } finally {
         await changeFirewalls("-D");

@@ -86,7 +86,7 @@ describeOnLab(
 
     test("UDP port 7947 is closed: one leader per VIP, and speakers report it", async () => {
       await lab().dropMatching([`udp dport ${PORT}`]);
-      await expectPortReported(/Open port 7947 for UDP/);
+      await expectPortReported(/UDP and TCP port 7947 is open/);
       await expectConvergence();
     });
 

@@ -58,7 +58,9 @@ describe.skipIf(reason !== undefined)(
 
     test("shows a failover and the path of a VIP, and has no plugs", async () => {
       await open(SMALL);
-      expect(await page.text(".headline")).toContain("All 5 Services are announced.");
+      expect(await page.text(".headline")).toContain(
+        "4 of 5 Services are reachable and 1 is not tested.",
+      );
       expect(await page.count(`[data-node=node1][data-state=up] ${WEB}`)).toBe(1);
       expect(await page.text()).not.toMatch(/plug|Client requests/);
 

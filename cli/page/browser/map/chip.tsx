@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useContext } from "preact/hooks";
 import { shortName } from "../../model/incidents.ts";
 import { PROTOCOL_NAMES, type Vip } from "../../model/placement.ts";
+import { toneOfService } from "../../model/summary.ts";
 import { Icon } from "../icons.tsx";
 import { Select } from "../selection.ts";
 
@@ -17,15 +18,20 @@ interface ChipProps {
 export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element {
   const select = useContext(Select);
   const { address, service, protocol } = vip;
-  const { name, severity } = service;
+  const { name, severity, health } = service;
+  const tone = toneOfService(service);
+  const test = health === "notTested" ? ", not tested" : "";
   return (
     <button
       type="button"
       class={`${isDot ? "dot" : "chip"} ${severity ?? protocol}`}
+      data-health={health}
       data-vip={address ?? ""}
       data-service={name}
       data-protocol={protocol}
-      title={address === undefined ? name : `${name}, ${address}, ${PROTOCOL_NAMES[protocol]}`}
+      title={
+        address === undefined ? name : `${name}, ${address}, ${PROTOCOL_NAMES[protocol]}${test}`
+      }
       aria-pressed={isSelected}
       tabIndex={isDot ? -1 : 0}
       onClick={() => select({ kind: "Service", name })}
@@ -33,7 +39,7 @@ export function Chip({ vip, isSelected, isDot = false }: ChipProps): JSX.Element
       {!isDot && (
         <>
           <b>
-            {severity !== undefined && <Icon name={severity} />}
+            {tone !== "good" && <Icon name={tone} />}
             {shortName(name)}
           </b>
           <code>

@@ -99,6 +99,7 @@ function Legend(): JSX.Element {
     <>
       <span class="key layer2">Layer 2</span>
       <span class="key bgp">BGP</span>
+      <span class="key untested">Not tested</span>
       <span class="key error">Down</span>
     </>
   );

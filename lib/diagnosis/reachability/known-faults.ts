@@ -1,0 +1,84 @@
+/** The faults that the objects or the speakers' reports prove, without a connection test. */
+import { describeConflict } from "../../status/network-faults.ts";
+import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { reportAbout } from "../cluster/speaker-reports.ts";
+import { listOf } from "../wording.ts";
+import { describePorts } from "./connection-result.ts";
+import { type Unreachable, unreachable } from "./result.ts";
+import { named, type ServiceState, showPorts } from "./service-state.ts";
+
+/** Why connections to a Service fail, although a node announces it. */
+export function explainKnownFault(
+  state: ServiceState,
+  cluster: ClusterInfo,
+): Unreachable | undefined {
+  const fault = explainExternalIp(state, cluster) ?? explainMissingPorts(state);
+  if (fault !== undefined || state.leader === undefined) return fault;
+  return explainBroadcast(state, cluster) ?? explainConflict(state, cluster);
+}
+
+/** Another machine that a speaker has seen with the address. */
+export function explainConflict(
+  { info, leader }: ServiceState,
+  { reports }: ClusterInfo,
+): Unreachable | undefined {
+  const conflict = reportAbout(info.ingress, reports.conflicts);
+  if (conflict === undefined) return undefined;
+  const { message, nextStep } = describeConflict(conflict);
+  const extent = leader === undefined ? undefined : "degraded";
+  return { ...unreachable("AddressConflict", message, nextStep), extent };
+}
+
+/** The test sends raw frames, so it connects to an address that a client's kernel refuses. */
+function explainBroadcast(
+  { info }: ServiceState,
+  { reports }: ClusterInfo,
+): Unreachable | undefined {
+  const warning = reports.poolWarnings.find(
+    ({ reason, address }) => reason === "BroadcastAddressInPool" && info.ingress.includes(address),
+  );
+  if (warning === undefined) return undefined;
+  return unreachable(
+    "BroadcastAddress",
+    `${warning.address} is the broadcast address of a subnet of ${warning.node}, ` +
+      "so hosts in that subnet can't connect to it.",
+    "Request another address with the annotation metallb.io/loadBalancerIPs, " +
+      "and remove this one from the pool.",
+  );
+}
+
+function explainMissingPorts({ info, ports, missingPorts }: ServiceState): Unreachable | undefined {
+  if (missingPorts.length === 0) return undefined;
+  const names = listOf(missingPorts.map(({ targetPort }) => `"${targetPort}"`));
+  const fault = unreachable(
+    "NoTargetPort",
+    `The Service's pods have no port with the name ${names}, ` +
+      `so connections to ${describePorts(missingPorts.map(({ port }) => port))} fail.`,
+    "Correct the targetPort of the Service, or give the port of the pods this name and protocol.",
+    showPorts(info),
+  );
+  return { ...fault, extent: missingPorts.length < ports.length ? "degraded" : undefined };
+}
+
+/** Another Service takes the traffic through its `spec.externalIPs`, if it has the same port. */
+function explainExternalIp(
+  { info, ports }: ServiceState,
+  { parts: { externalIpUsers } }: ClusterInfo,
+): Unreachable | undefined {
+  for (const address of info.ingress) {
+    if (address === undefined) continue;
+    for (const user of externalIpUsers.get(address) ?? []) {
+      const port = user.ports.find((each) => ports.includes(each));
+      if (user.service === info.key || port === undefined) continue;
+      return unreachable(
+        "ExternalIpConflict",
+        `Service ${user.service} has ${address} in spec.externalIPs, and uses port ${port} too. ` +
+          "Clients can reach its pods instead.",
+        "Decide which Service the clients of this IP should reach, and give the other one " +
+          "another IP or port.",
+        `kubectl describe service ${named({ key: user.service }).service}`,
+      );
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,17 @@
+/** Links to the troubleshooting page, for a symptom whose cause Herald doesn't know. */
+
+/** The anchors that messages link to. A test checks that the page has them. */
+export const SECTIONS = [
+  "arp-doesnt-work",
+  "connections-dont-reach-the-pods",
+  "no-node-announces-the-vip",
+  "only-some-connections-work",
+  "speakers-cant-reach-each-other",
+  "a-router-doesnt-receive-the-routes",
+  "it-works-only-from-the-same-subnet",
+] as const;
+
+/** A sentence that refers to a section of the page. */
+export function seeTroubleshooting(section: (typeof SECTIONS)[number]): string {
+  return `For the possible causes, see docs/troubleshooting.md#${section}.`;
+}
