@@ -18,7 +18,9 @@ export function kubernetesVersion(): string {
 }
 
 /** scripts/setup installs these versions. */
-function versionOf(program: "kubernetes" | "helm" | "helm4" | "traefik"): string {
+function versionOf(
+  program: "kubernetes" | "oldest_kubernetes" | "helm" | "helm4" | "traefik" | "newest_metallb",
+): string {
   const versions = readFileSync(join(CHECKOUT, "scripts/setup.d/lab.sh"), "utf8");
   const version = new RegExp(`^${program}_version=(v.*)$`, "m").exec(versions)?.[1];
   if (version === undefined) {
@@ -99,6 +101,29 @@ export function traefikFolder(): string {
   const folder = join(cacheFolder(), "bin", `traefik-${versionOf("traefik")}`);
   if (isExecutable(join(folder, "traefik"))) return folder;
   throw new LabUnavailable("Traefik isn't installed. Run 'scripts/setup traefik'.");
+}
+
+/**
+ * Directory with the programs of the oldest Kubernetes that Herald supports.
+ *
+ * @throws LabUnavailable when it's missing.
+ */
+export function oldestKubernetesFolder(): string {
+  const version = versionOf("oldest_kubernetes");
+  const folder = join(cacheFolder(), "bin", `kubernetes-${version}`);
+  if (KUBERNETES_PROGRAMS.every((name) => isExecutable(join(folder, name)))) return folder;
+  throw new LabUnavailable(`Kubernetes ${version} isn't installed. Run 'scripts/setup all'.`);
+}
+
+/**
+ * Directory of the chart of MetalLB's newest release. The tests run an earlier release.
+ *
+ * @throws LabUnavailable when it's missing.
+ */
+export function newestMetalLbChart(): string {
+  const folder = join(cacheFolder(), "bin", `metallb-${versionOf("newest_metallb")}`, "chart");
+  if (isExecutable(folder)) return folder;
+  throw new LabUnavailable("MetalLB's newest chart is missing. Run 'scripts/setup peers'.");
 }
 
 /** Where `findProgram` looks, first one first. */

@@ -3,10 +3,13 @@
 
 # Both the publishers and conda-forge have these versions.
 kubernetes_version=v1.34.3
+oldest_kubernetes_version=v1.30.3
 helm_version=v3.19.0
 helm4_version=v4.2.0
 traefik_version=v3.7.1
 metallb_version=$(required test/peers/metallb go.universe.tf/metallb)
+# Only its chart is used. Go checks the module against its public checksum database.
+newest_metallb_version=v0.16.1
 
 # --- Kubernetes and helm ------------------------------------------------------------------
 
@@ -14,6 +17,14 @@ kubernetes_programs=(kube-apiserver kube-controller-manager kube-proxy kubectl)
 
 setup_kubernetes() {
   provide "kubernetes-$kubernetes_version" get_kubernetes "${kubernetes_programs[@]}"
+}
+
+# One lab test runs the chart on the oldest version that Herald supports.
+setup_oldest_kubernetes() {
+  (
+    kubernetes_version=$oldest_kubernetes_version KUBEBUILDER_ASSETS=
+    setup_kubernetes
+  )
 }
 
 get_kubernetes() {
@@ -74,9 +85,20 @@ build_metallb() {
     "$sources/config/manifests/metallb-native.yaml" "$1/install/"
 }
 
+get_metallb_chart() {
+  local sources
+  need_go
+  sources=$(cd "$1" && GOWORK=off go mod download -json \
+    "go.universe.tf/metallb@$newest_metallb_version" | sed -n 's/.*"Dir": "\(.*\)",$/\1/p')
+  cp -r --no-preserve=mode "$sources/charts/metallb" "$1/chart"
+}
+
 need_pods() { [[ -x $cache/bin/$(folder_of lab/images/backend)/backend ]] || need_go; }
 need_peers() { [[ -x $cache/bin/metallb-$metallb_version/install ]] || need_go; }
 
 setup_pods() { provide "$(folder_of lab/images/backend)" build_backend backend; }
 
-setup_peers() { provide "metallb-$metallb_version" build_metallb controller speaker install; }
+setup_peers() {
+  provide "metallb-$metallb_version" build_metallb controller speaker install
+  provide "metallb-$newest_metallb_version" get_metallb_chart chart
+}
