@@ -20,8 +20,8 @@ build:
 	@$(BIN)/node scripts/build.ts
 
 # These two need only Docker or Podman, Helm, and kubectl.
-deploy: ## install Herald in kubectl's cluster, by way of REGISTRY=HOST/PATH; VALUES=FILE for Helm
-	@scripts/deploy "$(REGISTRY)" "$(VALUES)"
+deploy: ## install Herald in kubectl's cluster, by way of REGISTRY=HOST/PATH; ADDRESSES=FIRST-LAST for Services; VALUES=FILE for Helm
+	@scripts/deploy "$(REGISTRY)" "$(VALUES)" "$(ADDRESSES)"
 
 publish: ## push the image and the charts to REGISTRY=HOST/PATH
 	@scripts/publish "$(REGISTRY)"

@@ -38,6 +38,12 @@ export const controllerFlags = defineFlags({
       "Handle only Services with this loadBalancerClass. " +
       "If empty, handle only Services without one",
   },
+  "layer2-addresses": {
+    ...string,
+    help:
+      "IP ranges, separated by commas. The controller creates an IPAddressPool " +
+      "and an L2Advertisement named herald for them",
+  },
   "mark-down-node-pods": {
     kind: "bool",
     default: false,

@@ -5,11 +5,14 @@
  */
 import type { KubeClient } from "../lib/kube/client.ts";
 import { Controller, type ControllerOptions } from "./assignment/controller.ts";
+import { Layer2Addresses } from "./installation/layer2-addresses.ts";
 import { AnnouncedReporter } from "./status/announced-reporter.ts";
 
 export interface TermOptions extends ControllerOptions {
   /** A client that nothing else uses. The term closes it. */
   readonly client: KubeClient & { close(): void };
+  /** The IP ranges of the Helm value with this name, if it's set. */
+  readonly layer2Addresses?: readonly string[] | undefined;
 }
 
 /** The time from acquiring the Lease to losing or releasing it. */
@@ -17,6 +20,7 @@ export class Term {
   readonly #client: TermOptions["client"];
   readonly #controller: Controller;
   readonly #reporter: AnnouncedReporter;
+  readonly #layer2Addresses: Layer2Addresses | undefined;
 
   constructor(options: TermOptions) {
     const controller = new Controller(options);
@@ -30,17 +34,27 @@ export class Term {
       speakerStatuses: controller.speakerStatuses,
       isBusy: () => controller.isBusy,
     });
+    if (options.layer2Addresses === undefined) return;
+    this.#layer2Addresses = new Layer2Addresses({
+      ...options,
+      addresses: options.layer2Addresses,
+      report: (errors) => controller.state.report(errors, "layer2Addresses"),
+    });
   }
 
   /** Reads the cluster, and starts to write. Does nothing if the term has ended. Call it once. */
   async start(): Promise<void> {
     await this.#controller.lead();
-    await this.#reporter.start();
+    await Promise.all([this.#reporter.start(), this.#layer2Addresses?.start()]);
   }
 
   /** Starts no new work. Resolves when the writes in flight have ended. */
   async finish(): Promise<void> {
-    await Promise.all([this.#controller.stop(), this.#reporter.stop()]);
+    await Promise.all([
+      this.#controller.stop(),
+      this.#reporter.stop(),
+      this.#layer2Addresses?.stop(),
+    ]);
   }
 
   /**

@@ -12,7 +12,7 @@ import { parseExcludeInterfaces } from "../../speaker/settings/exclude-interface
 import { parseSpeakerFlags } from "../../speaker/settings/flags.ts";
 import { compileInterfacePattern } from "../../speaker/settings/interface-pattern.ts";
 import { MATRIX } from "./matrix.ts";
-import { containerOf, find, renderedObjects, type Rendered } from "./objects.ts";
+import { containerOf, find, nullsIn, renderedObjects, type Rendered } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;
 const because = hasHelm ? "" : " (no helm: run 'scripts/setup test')";
@@ -63,6 +63,7 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
   test.each(MATRIX)("renders $name as it did", async ({ name, values, ...where }) => {
     const rendering = renderChart({ values, ...where });
     assert.ok(rendering.kind === "rendered", rendering.kind === "refused" ? rendering.message : "");
+    expect(nullsIn(rendering.text)).toEqual([]);
     await expect(snapshotOf(rendering.text)).toMatchFileSnapshot(
       join(import.meta.dirname, "snapshots", `${name}.yaml`),
     );
@@ -113,6 +114,15 @@ describe.skipIf(!hasHelm)(`the chart${because}`, () => {
       .filter((rule) => rule.resources?.includes("endpointslices") && rule.verbs.includes("patch"));
     const slicePolicies = objects.filter(({ metadata }) => metadata.name.endsWith("-readiness"));
     expect([slicePatches.length, slicePolicies.length]).toEqual(isOn ? [1, 2] : [0, 0]);
+  });
+
+  test.each(["[]", "null"])("can write no pool with layer2Addresses: %s", (value) => {
+    const writable = renderedObjects({ values: `layer2Addresses: ${value}` })
+      .flatMap(({ rules = [] }) => rules)
+      .filter(({ verbs }) => verbs.includes("create") || verbs.includes("patch"))
+      .flatMap(({ resources = [] }) => resources);
+    expect(writable).not.toContain("ipaddresspools");
+    expect(writable).not.toContain("l2advertisements");
   });
 
   test("refuses Kubernetes before 1.30", () => {

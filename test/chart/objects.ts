@@ -73,3 +73,18 @@ export function containerOf(workload: Rendered): Container {
   }
   return container;
 }
+
+/**
+ * The paths of all nulls in rendered objects. The API server stores no null, so Argo CD can show
+ * such an object as OutOfSync forever.
+ */
+export function nullsIn(text: string): string[] {
+  const objects = (loadAll(text) as (Rendered | null)[]).filter((object) => object !== null);
+  return objects.flatMap((each) => pathsOfNulls(each, `${each.kind} ${each.metadata.name}`));
+}
+
+function pathsOfNulls(value: unknown, path: string): string[] {
+  if (value === null) return [path];
+  if (typeof value !== "object") return [];
+  return Object.entries(value).flatMap(([key, each]) => pathsOfNulls(each, `${path}.${key}`));
+}

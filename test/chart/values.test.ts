@@ -1,12 +1,14 @@
 /** Which values the chart rejects, and what it makes of values files for MetalLB. */
+import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { findProgram, kubernetesVersion } from "../../lab/programs.ts";
+import { AddressError, parseIpRange } from "../../lib/net/ip-address.ts";
 import { CHART, helm, packageVersion, renderChart } from "../../scripts/chart-render.ts";
 import { defaults } from "../../scripts/reference/values.ts";
-import { containerOf, find, renderedObjects } from "./objects.ts";
+import { containerOf, find, nullsIn, renderedObjects } from "./objects.ts";
 
 const hasHelm = findProgram("helm") !== undefined;
 
@@ -70,6 +72,30 @@ const TAKEN: readonly string[] = [
   "speaker: {resources: {limits: {memory: 1Gi}}}\ncontroller: {resources: {limits: {memory: 1e9}}}",
 ];
 
+const RANGES = [
+  "192.0.2.9-192.0.2.10",
+  "192.0.2.255 - 192.0.10.0",
+  "192.0.2.0/32",
+  "192.0.2.7",
+  "2001:DB8::f-2001:db8::10",
+  "2001:db8::-2001:db8:0:0:0:0:0:1",
+  "2001:db8::/128",
+];
+
+const MALFORMED_RANGES = [
+  "",
+  "192.0.2.240-250",
+  "192.0.2.250-192.0.2.240",
+  "192.0.2.1-192.0.2.256",
+  "192.0.2.1-192.0.2.2-192.0.2.3",
+  "192.0.2.1,192.0.2.2",
+  "192.0.2.0/33",
+  "0.0.0.1-2001:db8::1",
+  "2001:db8::10-2001:db8::f",
+  "2001:db8:1/64",
+  "2001::db8::/64",
+];
+
 const DIGEST = `sha256:${"0".repeat(64)}`;
 
 type Values = Readonly<Record<string, unknown>>;
@@ -99,7 +125,22 @@ describe.skipIf(!hasHelm)(
     });
 
     test.each(TAKEN)("take %s", (values) => {
-      expect(renderChart({ values })).toMatchObject({ kind: "rendered" });
+      const rendering = renderChart({ values });
+      assert.ok(rendering.kind === "rendered", JSON.stringify(rendering));
+      expect(nullsIn(rendering.text)).toEqual([]);
+    });
+
+    test.each(MALFORMED_RANGES)("refuse the range '%s', as the controller would", (range) => {
+      expect(() => parseIpRange(range)).toThrow(AddressError);
+      const values = JSON.stringify({ layer2Addresses: [...RANGES, range] });
+      expect(() => renderedObjects({ values })).toThrow(`"${range}" in layer2Addresses isn't`);
+    });
+
+    test("pass well-formed ranges to the controller", () => {
+      const objects = renderedObjects({ values: JSON.stringify({ layer2Addresses: RANGES }) });
+      const { args } = containerOf(find(objects, "Deployment", "herald-controller"));
+      expect(args).toContain(`--layer2-addresses=${RANGES.join()}`);
+      expect(() => RANGES.map(parseIpRange)).not.toThrow();
     });
 
     test.each([

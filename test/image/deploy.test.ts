@@ -70,7 +70,16 @@ test.each([
   const installation = calls.trim().split("\n").at(-1);
   expect(installation).toContain("--kube-context home");
   expect(installation).toContain("--values mine.yaml");
+  expect(installation, "the release keeps its addresses").not.toContain("layer2Addresses");
   expect(installation).toContain(`image.digest=${DIGEST}`);
+});
+
+test("deploy passes the addresses to Helm's check, and to the installation", () => {
+  const addresses = "192.0.2.1-192.0.2.9,2001:db8::/120";
+  const { status, said, calls } = make(`deploy REGISTRY=example.org/me ADDRESSES=${addresses}`);
+  expect(status, said).toBe(0);
+  const withValue = expect.stringContaining(`--set layer2Addresses={${addresses}} `);
+  expect(calls.match(/^helm .*/gm)).toEqual([withValue, withValue]);
 });
 
 test.each([

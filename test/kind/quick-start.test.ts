@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "../../lab/eventually.ts";
 import { HERALD_NAMESPACE } from "../../lab/kubelet/pods.ts";
+import { CLIENT } from "../../lab/lab.ts";
 import { WITHIN } from "../../lab/observers/observe.ts";
 import { CHART } from "../../scripts/chart-render.ts";
 import { type Registry, startRegistry } from "../image/registry.ts";
@@ -30,8 +31,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     readme = new PageCommands(lab, "README.md", {
       "docker login ghcr.io\n": "",
       "ghcr.io/your-name": `${registry.host}/your-name ${variables.join(" ")}`,
-      "kubectl apply -f examples/pool.yaml":
-        "sed s/192.168.1./172.20.255./g examples/pool.yaml | kubectl apply -f -",
+      ...ADDRESSES,
     });
     tutorial = new PageCommands(lab, "docs/get-started.md", ADDRESSES);
   });
@@ -65,11 +65,17 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     expect([...new Set(images.split(" "))]).toEqual([
       expect.stringMatching(`^${registry.host}/your-name/herald-image:dev@sha256:\\w{64}$`),
     ]);
+    // Helm waits only for the pods. The controller creates the advertisement after the pool.
+    await eventually(
+      () => lab.kubectl(["get", "l2advertisement", "herald", "-n", HERALD_NAMESPACE]),
+      { ...WITHIN, what: "the resources of the value layer2Addresses" },
+    );
     expect(await tutorial.run("Expose an application")).toMatch(
       /^hello +LoadBalancer +\S+ +172\.20\.255\.240 /m,
     );
     await eventually(
       async () => {
+        assert.notDeepEqual(await lab.arping(CLIENT, "172.20.255.240"), []);
         const opened = await tutorial.run("Open the application");
         assert.match(opened, /Welcome to nginx/);
         assert.match(opened, /^Reachable: .* connected to port 80 in \d+ of \d+ attempts\.$/m);

@@ -5,7 +5,6 @@
 # A peerPort of 0, which only v1beta1 accepts, means 179 in both versions.
 #
 # MetalLB's CRD uses a conversion webhook instead, which the chart keeps in a release that can have been MetalLB's.
-# When this CRD replaces MetalLB's, "webhook: null" removes the webhook, which the API server doesn't allow with strategy None.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -20,7 +19,6 @@ spec:
     singular: bgppeer
   conversion:
     strategy: None
-    webhook: null
   versions:
     - name: v1beta1
       served: true

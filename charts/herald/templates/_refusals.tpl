@@ -3,7 +3,7 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 */}}
 {{- define "herald.refusals" -}}
 {{- if .Values.configInline -}}
-{{- fail "\n\nvalues: configInline is no longer supported. Convert it to custom resources with MetalLB's converter, as described in docs/guides/migrate-step-by-step.md.\nRun this command again with '--set configInline=null'. Then apply those resources." -}}
+{{- fail "\n\nvalues: configInline is no longer supported. Convert it to custom resources with MetalLB's converter, as described at https://metallb.io/configuration/migration_to_crds/\nRun this command again with '--set configInline=null'. Then apply those resources." -}}
 {{- end -}}
 {{- if and (include "herald.monitored" .) .Values.prometheus.rbacPrometheus (not (and .Values.prometheus.serviceAccount .Values.prometheus.namespace)) -}}
 {{- fail "\n\nvalues: prometheus.serviceAccount and prometheus.namespace are required to give Prometheus access to the metrics. Set them to the ServiceAccount and namespace that Prometheus uses. If Prometheus already has access, set prometheus.rbacPrometheus to false instead." -}}
@@ -14,6 +14,7 @@ Rejects an installation that can't work, and says what to do instead. Values tha
 {{- fail (printf "\n\nvalues: %s.resources.limits.memory is %s, but Herald's %s needs at least 64Mi and would be OOM-killed. Raise the limit to 200Mi, or remove it." $component . $component) -}}
 {{- end -}}
 {{- end -}}
+{{- include "herald.refuseMalformedRanges" . -}}
 {{- include "herald.refuseMetalLbController" . -}}
 {{- include "herald.refuseMetalLbSpeakers" . -}}
 {{- end -}}

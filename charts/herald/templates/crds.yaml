@@ -6,10 +6,13 @@ The annotation keeps them, and the users' resources, when the chart is uninstall
 {{- if include "herald.installsCrds" . }}
 {{- $labels := include "herald.labels" . | indent 4 }}
 {{- $metadata := printf "  labels:\n%s\n  annotations:\n    helm.sh/resource-policy: keep" $labels }}
-{{- $none := "strategy: None\n    webhook: null" }}
+{{- $none := "strategy: None" }}
 {{- $service := printf "{name: metallb-webhook-service, namespace: %q, path: /convert}" .Release.Namespace }}
 {{- $webhook := printf "strategy: Webhook\n    webhook:\n      conversionReviewVersions: [v1]\n      clientConfig:\n        service: %s" $service }}
-{{- $conversion := ternary $webhook $none (ne (include "herald.keepsConversionWebhook" .) "") }}
+{{- /* The null removes MetalLB's webhook. The API server doesn't store it, so Argo CD would never be in sync with it. */}}
+{{- $live := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "bgppeers.metallb.io" }}
+{{- $without := ternary (print $none "\n    webhook: null") $none (hasKey (dig "spec" "conversion" dict $live) "webhook") }}
+{{- $conversion := ternary $webhook $without (ne (include "herald.keepsConversionWebhook" .) "") }}
 {{- range $path, $_ := .Files.Glob "definitions/*.yaml" }}
 {{- $withoutHeader := regexReplaceAll "^(#.*\n)+" ($.Files.Get $path) "" }}
 ---

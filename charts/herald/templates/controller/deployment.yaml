@@ -78,6 +78,9 @@ spec:
             - --conversion-webhook=true
             {{- end }}
             - --mark-down-node-pods={{ .Values.controller.markDownNodePods }}
+            {{- with .Values.layer2Addresses }}
+            - {{ join "," . | print "--layer2-addresses=" | quote }}
+            {{- end }}
             {{- with include "herald.warnings" . | replace "Warning: " "" | trim }}
             - {{ print "--chart-warnings=" . | quote }}
             {{- end }}

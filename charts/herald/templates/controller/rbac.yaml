@@ -109,6 +109,13 @@ rules:
   - apiGroups: [metallb.io]
     resources: [ipaddresspools/status]
     verbs: [patch]
+  {{- if .Values.layer2Addresses }}
+  # Apply the value layer2Addresses. A server-side apply has a name even when it creates, so no other object can be created.
+  - apiGroups: [metallb.io]
+    resources: [ipaddresspools, l2advertisements]
+    resourceNames: [herald]
+    verbs: [create, patch]
+  {{- end }}
   # Report errors in the configuration.
   - apiGroups: [metallb.io]
     resources: [configurationstates]

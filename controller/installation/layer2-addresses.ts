@@ -1,0 +1,190 @@
+/**
+ * The IPAddressPool and the L2Advertisement of the Helm value `layer2Addresses`. Helm can't create
+ * them, because it refuses objects whose CRD comes in the same release.
+ *
+ * An annotation holds the spec that the controller last applied. The controller writes an object
+ * only if it's missing, or if the value has changed. So a user's edit stays, and no other program
+ * has to fight for a field. The objects have no owner, and nothing deletes them.
+ */
+import { VALID } from "../../lib/config/check-each.ts";
+import { messageOf } from "../../lib/error-message.ts";
+import { isConflict, isUnanswered, type KubeClient } from "../../lib/kube/client.ts";
+import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
+import { Informer } from "../../lib/kube/informer.ts";
+import {
+  apiVersionOf,
+  type Condition,
+  type CustomResource,
+  ipAddressPools,
+  l2Advertisements,
+  type ResourceType,
+} from "../../lib/kube/objects.ts";
+import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
+import type { Clock } from "../../lib/runtime/clock.ts";
+import type { Logger } from "../../lib/runtime/log.ts";
+import type { Random } from "../../lib/runtime/random.ts";
+
+/** Name of both objects. The chart's Role allows no other. */
+const NAME = "herald";
+const LAST_APPLIED = "metallb.io/last-applied-spec";
+const KEY = "layer2Addresses";
+/** Changes within this time are handled once, even if another program keeps deleting an object. */
+const GATHER_MS = 1_000;
+const BACKOFF = { baseBackoffMs: 1_000, maxBackoffMs: 60_000 };
+
+export interface Layer2AddressesOptions {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly recorder: Pick<EventRecorder, "event">;
+  readonly namespace: string;
+  /** IP ranges, as in the spec of a pool. */
+  readonly addresses: readonly string[];
+  /** Called with the reasons why the value isn't applied. None means that it is. */
+  readonly report: (errors: readonly string[]) => void;
+}
+
+interface Target {
+  readonly type: ResourceType<CustomResource>;
+  readonly spec: object;
+  readonly informer: Informer<CustomResource>;
+}
+
+export class Layer2Addresses {
+  readonly #options: Layer2AddressesOptions;
+  readonly #queue: WorkQueue;
+  readonly #pool: Target;
+  /** The pool comes first, so that someone else's pool is never announced. */
+  readonly #targets: readonly Target[];
+  /** The last warning, which isn't repeated. */
+  #warning: string | undefined;
+  #isStopped = false;
+
+  constructor(options: Layer2AddressesOptions) {
+    const { clock, random, log, addresses } = options;
+    this.#options = options;
+    this.#queue = new WorkQueue({ name: KEY, clock, random, log, ...BACKOFF });
+    this.#pool = this.#target(ipAddressPools, { addresses });
+    this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];
+  }
+
+  /** Starts to follow and write the objects. Does nothing after `stop`. Call it once. */
+  async start(): Promise<void> {
+    if (this.#isStopped) return;
+    for (const { informer } of this.#targets) informer.start();
+    await Promise.all(this.#targets.map(({ informer }) => informer.whenSynced()));
+    this.#queue.run(() => this.#reconcile());
+    this.#queue.add(KEY);
+  }
+
+  /** Starts no new work. Resolves when all requests have ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const informers = this.#targets.map(({ informer }) => informer.stop());
+    await Promise.all([this.#queue.stop(), ...informers]);
+  }
+
+  #target(type: Target["type"], spec: object): Target {
+    const { client, clock, random, log, namespace } = this.#options;
+    const informer = new Informer({
+      client,
+      clock,
+      random,
+      log,
+      namespace,
+      type,
+      fieldSelector: `metadata.name=${NAME}`,
+      // The default would drop the annotation.
+      transform: (object) => object,
+      onChange: () => this.#queue.addAfter(KEY, GATHER_MS),
+    });
+    return { type, spec, informer };
+  }
+
+  #stored({ informer }: Target): CustomResource | undefined {
+    return informer.get(`${this.#options.namespace}/${NAME}`);
+  }
+
+  async #reconcile(): Promise<WorkResult> {
+    for (const target of this.#targets) {
+      const stored = this.#stored(target);
+      const applied = stored?.metadata.annotations?.[LAST_APPLIED];
+      if (applied === JSON.stringify(target.spec)) continue;
+      if (stored !== undefined && applied === undefined) {
+        this.#reportNotApplied(target, describeForeign(target));
+        return "done";
+      }
+      try {
+        await this.#apply(target, stored);
+      } catch (error) {
+        const isTransient = isUnanswered(error) || isConflict(error);
+        if (!isTransient) this.#reportNotApplied(target, describeRefusal(target, error));
+        // Not thrown: the queue would take a failing webhook for an outage, and not back off.
+        return "retry";
+      }
+    }
+    // `doctor` finds the errors of a pool by itself, so they need only an event.
+    this.#options.report([]);
+    this.#warn(this.#pool, describeInvalid(this.#stored(this.#pool)));
+    return "done";
+  }
+
+  /** @throws KubeError */
+  async #apply({ type, spec }: Target, stored: CustomResource | undefined): Promise<void> {
+    const { client, log, namespace } = this.#options;
+    const name = { namespace, name: NAME };
+    const metadata = {
+      ...name,
+      annotations: { [LAST_APPLIED]: JSON.stringify(spec) },
+      resourceVersion: stored?.metadata.resourceVersion,
+    };
+    const object = { apiVersion: apiVersionOf(type), kind: type.kind, metadata, spec };
+    // An object that the cache doesn't have yet can be someone else's.
+    const force = stored !== undefined;
+    await client.patch(type, name, object, { type: "apply", fieldManager: KEY, force });
+    log.info("layer2AddressesApplied", {
+      msg: `Applied the Helm value layer2Addresses to the ${type.kind} ${NAME}`,
+    });
+  }
+
+  #reportNotApplied(target: Target, message: string): void {
+    this.#options.report([message]);
+    this.#warn(target, message);
+  }
+
+  #warn(target: Target, message: string | undefined): void {
+    const { log, recorder, namespace } = this.#options;
+    const isNew = message !== this.#warning;
+    this.#warning = message;
+    if (message === undefined || !isNew) return;
+    log.warn("layer2AddressesNotApplied", { msg: message });
+    const object = this.#stored(target) ?? { metadata: { namespace, name: NAME } };
+    const event = { type: "Warning", reason: "Layer2AddressesNotApplied", message } as const;
+    recorder.event(referenceTo(target.type, object), event);
+  }
+}
+
+function describeForeign({ type }: Target): string {
+  return (
+    `The Helm value layer2Addresses needs the ${type.kind} ${NAME}, but someone else created ` +
+    "one with that name, so Herald leaves it as it is. Give yours another name, or remove the value"
+  );
+}
+
+function describeRefusal({ type }: Target, error: unknown): string {
+  return (
+    `Couldn't apply the Helm value layer2Addresses to the ${type.kind} ${NAME}: ` +
+    `${messageOf(error)}. The controller keeps trying. If the message names a range, correct ` +
+    "it in the value"
+  );
+}
+
+/** Undefined unless the present version of the pool has an error, such as an overlap. */
+function describeInvalid(pool: CustomResource | undefined): string | undefined {
+  const { conditions } = (pool?.status ?? {}) as { readonly conditions?: readonly Condition[] };
+  const valid = conditions?.find(({ type }) => type === VALID);
+  const isCurrent = valid?.observedGeneration === pool?.metadata.generation;
+  if (valid?.status !== "False" || !isCurrent) return undefined;
+  return `The pool of the Helm value layer2Addresses has an error in ${valid.message}`;
+}
