@@ -265,7 +265,7 @@ describe("kubectl herald doctor", () => {
     client.failNext({ plural: "speakerstatuses", times: Infinity, error });
     expect(await herald("doctor", {}, { client })).toMatchObject({
       code: 0,
-      out: expect.stringMatching(/^WARNING .*CRDMissing.*kubectl apply .*speakerstatus\.yaml/s),
+      out: expect.stringMatching(/^WARNING .*CRDMissing.*crds\.enabled/s),
     });
   });
 

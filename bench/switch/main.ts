@@ -38,7 +38,7 @@ try {
 async function withHelm(addresses: readonly string[]): Promise<void> {
   const guide = migrationGuide(lab);
   await measure("Helm", addresses, () => guide.run("Switch to Herald"));
-  await measure("Helm, the way back", addresses, () => guide.run("Go back to MetalLB"));
+  await measure("Helm, the way back", addresses, () => guide.run("After a complete switch"));
   guide.close();
 }
 

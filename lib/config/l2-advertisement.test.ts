@@ -13,7 +13,6 @@ describe("an advertisement", () => {
     [{ ipAddressPools: [], ipAddressPoolSelectors: null }, ["blue", "plain", "red"]],
     [{ ipAddressPools: ["plain", "unknown"] }, ["plain"]],
     [{ ipAddressPools: ["unknown"] }, []],
-    [{ ipAddressPools: ["*"] }, ["blue", "plain", "red"]],
     [{ ipAddressPoolSelectors: [{ matchLabels: { color: "green" } }] }, []],
     [
       { ipAddressPools: ["plain"], ipAddressPoolSelectors: [{ matchLabels: { color: "red" } }] },

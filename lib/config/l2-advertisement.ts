@@ -24,12 +24,6 @@ export interface SelectablePool {
   readonly labels?: Labels | undefined;
 }
 
-/**
- * In `ipAddressPools`: all pools. MetalLB doesn't support this wildcard, so during a migration,
- * only Herald uses the advertisement.
- */
-const EVERY_POOL = "*";
-
 /** Reads the spec of an advertisement, and adds errors to `errors`. */
 export function readL2Advertisement(
   object: { readonly name: string; readonly spec: unknown },
@@ -39,7 +33,7 @@ export function readL2Advertisement(
   const field = readSpec(object, errors);
   // `readPools` reports the errors of this field.
   const { value: named } = field("ipAddressPools");
-  const known = [EVERY_POOL, ...pools.map(({ name }) => name)];
+  const known = pools.map(({ name }) => name);
   const unknownPools = Array.isArray(named)
     ? named.filter((name) => typeof name === "string" && !known.includes(name))
     : [];
@@ -64,7 +58,7 @@ export function readL2Advertisement(
 export function readPools<T extends SelectablePool>(field: Fields, pools: readonly T[]): T[] {
   const names = new Set(readUniqueStrings(field("ipAddressPools"), "ipAddressPools"));
   const selectors = readSelectors(field("ipAddressPoolSelectors"), "ipAddressPoolSelectors");
-  const hasAll = names.has(EVERY_POOL) || (names.size === 0 && selectors.length === 0);
+  const hasAll = names.size === 0 && selectors.length === 0;
   return pools.filter(
     (pool) =>
       hasAll ||

@@ -80,7 +80,7 @@ test("waits for MetalLB to stop, records an event, and retries during an outage"
   client.remove(pods, { namespace, name: "controller-x" });
   await clock.advance(10_000);
   expect([recorded, isAlone]).toStrictEqual([["herald-1 MetalLBRuns"], false]);
-  expect(warnings).toStrictEqual(["metalLbUnknown"]);
+  expect(warnings).toStrictEqual(["metalLbRuns", "metalLbUnknown"]);
   client.outage(false);
   await clock.advance(2_000);
   await waiting;

@@ -80,9 +80,9 @@ async function reportWaiting(options: CoexistenceOptions, metalLb: Pod): Promise
   const { client, log, recorder, namespace, podName } = options;
   const message =
     `MetalLB's controller is still running (pod ${metalLb.metadata.name}), ` +
-    "so Herald's controller is waiting. Scale MetalLB's controller to 0 replicas, " +
-    "as in docs/guides/migrate-step-by-step.md";
-  log.error("metalLbRuns", { msg: message });
+    "so Herald's controller waits until it has stopped. That's normal during a switch: " +
+    "see docs/guides/migrate-from-metallb.md";
+  log.warn("metalLbRuns", { msg: message });
   if (podName === undefined) return;
   const ownPod = await client.get(pods, { namespace, name: podName });
   recorder.event(referenceTo(pods, ownPod), { type: "Warning", reason: "MetalLBRuns", message });

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { dump, loadAll } from "js-yaml";
-import { kubernetesVersion } from "../../lab/programs.ts";
+import { kubernetesVersion, programPath } from "../../lab/programs.ts";
 import { CHART, packageVersion } from "../../scripts/chart-render.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { APPLY_AND_PRUNE, compatibleChart } from "../peers/metallb/release.ts";
@@ -16,12 +16,6 @@ interface Resource<Spec = unknown> {
   readonly metadata: { readonly name: string; readonly namespace: string };
   readonly spec: Spec;
 }
-
-type Kustomization = Resource<{
-  readonly path: string;
-  readonly wait?: boolean;
-  readonly dependsOn?: readonly { readonly name: string }[];
-}>;
 
 type HelmRelease = Resource<{
   readonly chart: {
@@ -50,15 +44,12 @@ type HelmChart = Resource<{
 
 type Application = Resource<{
   readonly destination: { readonly namespace: string };
-  readonly sources: readonly (
-    | { readonly path: string }
-    | {
-        readonly repoURL: string;
-        readonly chart: string;
-        readonly targetRevision: string;
-        readonly helm: { readonly valuesObject: object };
-      }
-  )[];
+  readonly source: {
+    readonly repoURL: string;
+    readonly chart: string;
+    readonly targetRevision: string;
+    readonly helm: { readonly valuesObject: object };
+  };
   readonly syncPolicy: {
     readonly automated: { readonly prune: boolean };
     readonly syncOptions: readonly string[];
@@ -72,9 +63,7 @@ const APPLY = "kubectl apply --server-side --force-conflicts --field-manager=git
 const WAIT_FOR_CRDS = "kubectl wait --for=condition=Established --timeout=60s crds --all";
 
 /**
- * kustomize-controller applies on the server, and starts a Kustomization when those in `dependsOn`
- * are Ready. Only with `wait` does Ready include the HelmRelease:
- * https://fluxcd.io/flux/components/kustomize/kustomizations/#dependencies and #wait
+ * kustomize-controller applies on the server, and helm-controller then installs each HelmRelease.
  *
  * @param podsStart false makes the wait of each Helm upgrade time out
  */
@@ -85,7 +74,7 @@ export async function syncWithFlux(
   podsStart = true,
 ): Promise<void> {
   const resources = resourcesAt(repository, path);
-  const plain = resources.filter(({ kind }) => !/^(Helm|Kustomization)/.test(kind));
+  const plain = resources.filter(({ kind }) => !kind.startsWith("Helm"));
   if (plain.length > 0) await shell.run(`${APPLY} --filename -`, textOf(plain));
 
   for (const release of ofKind<HelmRelease>(resources, "HelmRelease")) {
@@ -96,19 +85,6 @@ export async function syncWithFlux(
     // https://fluxcd.io/flux/components/source/helmrepositories/#type
     assert.equal(type === "oci", url.startsWith("oci://"));
     await reconcileRelease(shell, release, chartPath(shell, `${url}/${chart}`, version), podsStart);
-  }
-
-  // Flux has no order except dependsOn, so take the least favorable one.
-  const waiting = ofKind<Kustomization>(resources, "Kustomization").toReversed();
-  const healthy = new Set<string>();
-  while (waiting.length > 0) {
-    const index = waiting.findIndex(({ spec: { dependsOn = [] } }) =>
-      dependsOn.every(({ name }) => healthy.has(name)),
-    );
-    const next = waiting[index] ?? assert.fail("a dependency is missing, or doesn't wait");
-    waiting.splice(index, 1);
-    await syncWithFlux(shell, repository, next.spec.path.replace("./", ""), podsStart);
-    if (next.spec.wait === true) healthy.add(next.metadata.name);
   }
 }
 
@@ -129,7 +105,7 @@ async function reconcileRelease(
 
   // It resets values, takes ownership, and forces conflicts: internal/action/upgrade.go. A chart
   // that refuses to render causes no remediation: internal/reconcile/upgrade.go.
-  const flags = "--reset-values --take-ownership --force-conflicts --values -";
+  const flags = "--reset-values --take-ownership --server-side=true --force-conflicts --values -";
   const upgrade = `helm upgrade --install ${release} ${chart} ${flags}`;
   const values = JSON.stringify(spec.values);
   if (podsStart) {
@@ -141,8 +117,9 @@ async function reconcileRelease(
   // "Upgrade remediation" in docs/spec/v2/helmreleases.md, and internal/action/rollback.go.
   const { retries = 0, strategy = "rollback" } = spec.upgrade?.remediation ?? {};
   if (retries === 0 || (await releaseOf(shell, release))?.status !== "failed") return;
+  // Before Helm 4.2, which only the newest Flux has, a kept DaemonSet makes the rollback fail.
   if (strategy === "uninstall") await uninstall(shell, release);
-  else await shell.run(`helm rollback ${release} --force-conflicts`);
+  else await shell.run(`! ${programPath("helm")} rollback ${release}`);
 }
 
 /**
@@ -163,32 +140,28 @@ export async function syncWithArgoCd(
   const { metadata, spec } = application ?? assert.fail(`${path} has no Application`);
   const { namespace } = spec.destination;
   const { automated, syncOptions } = spec.syncPolicy;
-  assert.ok(automated.prune && syncOptions.includes("ServerSideApply=true"));
+  assert.ok(syncOptions.includes("ServerSideApply=true"));
   if (syncOptions.includes("CreateNamespace=true")) {
     await shell.run(
       `kubectl create namespace ${namespace} --dry-run=client -o yaml | ${APPLY} -f -`,
     );
   }
 
-  const resources: Resource[] = [];
-  for (const source of spec.sources) {
-    if ("path" in source) {
-      resources.push(...resourcesAt(repository, source.path));
-      continue;
-    }
-    const url = source.repoURL.startsWith("https://") ? source.repoURL : `oci://${source.repoURL}`;
-    const chart = chartPath(shell, `${url}/${source.chart}`, source.targetRevision);
-    const flags = `--include-crds --kube-version ${kubernetesVersion()} --values -`;
-    const rendered = await shell.run(
-      `helm template ${metadata.name} ${chart} --namespace ${namespace} ${flags}`,
-      JSON.stringify(source.helm.valuesObject),
-    );
-    resources.push(...parse(rendered));
-  }
+  const { repoURL, chart, targetRevision, helm } = spec.source;
+  const url = repoURL.startsWith("https://") ? repoURL : `oci://${repoURL}`;
+  const file = chartPath(shell, `${url}/${chart}`, targetRevision);
+  const flags = `--include-crds --kube-version ${kubernetesVersion()} --values -`;
+  const rendered = await shell.run(
+    `helm template ${metadata.name} ${file} --namespace ${namespace} ${flags}`,
+    JSON.stringify(helm.valuesObject),
+  );
+  const resources = parse(rendered);
   const definitions = ofKind(resources, "CustomResourceDefinition");
   await shell.run(`${APPLY} --filename -; ${WAIT_FOR_CRDS}`, textOf(definitions));
   await shell.run(
-    `namespace=${namespace}; ${APPLY_AND_PRUNE}`,
+    automated.prune
+      ? `namespace=${namespace}; ${APPLY_AND_PRUNE}`
+      : `${APPLY} --namespace ${namespace} --filename -`,
     textOf(resources.filter((resource) => !definitions.includes(resource))),
   );
 }

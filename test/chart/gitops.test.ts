@@ -2,10 +2,11 @@
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { load } from "js-yaml";
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { CHECKOUT, helm4Path } from "../../lab/programs.ts";
+import { packageVersion } from "../../scripts/chart-render.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
-import { PageCommands, pageBlocks } from "../lab/page-commands.ts";
+import { pageBlocks } from "../lab/page-commands.ts";
 import { metalLbChart } from "../peers/metallb/installation.ts";
 import { compatibleChart } from "../peers/metallb/release.ts";
 import { GLOBAL, HERE, NAMESPACE, NAMESPACED } from "./fixtures.ts";
@@ -13,6 +14,7 @@ import { type Repository, syncWithArgoCd, syncWithFlux, syncWithK3s } from "./gi
 import { LocalTerminal, WITHOUT_PODS } from "./terminal.ts";
 
 const SWITCH_PAGE = "docs/guides/migrate-with-gitops.md";
+const WITH_HELM = "Switch with Flux or k3s";
 const BLOCKS = ["docs/guides/gitops.md", SWITCH_PAGE].flatMap((page) =>
   pageBlocks(readFileSync(join(CHECKOUT, page), "utf8")),
 );
@@ -30,9 +32,9 @@ const WITH_METALLB = edited(REPOSITORY, (text) =>
     .replace(/^( +)speaker:/m, "$1crds: {validationFailurePolicy: Ignore}\n$&"),
 );
 
-const FLUX = { tool: "Flux", sync: syncWithFlux, paths: ["metallb/release", "herald/pools"] };
-const ARGO_CD = { tool: "Argo CD", sync: syncWithArgoCd, paths: ["apps/metallb.yaml"] };
-const K3S = { tool: "k3s", sync: syncWithK3s, paths: ["manifests", "herald/pools"] };
+const FLUX = { tool: "Flux", sync: syncWithFlux, path: "metallb/release" };
+const ARGO_CD = { tool: "Argo CD", sync: syncWithArgoCd, path: "apps/metallb.yaml" };
+const K3S = { tool: "k3s", sync: syncWithK3s, path: "manifests" };
 
 type Tool = typeof ARGO_CD;
 
@@ -61,10 +63,11 @@ describe.each([
   { ...FLUX, installation: "clusters/home" },
   { ...ARGO_CD, installation: "apps/herald.yaml" },
 ])("with the operations of $tool", ({ sync, installation }) => {
-  test("one sync installs Herald and a pool, and the next one changes nothing", async () => {
+  test("one sync installs Herald with its range, and the next one changes nothing", async () => {
     await sync(shell, REPOSITORY, installation);
-    expect(await read("ipaddresspools,l2advertisements,daemonsets", "name")).toBe(
-      "first-pool first-pool herald-speaker",
+    expect(await workloads()).toBe("herald-controller herald-speaker");
+    expect(await shell.run(`kubectl get deployments ${HERE} -o 'jsonpath={..args}'`)).toContain(
+      '"--layer2-addresses=192.168.1.240-192.168.1.250"',
     );
     await actAsController();
     const all = `${NAMESPACED},${GLOBAL},crds,pods,secrets`;
@@ -78,41 +81,51 @@ describe.each([
 });
 
 describe("the switch from MetalLB", () => {
-  test.each([FLUX, ARGO_CD, K3S])("and its way back keep the pool with $tool", async (tool) => {
+  test.each([FLUX, K3S])("and its way back keep the pool with $tool", async (tool) => {
     const pools = await installMetalLb(tool);
-    const [keepTheirs, deleteTheirs] = commandsBelow("Switch with Flux or Argo CD");
-    const [keepOurs, deleteOurs] = commandsBelow("Go back to MetalLB");
+    const [keepTheirs, deleteTheirs] = commandsBelow(WITH_HELM);
 
     await shell.run(keepTheirs);
-    await syncAll(tool, REPOSITORY);
+    await tool.sync(shell, REPOSITORY, tool.path);
     expect(await workloads()).toBe(`metallb-herald-controller ${BOTH_SPEAKERS}`);
     await shell.run(deleteTheirs);
 
-    await shell.run(keepOurs);
-    await syncAll(tool, WITH_METALLB);
-    expect(await workloads()).toBe(`metallb-controller ${BOTH_SPEAKERS}`);
-    await shell.run(deleteOurs);
-    expect(await workloads()).toBe(ONLY_METALLB);
+    await goBack(tool);
+    expect(await poolIds()).toBe(pools);
+  });
+
+  test("deletes nothing until the second commit with Argo CD, and has a way back", async () => {
+    const pools = await installMetalLb(ARGO_CD);
+    const metalLbs = (): Promise<string> =>
+      read(`${NAMESPACED},${GLOBAL} --selector app.kubernetes.io/instance=metallb`, "uid");
+    const before = (await metalLbs()).split(" ");
+
+    await syncWithArgoCd(shell, REPOSITORY, ARGO_CD.path);
+    expect((await metalLbs()).split(" ")).toEqual(expect.arrayContaining(before));
+    expect(await workloads()).toBe(`metallb-controller metallb-herald-controller ${BOTH_SPEAKERS}`);
+
+    const second = edited(REPOSITORY, (text) => text.replace("prune: false", "prune: true"));
+    await syncWithArgoCd(shell, second, ARGO_CD.path);
+    expect(await workloads()).toBe("metallb-herald-controller metallb-herald-speaker");
+
+    await goBack(ARGO_CD);
     expect(await poolIds()).toBe(pools);
   });
 
   test("can be canceled after a timeout in Flux, with or without remediation", async () => {
     const pools = await installMetalLb(FLUX);
     const speakers = await read("daemonsets", "uid");
-    const guide = new PageCommands(shell, SWITCH_PAGE, {
-      // kubectl refuses two restarts within a second.
-      "kubectl rollout restart": "sleep 1; kubectl rollout restart",
-    });
-    onTestFinished(() => guide.close());
+    const [keepTheirs] = commandsBelow(WITH_HELM);
+    const [, deleteOurs] = commandsBelow("Go back to MetalLB");
 
     for (const remediation of ["{retries: 1}", "{}", "{retries: 1, strategy: uninstall}"]) {
       const commit = edited(REPOSITORY, (text) =>
         text.replace(/^ {2}values:/m, `  upgrade: {remediation: ${remediation}}\n$&`),
       );
-      await shell.run(commandsBelow("Switch with Flux or Argo CD")[0]);
+      await shell.run(keepTheirs);
       await syncWithFlux(shell, commit, "metallb/release", false);
       await syncWithFlux(shell, WITH_METALLB, "metallb/release");
-      await guide.run("Cancel the switch");
+      await shell.run(deleteOurs);
       expect(await workloads(), remediation).toBe(ONLY_METALLB);
       expect([await read("daemonsets", "uid"), await poolIds()]).toEqual([speakers, pools]);
     }
@@ -140,8 +153,10 @@ describe("the switch from MetalLB", () => {
 
   test("passes on the values of a wrapper chart, such as the guide's other ports", async () => {
     const wrapper = join(dirname(shell.kubeconfig), "wrapper");
+    const dependencies = [{ name: "metallb", version: packageVersion() }];
+    const chart = { apiVersion: "v2", name: "wrapper", version: "1.0.0", dependencies };
     mkdirSync(join(wrapper, "charts"), { recursive: true });
-    writeFileSync(join(wrapper, "Chart.yaml"), REPOSITORY.get("wrapper/Chart.yaml") ?? "");
+    writeFileSync(join(wrapper, "Chart.yaml"), JSON.stringify(chart));
     copyFileSync(compatibleChart(shell), join(wrapper, "charts/metallb.tgz"));
     const values = JSON.stringify({ metallb: load(REPOSITORY.get("other-ports.yaml") ?? "") });
     const rendered = await shell.run(`helm template metallb ${wrapper} --values -`, values);
@@ -154,13 +169,19 @@ describe("the switch from MetalLB", () => {
 /** Returns the UIDs of the pool and its advertisement. */
 async function installMetalLb(tool: Tool): Promise<string> {
   await shell.run(`kubectl create namespace ${NAMESPACE} || true`);
-  await syncAll(tool, WITH_METALLB);
+  await tool.sync(shell, WITH_METALLB, tool.path);
+  await shell.run("kubectl apply --filename examples/pool.yaml");
   expect(await workloads()).toBe(ONLY_METALLB);
   return poolIds();
 }
 
-async function syncAll({ sync, paths }: Tool, repository: Repository): Promise<void> {
-  for (const path of paths) await sync(shell, repository, path);
+async function goBack({ sync, path }: Tool): Promise<void> {
+  const [keepOurs, deleteOurs] = commandsBelow("Go back to MetalLB");
+  await shell.run(keepOurs);
+  await sync(shell, WITH_METALLB, path);
+  expect(await workloads()).toBe(`metallb-controller ${BOTH_SPEAKERS}`);
+  await shell.run(deleteOurs);
+  expect(await workloads()).toBe(ONLY_METALLB);
 }
 
 function edited(repository: Repository, edit: (text: string) => string): Repository {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { helm4Path, programPath } from "../../lab/programs.ts";
+import { helm4Path, newestMetalLbChart, programPath } from "../../lab/programs.ts";
 import { advertisement, pool } from "../../lab/resources.ts";
 import { type ApiServer, startApiServer } from "../apiserver/api-server.ts";
 import { PageCommands } from "../lab/page-commands.ts";
@@ -96,6 +96,55 @@ test("changes nothing until MetalLB's speakers are kept, and the ports differ", 
   );
 });
 
+test("replaces the chart of MetalLB 0.16 with its defaults, and returns to it", async () => {
+  const guide = openGuide(shell);
+  await shell.run(
+    `helm install metallb ${newestMetalLbChart()} ${HERE} --values -`,
+    JSON.stringify(DEFAULTS),
+  );
+  await configure();
+  const [objects, resources] = [await objectsOf("metallb"), await usersResources()];
+  const daemonSets = (): Promise<string> =>
+    shell.run(`kubectl get daemonsets ${HERE} --output 'jsonpath={.items[*].metadata.name}'`);
+  expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
+
+  // Its ports for metrics and health checks are Herald's.
+  await guide.run("1. Keep MetalLB's speakers");
+  const refusal = await guide.run("2. Change the chart").catch(String);
+  expect(refusal).toContain("the same host ports");
+  const flags = /^ {4}--.*/m.exec(refusal)?.[0];
+  await guide.run("2. Change the chart", (command) => `${command.trim()} ${flags}`);
+  expect(await daemonSets()).toBe("metallb-herald-speaker metallb-speaker");
+  const ports = async (name: string): Promise<string[]> => {
+    const path = "{..containerPort} {..livenessProbe.httpGet.port}";
+    const text = await shell.run(`kubectl get daemonset ${name} ${HERE} -o 'jsonpath=${path}'`);
+    return text.split(" ");
+  };
+  const [theirs, ours] = [await ports("metallb-speaker"), await ports("metallb-herald-speaker")];
+  expect(ours.filter((port) => theirs.includes(port))).toEqual([]);
+
+  await guide.run("3. Delete MetalLB's speakers");
+  await writeCertificates("herald");
+  await guide.run("After a complete switch");
+  expect(await daemonSets()).toBe("metallb-frr-k8s metallb-speaker");
+  expect([await objectsOf("metallb"), await usersResources()]).toEqual([objects, resources]);
+});
+
+test("gets all of Herald's CRDs if the release doesn't install them", async () => {
+  const guide = openGuide(shell);
+  await shell.run(`
+    helm template crds ${metalLbChart()}/charts/crds ${HERE} | kubectl apply --filename -`);
+  const values = { crds: { enabled: false, ...DEFAULTS.crds } };
+  await new Release(shell, "helm upgrade", values).deploy("metallb");
+  await configure();
+  const resources = await usersResources();
+
+  await guide.run("Replace the CRDs yourself");
+  await guide.run("Switch to Herald");
+  await shell.run("kubectl diff --server-side --filename crds/");
+  expect(await usersResources()).toBe(resources);
+});
+
 test("is refused for another release, and works with MetalLB's defaults", async () => {
   const values = { ...DEFAULTS, loadBalancerClass: "example.org/lb", nameOverride: "metallb" };
   const release = new Release(shell, "helm upgrade", values);
@@ -120,14 +169,8 @@ test("is refused for another release, and works with MetalLB's defaults", async 
 test.each(HELMS)("can be canceled with $name, also after --atomic has failed", async ({ helm }) => {
   const terminal = new LocalTerminal(server, helm());
   const chart = compatibleChart(terminal);
-  const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
-    ...WITHOUT_PODS,
-    "oci://REGISTRY/compat/metallb": chart,
-    REVISION: "1",
-    // Without a garbage collector, the DaemonSet would keep its finalizer.
-    " --cascade=orphan": "",
-  });
-  onTestFinished(() => guide.close());
+  // Without a garbage collector, the DaemonSet would keep its finalizer.
+  const guide = openGuide(terminal, { " --cascade=orphan": "" });
   await new Release(terminal, "helm upgrade", DEFAULTS).deploy("metallb");
   await configure();
   const [objects, resources] = [await objectsOf("metallb"), await usersResources()];
@@ -152,14 +195,10 @@ test.each(HELMS)("can be canceled with $name, also after --atomic has failed", a
 
 test("has a way back after Helm has forgotten MetalLB's revision", async () => {
   const chart = compatibleChart(shell);
-  const guide = new PageCommands(shell, "docs/guides/migrate-from-metallb.md", {
-    ...WITHOUT_PODS,
-    "oci://REGISTRY/compat/metallb": chart,
-    REVISION: "1",
+  const guide = openGuide(shell, {
     "metallb --repo https://metallb.github.io/metallb": metalLbChart(),
     "metallb-values.yaml": `- <<<'${JSON.stringify(DEFAULTS)}'`,
   });
-  onTestFinished(() => guide.close());
   await new Release(shell, "helm upgrade", DEFAULTS).deploy("metallb");
   await configure();
   const [objects, resources] = [await objectsOf("metallb"), await usersResources()];
@@ -167,7 +206,7 @@ test("has a way back after Helm has forgotten MetalLB's revision", async () => {
   await shell.run(`helm upgrade metallb ${chart} ${HERE} --history-max 2`);
 
   const heralds = await objectsOf("herald");
-  await expect(guide.run("Go back to MetalLB")).rejects.toThrow("release has no 1 version");
+  await expect(guide.run("After a complete switch")).rejects.toThrow("release has no 1 version");
   expect(await objectsOf("herald")).toBe(heralds);
 
   await guide.run("Find MetalLB's last revision");
@@ -187,6 +226,18 @@ test("leaves CRDs that a release of another name can take over", async () => {
     helm uninstall herald ${HERE}`);
   expect(await usersResources()).toBe(resources);
 });
+
+/** The guide for Helm, whose way back leads to the first revision. */
+function openGuide(terminal: LocalTerminal, more: Record<string, string> = {}): PageCommands {
+  const guide = new PageCommands(terminal, "docs/guides/migrate-from-metallb.md", {
+    ...WITHOUT_PODS,
+    "oci://REGISTRY/compat/metallb": compatibleChart(terminal),
+    REVISION: "1",
+    ...more,
+  });
+  onTestFinished(() => guide.close());
+  return guide;
+}
 
 async function configure(): Promise<void> {
   await shell.run(`

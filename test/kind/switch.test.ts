@@ -24,6 +24,7 @@ import {
 const LATE_CONNECTIONS = 0.05;
 /** A speaker keeps its VIPs for 20 s of a restart. It's silent for a little less than that. */
 const RESTART_LIMIT_MS = 18_000;
+const METALLB_PODS = "app.kubernetes.io/name=metallb";
 
 describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (lab) => {
   /** The VIPs, if the previous test has left them with MetalLB. */
@@ -53,25 +54,30 @@ describeOnKind(`${VIPS} VIPs of MetalLB`, { name: "switch", herald: false }, (la
     assert.match(await lab.kubectl(["get", "events", "-A", reason]), /metallb-speaker/);
     await expectConversion(lab);
 
-    expectServed(await observe("the way back", addresses, () => guide.run("Go back to MetalLB")));
+    const goBack = (): Promise<string> => guide.run("After a complete switch");
+    expectServed(await observe("the way back", addresses, goBack));
     await expectSameAddresses();
     left = addresses;
   });
 
-  test("stay on their nodes in a switch step by step, and in an upgrade of Herald", async () => {
+  test("are served through a switch step by step, and stay in an upgrade of Herald", async () => {
     const guide = new PageCommands(lab, "docs/guides/migrate-step-by-step.md", {
       "oci://REGISTRY/herald": "charts/herald",
     });
     onTestFinished(() => guide.close());
     const addresses = await servedByMetalLb();
     const expectSameAddresses = await watchAddresses(lab);
-    const heartbeats = await Heartbeats.start(lab);
     const noticed = await observe("the switch step by step", addresses, async () => {
       await guide.run("Switch step by step");
+      // MetalLB's speakers announce each other's VIPs until the last one has stopped.
+      const theirs = ["pods", "--namespace", HERALD_NAMESPACE, "-l", METALLB_PODS, "-o", "name"];
+      await eventually(async () => assert.equal(await lab.kubectl(["get", ...theirs]), ""), {
+        ...BUDGET,
+        what: "MetalLB's pods to be gone",
+      });
       await expectMembers(lab);
     });
-    await heartbeats.hold(() => expectUndisturbed(noticed));
-    await heartbeats.stop();
+    expectServed(noticed);
     await tagImage(lab, "docker.io/library/herald:next");
     const restarts = await Heartbeats.start(lab);
     const upgraded = await observe("the upgrade", addresses, async () => {

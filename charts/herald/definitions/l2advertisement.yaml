@@ -57,7 +57,7 @@ spec:
                   description: >-
                     Names of the IPAddressPools to advertise. If both ipAddressPools and
                     ipAddressPoolSelectors are empty, all pools are advertised. Names that match no
-                    pool are ignored. The name "*" matches all pools in Herald, and none in MetalLB.
+                    pool are ignored.
                   type: array
                   items:
                     type: string

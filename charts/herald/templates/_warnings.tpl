@@ -19,7 +19,7 @@ Warning: Herald doesn't use your external frr-k8s, and opens its own BGP session
 {{- end }}
 {{- if .Values.existingConfigMap }}
 
-Warning: Herald doesn't read the ConfigMap {{ .Values.existingConfigMap }}. If it still holds your address pools, convert it as described in docs/guides/migrate-step-by-step.md.
+Warning: Herald doesn't read the ConfigMap {{ .Values.existingConfigMap }}. If it still holds your address pools, convert it as described at https://metallb.io/configuration/migration_to_crds/
 {{- end }}
 {{- if include "herald.isMetalLbImage" . }}
 

@@ -61,8 +61,8 @@ const WITHOUT_SPEAKER_STATUS: Problem = {
     "in their Services for about 50 seconds.",
   nextStep:
     "Set the Helm value crds.enabled to true. " +
-    "If you manage CRDs yourself, run this command in the Herald repository.",
-  command: "kubectl apply --server-side --filename crds/speakerstatus.yaml",
+    "If you manage CRDs yourself, replace all of them, as in " +
+    "docs/guides/migrate-from-metallb.md.",
 };
 
 function metalLbRuns(pod: NonNullable<Environment["metalLb"]>): Problem {
