@@ -18,7 +18,8 @@ export interface OnLabOptions {
   readonly podNetwork?: PodNetwork;
   /** Hosts, pods, and Services have no IPv4 addresses. */
   readonly ipv6Only?: boolean;
-  readonly herald?: HeraldOptions;
+  /** With false, the tests install Herald themselves. */
+  readonly herald?: HeraldOptions | false;
   /** Changes the lab before Herald starts. */
   readonly prepare?: (lab: Lab) => Promise<void>;
 }
@@ -45,7 +46,7 @@ export function describeOnLab(
       const start = async (): Promise<void> => {
         running = await Lab.up(options);
         await options.prepare?.(running);
-        await running.startHerald(options.herald);
+        if (options.herald !== false) await running.startHerald(options.herald);
         failed = false;
       };
       // Vitest repeats failed tests, but no failed hook.
