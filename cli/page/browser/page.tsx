@@ -63,6 +63,7 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
       <main class={alert === undefined ? "" : "stale"}>
         <Headline report={report} alert={alert} />
         <div class="side" inert={selection !== undefined}>
+          {report.isPlayground && <RequestChart />}
           {report.problems.length > 0 && <Problems problems={report.problems} />}
           <Timeline incidents={report.incidents} />
           <Pools pools={report.pools} />
@@ -72,7 +73,6 @@ function Dashboard({ report, alert }: DashboardProps): JSX.Element {
         </div>
         <div class="center">
           <ClusterMap report={found} selection={selection} path={path} />
-          {report.isPlayground && <RequestChart />}
           <Services services={found.services} total={report.services.length} />
         </div>
         {selection !== undefined && <Details selection={selection} report={report} path={path} />}

@@ -2,7 +2,7 @@
 import { type ComponentChildren, createContext, type JSX } from "preact";
 import { useContext, useState } from "preact/hooks";
 import type { RequestBucket } from "../model/playground.ts";
-import { BAR_MS, barsOf, outagesOf, totalOf } from "../model/requests.ts";
+import { BAR_MS, barsOf, longestApart, middleOf, outagesOf, totalOf } from "../model/requests.ts";
 import { Icon } from "./icons.tsx";
 import { Card, formatCount } from "./layout.tsx";
 import { type RemotePlayground, usePlayground } from "./server.ts";
@@ -59,6 +59,8 @@ export function Plug({ node }: { readonly node: string }): JSX.Element {
 }
 
 const WINDOW_MS = 60_000;
+/** The width of an outage's label on the narrowest chart. */
+const LABEL_MS = 10_000;
 
 export function RequestChart(): JSX.Element {
   const { requests } = useContext(State);
@@ -72,14 +74,14 @@ export function RequestChart(): JSX.Element {
     </>
   );
   return (
-    <Card title="Client requests" class="chart" note={legend}>
+    <Card title="Client requests to the Service web" class="chart" note={legend}>
       <div class="plot">
         <Bars bars={barsOf(buckets)} start={start} />
-        {outagesOf(buckets).map((outage) => (
+        {longestApart(outagesOf(buckets), LABEL_MS).map((outage) => (
           <span
             key={outage.start}
             class="outage"
-            style={{ left: `${(((outage.start + outage.end) / 2 - start) / WINDOW_MS) * 100}%` }}
+            style={{ left: `${((middleOf(outage) - start) / WINDOW_MS) * 100}%` }}
           >
             {((outage.end - outage.start) / 1_000).toFixed(1)} s
           </span>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { barsOf, outagesOf } from "./requests.ts";
+import { barsOf, longestApart, outagesOf } from "./requests.ts";
 
 const buckets = [
   { at: 0, ok: 2, failed: 0 },
@@ -14,6 +14,13 @@ test("counts failures with short pauses as one outage", () => {
     { start: 100, end: 700 },
     { start: 5_000, end: 5_100 },
   ]);
+});
+
+test("keeps the longest of outages that are close together", () => {
+  const short = { start: 0, end: 100 };
+  const long = { start: 2_000, end: 4_000 };
+  const later = { start: 20_000, end: 20_100 };
+  expect(longestApart([short, long, later], 10_000)).toEqual([long, later]);
 });
 
 test("sums up half a second in a bar", () => {

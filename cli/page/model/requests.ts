@@ -25,6 +25,22 @@ export function outagesOf(buckets: readonly RequestBucket[]): Outage[] {
   return outages;
 }
 
+export function middleOf({ start, end }: Outage): number {
+  return (start + end) / 2;
+}
+
+/** Leaves out each outage whose middle is within `distanceMs` of a longer one that stays. */
+export function longestApart(outages: readonly Outage[], distanceMs: number): Outage[] {
+  const lengthOf = ({ start, end }: Outage): number => end - start;
+  const kept: Outage[] = [];
+  for (const outage of outages.toSorted((a, b) => lengthOf(b) - lengthOf(a))) {
+    const isApart = (other: Outage): boolean =>
+      Math.abs(middleOf(other) - middleOf(outage)) > distanceMs;
+    if (kept.every(isApart)) kept.push(outage);
+  }
+  return kept;
+}
+
 /** Sums up the buckets of each bar. */
 export function barsOf(buckets: readonly RequestBucket[]): RequestBucket[] {
   const byBar = Map.groupBy(buckets, ({ at }) => at - (at % BAR_MS));

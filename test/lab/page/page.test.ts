@@ -135,6 +135,10 @@ describe.skipIf(reason !== undefined)(
       await soon(() => page.text(".chart")).toMatch(/10 answered\s+15 failed\s+0\.3 s/);
       expect(await page.text("[data-node=node2] .plug")).toBe("Plug it in");
       expect(await page.text("[data-node=node1] .plug")).toBe("Pull the plug");
+
+      await page.resize(1366, 650);
+      const bottom = 'document.querySelector(".chart").getBoundingClientRect().bottom';
+      await soon(() => page.evaluate(bottom)).toBeLessThan(650);
     });
   },
 );
