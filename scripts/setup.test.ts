@@ -12,6 +12,9 @@ import { basename, join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ARCHITECTURE, kubernetesVersion } from "../lab/programs.ts";
 
+/** Most parts of the setup refuse to run elsewhere. */
+const onLinux = test.skipIf(process.platform !== "linux");
+
 const PROGRAMS = ["kube-apiserver", "kube-controller-manager", "kube-proxy", "kubectl"];
 
 /** Installs programs that say "from conda-forge". */
@@ -50,7 +53,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("programs are downloaded and are executable", async () => {
+onLinux("programs are downloaded and are executable", async () => {
   expect(await setup("kubernetes", "helm")).toMatchObject({ code: 0 });
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map((name) => `published ${name}`));
   expect(
@@ -66,7 +69,7 @@ test("programs are downloaded and are executable", async () => {
   expect(requests.length, "requests when all is there").toBe(before);
 });
 
-test("a program with a wrong checksum is deleted, and all come from conda-forge", async () => {
+onLinux("a program with a wrong checksum is deleted, and all come from conda-forge", async () => {
   answer = (response, content) =>
     response.end(content.toString().replace("published kube-proxy", "something else"));
   const { code, said } = await setup("kubernetes");
@@ -76,7 +79,7 @@ test("a program with a wrong checksum is deleted, and all come from conda-forge"
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map(() => "from conda-forge\n"));
 });
 
-test("a download that breaks off once is tried again", async () => {
+onLinux("a download that breaks off once is tried again", async () => {
   let broken = 0;
   answer = (response, content) => {
     if (broken++ > 0) return response.end(content);
@@ -87,7 +90,7 @@ test("a download that breaks off once is tried again", async () => {
   expect(PROGRAMS.map(installed)).toEqual(PROGRAMS.map((name) => `published ${name}`));
 });
 
-test("offline, all programs come from conda-forge, with one line for each step", async () => {
+onLinux("offline, all programs come from conda-forge, with one line for each step", async () => {
   await new Promise((closed) => publisher.close(closed));
   const { code, said } = await setup("kubernetes", "helm");
   expect(said).toMatch(/^setup: installing kubernetes-\S+\nsetup: installing helm-\S+\n$/);
@@ -98,7 +101,7 @@ test("offline, all programs come from conda-forge, with one line for each step",
   );
 });
 
-test("a step that fails shows the end of its log, and installs nothing", async () => {
+onLinux("a step that fails shows the end of its log, and installs nothing", async () => {
   await new Promise((closed) => publisher.close(closed));
   fake("micromamba", "#!/bin/bash\nseq --format='line %g.' 100; exit 1");
   const { code, said } = await setup("kubernetes", "helm");
@@ -110,7 +113,7 @@ test("a step that fails shows the end of its log, and installs nothing", async (
   expect(logOfKubernetes()).toContain("line 1.");
 });
 
-test("a requirement of the last part is checked before the first part begins", async () => {
+onLinux("a requirement of the last part is checked before the first part begins", async () => {
   fake("id", "#!/bin/sh\necho 1000");
   fake("unshare", "#!/bin/sh\necho 'Operation not permitted' >&2; exit 1");
   const { code, said } = await setup("helm", "playground");

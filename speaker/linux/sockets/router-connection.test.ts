@@ -14,6 +14,8 @@ import {
   type RouterTarget,
 } from "./router-connection.ts";
 
+const onLinux = describe.skipIf(process.platform !== "linux");
+
 let router: Server | undefined;
 
 /** A router that does this with each connection. */
@@ -41,7 +43,7 @@ function connect(target: RouterTarget, events: Partial<ConnectionEvents>): Route
 
 afterEach(() => router?.close());
 
-describe("a connection to a router", () => {
+onLinux("a connection to a router", () => {
   test("reports its own end, and what the router sends", async () => {
     const target = await listen((socket) => socket.end("hello"));
     const seen: unknown[] = [];
@@ -119,7 +121,7 @@ describe("a connection to a router", () => {
   });
 });
 
-describe("beside another session with the router", () => {
+onLinux("beside another session with the router", () => {
   /** "connected", or why not. The connection stays until the test ends. */
   function attempt(target: RouterTarget): Promise<string> {
     return new Promise((resolve) => {
