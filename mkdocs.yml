@@ -16,6 +16,7 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
       toggle: {icon: material/weather-sunny, name: Use light colors}
+extra_css: [site.css]
 # docs/.nav.yml has the order of the pages.
 plugins: [search, awesome-nav]
 extra:
