@@ -153,3 +153,33 @@ test("after a long outage, a server is found in a second, and watches can't resu
   expect(link.usable?.channel).toMatchObject({ server: rebooted });
   expect(first.end).toBe("Silent");
 });
+
+test.each([
+  { code: "CERT_HAS_EXPIRED", mostDials: 21, recoversMs: 15_000 },
+  { code: "ECONNREFUSED", mostDials: 600, recoversMs: 500 },
+])("dials that keep failing with $code back off", async ({ code, mostDials, recoversMs }) => {
+  const clock = new FakeClock();
+  let error: Error | undefined = Object.assign(new Error(code), { code });
+  let dials = 0;
+  const dial = async (): Promise<Channel> => {
+    dials += 1;
+    if (error !== undefined) throw error;
+    return new FakeChannel(new Server());
+  };
+  const link = new Link({ clock, dial, pingIntervalMs: 400 });
+  const failures = new Set<unknown>();
+  const requestFor = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed <= ms; passed += 100) {
+      await link.untilAlive(new AbortController().signal).catch((each) => failures.add(each));
+      await clock.advance(100);
+    }
+  };
+  await requestFor(300_000);
+  dials = 0;
+  await requestFor(299_900);
+  expect(dials).toBeLessThanOrEqual(mostDials);
+  expect([...failures]).toEqual([error]);
+  error = undefined;
+  await requestFor(recoversMs);
+  expect(link.usable).toBeDefined();
+});

@@ -30,6 +30,16 @@ const REDIAL_MS = [150, 150, 150, 250, 250, 500] as const;
  * accepted the connection for a dead server.
  */
 const BUSY_REDIAL_MS = 5_000;
+/**
+ * After a dial has failed, the next one waits for a share of the time for which dials have failed
+ * in that way, up to a limit (milliseconds). A failed TLS handshake, as with an expired
+ * certificate, costs the server much, and doesn't end soon. Any other failure costs it next to
+ * nothing, and ends when it's back.
+ */
+const AFTER_FAILURE = {
+  handshake: { share: 1 / 4, longestMs: 15_000 },
+  connection: { share: 1 / 240, longestMs: 500 },
+} as const;
 /** Longest time for one dial, as client-go's for the TLS handshake (milliseconds). */
 const DIAL_TIMEOUT_MS = 10_000;
 
@@ -55,6 +65,14 @@ export interface Connection {
   end?: "Replaced" | "Silent" | undefined;
 }
 
+/** Dials that have failed in a row, and in the same way. */
+interface DialFailure {
+  readonly kind: keyof typeof AFTER_FAILURE;
+  readonly error: unknown;
+  readonly since: number;
+  readonly nextDialAt: number;
+}
+
 export class Link {
   readonly #options: LinkOptions;
   #current: Connection | undefined;
@@ -66,6 +84,7 @@ export class Link {
   #timer: Timer | undefined;
   /** The callers of `untilAlive`, which wait for the server's next sign of life. */
   readonly #waiters = new Set<PromiseWithResolvers<void>>();
+  #failure: DialFailure | undefined;
   #answeredAt = 0;
   #roundTripMs = 0;
 
@@ -85,6 +104,10 @@ export class Link {
    */
   async untilAlive(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
+    const failure = this.#failure;
+    if (failure !== undefined && this.#options.clock.now() < failure.nextDialAt) {
+      throw failure.error;
+    }
     const waiter = Promise.withResolvers<void>();
     const onAbort = (): void => waiter.reject(signal.reason);
     signal.addEventListener("abort", onAbort);
@@ -146,6 +169,7 @@ export class Link {
 
   #onAlive(): void {
     this.#stop();
+    this.#failure = undefined;
     this.#answeredAt = this.#options.clock.now();
     const connection = this.#current;
     this.#roundTripMs = this.#answeredAt - (connection?.ping?.sentAt ?? this.#answeredAt);
@@ -252,6 +276,12 @@ export class Link {
     // The old channel or a later dial can still answer.
     if (signal.aborted || error instanceof DialTimeout || this.#current !== undefined) return;
     this.#stop();
+    const now = this.#options.clock.now();
+    const kind = isTlsError(error) ? "handshake" : "connection";
+    const since = this.#failure?.kind === kind ? this.#failure.since : now;
+    const { share, longestMs } = AFTER_FAILURE[kind];
+    const nextDialAt = now + Math.min(share * (now - since), longestMs);
+    this.#failure = { kind, error, since, nextDialAt };
     this.#reject(error);
   }
 
@@ -274,6 +304,15 @@ export class Link {
 }
 
 class DialTimeout extends Error {}
+
+/**
+ * Whether the error has a code of OpenSSL or Node.js, such as CERT_HAS_EXPIRED, and not one of the
+ * system. A proxy without a server closes the connection, which gives ECONNRESET.
+ */
+function isTlsError(error: unknown): boolean {
+  const code: unknown = error instanceof Error ? Reflect.get(error, "code") : undefined;
+  return typeof code === "string" && /CERT|SIGNATURE|SSL|TLS|INVALID_(CA|PURPOSE)/.test(code);
+}
 
 async function pingOrClose(channel: Channel, signal: AbortSignal): Promise<void> {
   signal.addEventListener("abort", () => channel.close());
