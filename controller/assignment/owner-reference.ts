@@ -4,28 +4,26 @@ import {
   type KubeClient,
   type ObjectName,
 } from "../../lib/kube/client.ts";
-import {
-  apiVersionOf,
-  type KubeObject,
-  type OwnerReference,
-  type ResourceType,
-} from "../../lib/kube/objects.ts";
+import { type OwnerReference, pods } from "../../lib/kube/objects.ts";
 
 /**
- * An owner reference to an object, for garbage collection. Undefined if the object doesn't exist,
- * or if Herald lacks the RBAC permission to read it.
+ * The owner for an object that must outlive the pod, but not the installation: the pod's
+ * ReplicaSet, or else the pod itself. Undefined if the pod doesn't exist, or if Herald lacks the
+ * RBAC permission to read it.
  *
  * @throws KubeError if the API server is unavailable.
  */
-export async function ownerReference<T extends KubeObject>(
+export async function workloadOf(
   client: KubeClient,
-  type: ResourceType<T>,
-  name: ObjectName,
+  pod: ObjectName,
 ): Promise<OwnerReference | undefined> {
   try {
-    const { uid } = (await client.get(type, name)).metadata;
-    if (uid === undefined) return undefined;
-    return { apiVersion: apiVersionOf(type), kind: type.kind, name: name.name, uid };
+    const { metadata } = await client.get(pods, pod);
+    const itself = { apiVersion: "v1", kind: "Pod", name: pod.name, uid: metadata.uid };
+    const replicaSet = metadata.ownerReferences?.find(({ kind }) => kind === "ReplicaSet");
+    // Leave out blockOwnerDeletion, because setting it can require another RBAC permission.
+    const { apiVersion, kind, name, uid } = replicaSet ?? itself;
+    return uid === undefined ? undefined : { apiVersion, kind, name, uid };
   } catch (error) {
     if (isForbidden(error) || isNotFound(error)) return undefined;
     throw error;

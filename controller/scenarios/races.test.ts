@@ -283,6 +283,16 @@ describe("what lags or comes late", () => {
     );
   });
 
+  test("the ConfigurationState belongs to the ReplicaSet, so it outlives all pods", async () => {
+    const world = oneAddress("a");
+    const owner = { apiVersion: "apps/v1", kind: "ReplicaSet", name: "controller-1", uid: "u2" };
+    const metadata = { namespace: NAMESPACE, name: "me", uid: "u1", ownerReferences: [owner] };
+    world.client.put(pods, { metadata });
+    await world.lead({ podName: "me" });
+    const [state] = world.client.peekAll(configurationStates);
+    expect(state?.metadata.ownerReferences).toEqual([owner]);
+  });
+
   test("looks up the ConfigurationState's owner when needed, and works without one", async () => {
     const owners = (world: World): unknown =>
       world.client.peek<CustomResource>(configurationStates, {
