@@ -5,7 +5,7 @@
  */
 import { formerPool, readServiceAnnotations } from "../../lib/config/annotations.ts";
 import type { Labels } from "../../lib/config/config.ts";
-import { isConflict, isNotFound, isOutage, type KubeClient } from "../../lib/kube/client.ts";
+import type { KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, type Informer } from "../../lib/kube/informer.ts";
 import {
@@ -35,6 +35,7 @@ import {
   type ServiceStatusPatch,
   statusAddresses,
 } from "../reconcile/service-status.ts";
+import { afterWait, afterWrite, MAX_WRITES, type WritePeriod } from "./write-limit.ts";
 
 /** Maximum backoff per Service (milliseconds). A longer one would delay recovery from an outage. */
 const MAX_BACKOFF_MS = 10_000;
@@ -50,13 +51,6 @@ const MAX_QUEUED_CORRECTIONS = 100;
 
 /** Refusals are checked again at most this often (milliseconds). */
 const RECHECK_MS = 250;
-
-/**
- * Another program can overwrite each status that we write. So each Service gets at most MAX_WRITES
- * writes in WRITES_MS milliseconds.
- */
-const MAX_WRITES = 10;
-const WRITES_MS = 10_000;
 
 /**
  * Users change one object at a time, and the next change may resolve a conflict. So after a change,
@@ -92,12 +86,10 @@ interface Waiting extends WaitingRequest {
   readonly service: Service;
 }
 
-/** The last write of a Service, and how many there were in the current period. */
+/** The last write of a Service, and the period in which it fell. */
 interface Writes {
   readonly version: bigint;
-  readonly count: number;
-  /** When the period ends. */
-  readonly until: number;
+  period: WritePeriod;
 }
 
 export class ServiceReconciler {
@@ -126,8 +118,6 @@ export class ServiceReconciler {
   #hadPools = false;
   /** By Service: the time of its oldest unprocessed change (monotonic milliseconds). */
   readonly #changedAt = new Map<string, number>();
-  /** Whether the last write met an outage. One warning about an outage is enough. */
-  #isInOutage = false;
 
   constructor(options: ServiceReconcilerOptions) {
     this.#options = options;
@@ -311,7 +301,7 @@ export class ServiceReconciler {
   }
 
   async #process(key: string): Promise<WorkResult> {
-    const { clock, namespaceLabels } = this.#options;
+    const { client, clock, namespaceLabels } = this.#options;
     while (this.#turns.pause !== undefined) await this.#turns.pause;
     const service = this.#options.services.get(key);
     if (service === undefined) return "done";
@@ -331,48 +321,22 @@ export class ServiceReconciler {
       this.#settle(key, service);
       return this.#nextCheck(key, now);
     }
-    const { count, until } = this.#writes.get(key) ?? { count: 0, until: 0 };
+    const writes = this.#writes.get(key);
     // An intruder gets one extra write, so that a used-up limit can't delay the address's removal.
     const maxWrites = isIntruder ? MAX_WRITES + 1 : MAX_WRITES;
-    if (count >= maxWrites && now < until) {
-      this.#reportContest(service, plan.patch);
-      return { kind: "retryAfter", ms: until - now };
+    if (writes !== undefined && writes.period.count >= maxWrites && now < writes.period.until) {
+      this.#reportContest(service, plan.patch, writes.period);
+      writes.period = afterWait(writes.period, now);
+      return { kind: "retryAfter", ms: writes.period.until - now };
     }
     const patch = isIntruder ? forAnyVersion(plan.patch, service) : plan.patch;
-    const updated = await this.#write(service, patch);
-    const isSamePeriod = now < until;
-    this.#writes.set(key, {
-      version: versionOf(updated),
-      count: isSamePeriod ? count + 1 : 1,
-      until: isSamePeriod ? until : now + WRITES_MS,
-    });
+    const name = namespacedNameOf(service.metadata);
+    const updated = await client.patch(services, name, patch, { subresource: "status" });
+    const period = afterWrite(this.#writes.get(key)?.period, now);
+    this.#writes.set(key, { version: versionOf(updated), period });
     this.#settle(key, updated);
     this.#reportUpdate(service, plan);
     return this.#nextCheck(key, now);
-  }
-
-  /** @throws KubeError, and the work queue retries. */
-  async #write(service: Service, patch: ServiceStatusPatch): Promise<Service> {
-    const { client, log } = this.#options;
-    const { namespace, name } = namespacedNameOf(service.metadata);
-    try {
-      const options = { subresource: "status" } as const;
-      const updated = await client.patch(services, { namespace, name }, patch, options);
-      this.#isInOutage = false;
-      return updated;
-    } catch (error) {
-      const isExpected = isNotFound(error) || isConflict(error);
-      const level = this.#isInOutage && isOutage(error) ? "debug" : "warn";
-      this.#isInOutage = isOutage(error);
-      if (!isExpected) {
-        log[level]("serviceUpdateFailed", {
-          msg: "Couldn't update a Service. Retrying",
-          key: keyOf(service),
-          error,
-        });
-      }
-      throw error;
-    }
   }
 
   /** Reports a successful write in the metrics, the log, and events. */
@@ -465,11 +429,12 @@ export class ServiceReconciler {
     this.#options.recorder.event(referenceTo(services, { ...service, kind: "Service" }), event);
   }
 
-  #reportContest(service: Service, patch: ServiceStatusPatch): void {
+  #reportContest(service: Service, patch: ServiceStatusPatch, period: WritePeriod): void {
+    if (period.hasWaited === true) return;
     const hasItsAddresses = patch.status.loadBalancer === undefined;
     const reason = hasItsAddresses ? "MetadataContested" : "StatusContested";
     const warning = warningOf(CONTESTS[reason]);
-    this.#options.log.warn("statusContested", {
+    this.#options.log[period.contestedSince === undefined ? "warn" : "debug"]("statusContested", {
       msg: warning.message,
       key: keyOf(service),
       shown: statusAddresses(service).map(formatIpAddress),

@@ -334,7 +334,9 @@ describe("a node that doesn't answer", () => {
     await cluster.powerOffA();
     cluster.setNode("a", "Unknown");
     await cluster.clock.advance(610_000);
-    expect(cluster.warnings).toEqual([expect.stringContaining("a request failed")]);
+    expect(cluster.warnings).toEqual([
+      expect.stringContaining("Updates of downNodes keep failing"),
+    ]);
     expect(await cluster.laterRequests()).toBeLessThan(30);
   });
 

@@ -8,7 +8,8 @@
  * reports, which must be refuted again.
  */
 import { compareText } from "../../lib/compare-text.ts";
-import type { KubeClient } from "../../lib/kube/client.ts";
+import { Corrections } from "../../lib/kube/backoff.ts";
+import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { configurationStates, type CustomResource, leases } from "../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
@@ -57,11 +58,12 @@ export class LeaseWitness {
   readonly #options: LeaseWitnessOptions;
   readonly #reads: WorkQueue;
   readonly #writes: WorkQueue;
+  readonly #corrections: Corrections;
   /** By `keyOfReport`. */
   #observations = new Map<string, Observation>();
   /**
-   * Watches the controller's ConfigurationState, but only while a report is refuted. That object is
-   * deleted with the active replica's pod, and then the reports must be written again.
+   * Watches the controller's ConfigurationState, but only while a report is refuted. If that object
+   * is deleted or edited, the reports must be written again.
    */
   #state: Informer<CustomResource> | undefined;
 
@@ -70,6 +72,7 @@ export class LeaseWitness {
     this.#reads = new WorkQueue({ ...options, name: "nodeLeases" });
     this.#reads.run((node) => this.#read(node), { concurrency: CONCURRENCY });
     this.#writes = new WorkQueue({ ...options, name: "refutedReports" });
+    this.#corrections = new Corrections(options.clock, WRITE_MS);
     this.#writes.run(() => this.#publish());
   }
 
@@ -107,18 +110,20 @@ export class LeaseWitness {
     await this.#state?.stop();
   }
 
+  /** @throws KubeError */
   async #read(node: string): Promise<WorkResult> {
-    const { client, log } = this.#options;
+    const { client } = this.#options;
     // Select the reports before the request, because the response says nothing about a silence that
     // begins later.
     const open = [...this.#observations.values()].filter(({ id }) => id.node === node);
+    if (open.length === 0) return "done";
     try {
       const { spec } = await client.get(leases, { namespace: LEASE_NAMESPACE, name: node });
       for (const { renewals } of open.filter(({ isRefuted }) => !isRefuted)) {
         renewals.add(spec?.renewTime ?? "");
       }
     } catch (error) {
-      log.debug("nodeLeaseNotRead", { msg: "Couldn't read the Lease of a node", node, error });
+      if (!isNotFound(error)) throw error;
     }
     this.#refute(open.filter(({ renewals }) => renewals.size >= PROVING_RENEWALS));
     return "done";
@@ -139,27 +144,35 @@ export class LeaseWitness {
       fieldSelector: `metadata.name=${CONTROLLER_STATE}`,
       onChange: ({ object }) => {
         this.adopt([object]);
-        this.#writes.addAfter(CONTROLLER_STATE, WRITE_MS);
+        if (this.#isPublished([object])) return;
+        this.#writes.addAfter(CONTROLLER_STATE, this.#corrections.waitMs(CONTROLLER_STATE));
       },
     });
     informer.start();
     return informer;
   }
 
+  get #toPublish(): ReportId[] {
+    return this.refuted
+      .toSorted((a, b) => compareText(keyOfReport(a), keyOfReport(b)))
+      .slice(0, MAX_REFUTED_REPORTS);
+  }
+
+  #isPublished(states: readonly CustomResource[]): boolean {
+    const published = new Set(refutedReportsOf(states).map(keyOfReport));
+    return this.#toPublish.every((id) => published.has(keyOfReport(id)));
+  }
+
   /** @throws KubeError */
   async #publish(): Promise<WorkResult> {
     const { client, namespace } = this.#options;
     const states = this.#state?.list() ?? [];
-    const published = new Set(refutedReportsOf(states).map(keyOfReport));
-    const refutedReports = this.refuted
-      .toSorted((a, b) => compareText(keyOfReport(a), keyOfReport(b)))
-      .slice(0, MAX_REFUTED_REPORTS);
-    const isComplete = refutedReports.every((id) => published.has(keyOfReport(id)));
-    if (isComplete || states.length === 0) return "done";
+    this.#corrections.made(CONTROLLER_STATE);
+    if (states.length === 0 || this.#isPublished(states)) return "done";
     await client.patch(
       configurationStates,
       { namespace, name: CONTROLLER_STATE },
-      { status: { refutedReports } },
+      { status: { refutedReports: this.#toPublish } },
       { subresource: "status" },
     );
     return "done";

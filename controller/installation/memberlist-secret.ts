@@ -4,7 +4,8 @@
  */
 
 import { messageOf } from "../../lib/error-message.ts";
-import { isUnanswered, isNotFound, type KubeClient, KubeError } from "../../lib/kube/client.ts";
+import { backoffMs } from "../../lib/kube/backoff.ts";
+import { isNotFound, isUnanswered, type KubeClient, KubeError } from "../../lib/kube/client.ts";
 import { type Secret, secrets } from "../../lib/kube/objects.ts";
 import { pollPauseMs } from "../../lib/kube/poll-pause.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
@@ -53,12 +54,15 @@ export async function ensureMemberlistSecret(options: MemberlistSecretOptions): 
         log.error("memberlistSecretNotCreated", {
           msg:
             `Speakers can't start, because the controller can't create Secret ${name}: ` +
-            `${reason}. Retrying every ${RETRY_MS / 1000} seconds`,
+            `${reason}. Herald keeps trying`,
           name,
           error,
         });
       }
-      logged = reason;
+      if (!isUnanswered(error)) {
+        logged = reason;
+        pauseMs = backoffMs({ lastedMs: clock.now() - startedAt, shortestMs: RETRY_MS });
+      }
     }
     await sleep(clock, pauseMs);
   }

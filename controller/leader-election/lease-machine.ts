@@ -13,6 +13,7 @@
  */
 
 import { invariant } from "../../lib/invariant.ts";
+import { backoffMs } from "../../lib/kube/backoff.ts";
 
 /** Monotonic milliseconds. */
 type Instant = number;
@@ -77,8 +78,16 @@ export type LeaseInput =
     }
   /** The watch reports a change; `lease` is undefined when it was deleted. */
   | { readonly kind: "changed"; readonly lease: ObservedLease | undefined }
-  /** `conflict`: another candidate wrote in between. */
-  | { readonly kind: "failed"; readonly request: number; readonly conflict: boolean }
+  /**
+   * `conflict`: another candidate wrote in between. `refusedMs`: for how long the API server has
+   * refused such requests.
+   */
+  | {
+      readonly kind: "failed";
+      readonly request: number;
+      readonly conflict: boolean;
+      readonly refusedMs?: number;
+    }
   | { readonly kind: "stop" };
 
 export type LeaseOutput =
@@ -171,7 +180,7 @@ export class LeaseMachine {
         break;
     }
     if (this.#pending !== undefined && now >= this.#pending.sentAt + this.#requestTimeoutMs) {
-      this.#failed({ request: this.#pending.request, conflict: false }, now, out);
+      this.#failed({ kind: "failed", request: this.#pending.request, conflict: false }, now, out);
     }
     const isIdle = !this.#stopping && this.#pending === undefined;
     const isDue = this.#nextAttemptAt !== undefined && now >= this.#nextAttemptAt;
@@ -313,7 +322,7 @@ export class LeaseMachine {
     this.#leading = true;
   }
 
-  #failed(input: { request: number; conflict: boolean }, now: Instant, out: LeaseOutput[]): void {
+  #failed(input: Extract<LeaseInput, { kind: "failed" }>, now: Instant, out: LeaseOutput[]): void {
     if (this.#pending?.request !== input.request) return;
     this.#pending = undefined;
     if (input.conflict) {
@@ -324,7 +333,10 @@ export class LeaseMachine {
       this.#end(out);
     } else {
       // A leader continues to lead until its deadline.
-      this.#nextAttemptAt = now + this.#timings.retryPeriodMs * (1 + JITTER * this.#random.next());
+      const lastedMs = this.#leading ? 0 : (input.refusedMs ?? 0);
+      const { retryPeriodMs: shortestMs, renewPeriodMs } = this.#timings;
+      const pauseMs = Math.min(backoffMs({ lastedMs, shortestMs }), renewPeriodMs);
+      this.#nextAttemptAt = now + pauseMs * (1 + JITTER * this.#random.next());
     }
   }
 

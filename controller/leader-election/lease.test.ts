@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { leases } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
@@ -61,6 +62,20 @@ describe("LeaderElector", () => {
     await clock.advance(0);
     await last;
     expect(clock.timers).toBe(0);
+  });
+
+  test("repeats a write that is always refused no more often than it renews", async () => {
+    const client = new FakeKubeClient();
+    const clock = new FakeClock();
+    const error = new KubeError({ code: 403, reason: "Forbidden", message: "broken house rule" });
+    client.failNext({ verb: "create", error, times: Infinity });
+    elector({ client, clock, identity: "a", told: [] }).start();
+    const creations = (): number => client.calls.filter(({ verb }) => verb === "create").length;
+    await clock.advance(60_000);
+    const before = creations();
+    await clock.advance(300_000);
+    expect(creations() - before).toBeGreaterThan(20);
+    expect(creations() - before).toBeLessThanOrEqual(30);
   });
 
   test("an outage costs leadership after 30 s, not before; stop takes at most 3 s", async () => {

@@ -3,7 +3,7 @@
  * (coordination.k8s.io). The Lease has no owner: if the garbage collector deleted it while its
  * holder still runs, there would be two leaders (split brain).
  */
-import { isConflict, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { isConflict, isNotFound, isOutage, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import { leases, type Lease } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
@@ -55,8 +55,8 @@ export class LeaderElector {
   readonly #informer: Informer<Lease>;
   #timer: Timer | undefined;
   #isStarted = false;
-  /** The kinds of request whose last attempt failed. */
-  readonly #failing = new Set<"read" | "write">();
+  /** The kinds of request whose last attempt failed, and since when they have been refused. */
+  readonly #failing = new Map<"read" | "write", number>();
   readonly #stopped = Promise.withResolvers<void>();
 
   constructor(options: LeaderElectorOptions) {
@@ -161,13 +161,15 @@ export class LeaderElector {
       // Warn about the first failure only. Without a warning, nothing would say why no replica is
       // active.
       const level = conflict || this.#failing.has(kind) ? "debug" : "warn";
-      if (!conflict) this.#failing.add(kind);
+      const now = this.#options.clock.now();
+      const refusedSince = isOutage(error) ? now : (this.#failing.get(kind) ?? now);
+      if (!conflict) this.#failing.set(kind, refusedSince);
       this.#options.log[level]("leaseRequestFailed", {
         msg: `Couldn't ${kind} the Lease, which a replica needs to assign IPs. Retrying`,
         lease: this.#options.name,
         error,
       });
-      input = { kind: "failed", request, conflict };
+      input = { kind: "failed", request, conflict, refusedMs: now - refusedSince };
     }
     this.#input(input);
   }

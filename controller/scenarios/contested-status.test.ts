@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ObjectName } from "../../lib/kube/client.ts";
-import { configurationStates, nodes } from "../../lib/kube/objects.ts";
+import { configurationStates, ipAddressPools, nodes } from "../../lib/kube/objects.ts";
 import { LateClient } from "./late-client-fake.ts";
 import { NAMESPACE, oneAddress, World } from "./world-fake.ts";
 
@@ -42,6 +42,40 @@ test("rate-limits the writes of a contested status, and records one event", asyn
   const patches = world.patches();
   await world.settle(60_000);
   expect(world.patches()).toBe(patches);
+});
+
+test("a contest that lasts gets one warning, and a write in 40 s", async () => {
+  const world = oneAddress("a");
+  let isAtWork = true;
+  await world.lead({ client: rival(world, () => isAtWork) });
+  await world.settle(300_000);
+  const before = world.patches();
+  await world.settle(400_000);
+  expect([world.patches() - before, world.warnings]).toEqual([10, ["statusContested"]]);
+  isAtWork = false;
+  await world.settle(41_000);
+  expect(world.ip("a")).toBe("10.0.0.1");
+});
+
+test.each([
+  { type: ipAddressPools, name: "p", writes: 1 },
+  { type: configurationStates, name: "controller", writes: 2 },
+])("backs off if a program keeps undoing the status of a $type.kind", async (undone) => {
+  const world = oneAddress("a");
+  const client = new LateClient(world.client);
+  const undo = (): void => {
+    const object = world.client.peek(undone.type, { namespace: NAMESPACE, name: undone.name });
+    if (object !== undefined) world.client.put(undone.type, { ...object, status: {} });
+  };
+  client.onPatched = (_, plural) => {
+    if (plural === undone.type.plural) world.clock.after(20, undo);
+  };
+  await world.lead({ client });
+  await world.settle(300_000);
+  const before = world.patches(undone.type.plural);
+  await world.settle(300_000);
+  const corrections = (world.patches(undone.type.plural) - before) / undone.writes;
+  expect(corrections).toBeOneOf([6, 7]);
 });
 
 test("assigns other Services at once, but not the contested address", async () => {

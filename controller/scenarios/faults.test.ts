@@ -55,7 +55,7 @@ test("warns once, not for each attempt, while the API server can't write", async
   world.client.failNext({ verb: "patch", error, times: Infinity });
   for (let index = 0; index < 10; index++) world.service(`s${index}`);
   await world.settle(30_000);
-  expect(world.warnings).toEqual(["serviceUpdateFailed", "statusUpdateFailed"]);
+  expect(world.warnings).toEqual(["updatesFailing", "updatesFailing"]);
 });
 
 test("measures the assignment time, except the wait for a free address", async () => {

@@ -143,7 +143,7 @@ export class AnnouncedReporter {
     this.#options = options;
     const { client, clock, random, log, namespace } = options;
     const common = { client, clock, random, log };
-    this.#queue = new WorkQueue({ name: "announced", clock, random, log });
+    this.#queue = new WorkQueue({ name: "announcedConditions", clock, random, log });
     this.#turns = new Turns(clock);
     const own = { ...common, namespace };
     this.#pods = new Informer({
@@ -268,7 +268,7 @@ export class AnnouncedReporter {
   }
 
   async #process(key: string): Promise<WorkResult> {
-    const { client, clock, services: cache, log, recorder } = this.#options;
+    const { client, clock, services: cache, recorder } = this.#options;
     while (this.#mustYield()) await sleep(clock, BUSY_MS);
     while (this.#turns.pause !== undefined) await this.#turns.pause;
     if (this.#isStopped) return "done";
@@ -316,13 +316,7 @@ export class AnnouncedReporter {
       const event = announcedEvent(reachability, condition);
       if (event !== undefined) recorder.event(referenceTo(services, service), event);
     } catch (error) {
-      if (isNotFound(error)) return "done";
-      log.debug("announcedNotWritten", {
-        msg: "Couldn't update the Announced condition of a Service. Retrying",
-        key,
-        error,
-      });
-      throw error;
+      if (!isNotFound(error)) throw error;
     }
     return "done";
   }

@@ -33,7 +33,7 @@ export class ContestedWriter {
 
   constructor(options: ContestedWriterOptions) {
     this.#options = options;
-    this.#queue = new WorkQueue({ ...options, name: KEY });
+    this.#queue = new WorkQueue({ ...options, name: "contestedServices" });
     this.#queue.run(() => this.#write());
   }
 

@@ -1,6 +1,7 @@
 /** Writes the status of every IPAddressPool. Changes are batched. */
 import type { FieldError } from "../../lib/config/config.ts";
-import { isNotFound, isOutage, type KubeClient } from "../../lib/kube/client.ts";
+import { Corrections } from "../../lib/kube/backoff.ts";
+import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import type { Informer } from "../../lib/kube/informer.ts";
 import { type CustomResource, ipAddressPools } from "../../lib/kube/objects.ts";
 import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
@@ -28,13 +29,15 @@ export class PoolWriter {
   readonly #options: PoolWriterOptions;
   readonly #queue: WorkQueue;
   #errors: readonly FieldError[] = [];
-  /** Whether the last write met an outage. One warning about an outage is enough. */
-  #isInOutage = false;
+  readonly #corrections: Corrections;
+  /** By pool: the last patch that was written, without its times. */
+  readonly #written = new Map<string, string>();
 
   constructor(options: PoolWriterOptions) {
     this.#options = options;
     const { clock, random, log, onResult } = options;
     this.#queue = new WorkQueue({ name: "pools", clock, random, log, onResult });
+    this.#corrections = new Corrections(clock, 0);
   }
 
   run(): void {
@@ -58,27 +61,27 @@ export class PoolWriter {
 
   /** @throws KubeError, and the work queue retries. */
   async #write(name: string): Promise<WorkResult> {
-    const { client, clock, log, allocator, namespace, pools } = this.#options;
+    const { client, clock, allocator, namespace, pools } = this.#options;
     const object = pools.get(`${namespace}/${name}`);
-    if (object === undefined) return "done";
+    if (object === undefined) {
+      this.#written.delete(name);
+      return "done";
+    }
     const now = rfc3339Seconds(clock.wallMs());
     const patch = poolStatusPatch(object, { allocator, errors: this.#errors }, now);
     if (patch === undefined) return "done";
+    const text = JSON.stringify([object.metadata.uid, patch]).replaceAll(now, "");
+    // The same patch again means that another program has undone it.
+    const ms = text === this.#written.get(name) ? this.#corrections.waitMs(name) : 0;
+    if (ms > 0) return { kind: "retryAfter", ms };
     try {
       await client.patch(ipAddressPools, { namespace, name }, patch, { subresource: "status" });
-      this.#isInOutage = false;
-      return "done";
     } catch (error) {
-      // The pool was deleted.
-      if (isNotFound(error)) return "done";
-      const level = this.#isInOutage && isOutage(error) ? "debug" : "warn";
-      this.#isInOutage = isOutage(error);
-      log[level]("statusUpdateFailed", {
-        msg: "Couldn't update the status of a pool. Retrying",
-        name,
-        error,
-      });
-      throw error;
+      // 404 means that the pool was deleted.
+      if (!isNotFound(error)) throw error;
     }
+    this.#written.set(name, text);
+    this.#corrections.made(name);
+    return "done";
   }
 }

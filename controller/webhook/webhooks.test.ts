@@ -98,7 +98,7 @@ test("reports a missing certificate or a port in use once, and retries", async (
     await new Promise((resolve) => {
       other.close(resolve);
     });
-    await clock.advance(10_000);
+    await clock.advance(60_000);
     await expect.poll(() => webhooks.port).toBe(port);
   } finally {
     other.close();

@@ -2,6 +2,7 @@
  * The validating admission webhooks: an HTTPS server for admission, its certificate, and its
  * registration with the API server. The active and the standby replica both serve them.
  */
+import { Corrections } from "../../lib/kube/backoff.ts";
 import { isConflict, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import {
@@ -40,10 +41,12 @@ import { validatingWebhookConfigurations } from "./webhook-configuration.ts";
  */
 const POLL_MS = 10_000;
 /**
- * Shortest time between two checks (milliseconds). It limits the writes if another program keeps
- * undoing Herald's changes.
+ * Shortest time between two checks (milliseconds). It grows while checks fail, or while another
+ * program keeps undoing Herald's changes.
  */
 const MIN_PAUSE_MS = 2_000;
+/** Without a registration, the API server rejects all pools, so the pause stays short. */
+const MAX_PAUSE_MS = 60_000;
 /** How long a certificate is valid, as in MetalLB. */
 const CERTIFICATE_DAYS = 3650;
 /** Most writes of the registration in one check, in case another program keeps changing it. */
@@ -80,6 +83,8 @@ export class Webhooks {
   readonly #options: WebhooksOptions;
   #server: JsonServer | undefined;
   #certificate: IssuedCertificate | undefined;
+  /** Whether the latest check has written the registration. */
+  #hasRegistered = false;
   /** Aborted when a watch reports a change. */
   #unchanged = new AbortController();
 
@@ -102,20 +107,25 @@ export class Webhooks {
     for (const informer of informers) informer.start();
     signal.addEventListener("abort", () => this.#unchanged.abort());
     let problem: string | undefined;
+    const corrections = new Corrections(clock, MIN_PAUSE_MS);
     while (!signal.aborted) {
       const isDue =
         problem !== undefined || this.#unchanged.signal.aborted || !this.#hasCertificate;
       this.#unchanged = new AbortController();
+      this.#hasRegistered = false;
       const failure = isDue ? await this.reconcile().then(() => undefined, String) : undefined;
       // A failure that repeats is logged only once.
       if (failure !== undefined && failure !== problem) {
         log.warn("webhooksDelayed", {
-          msg: `Couldn't set up the webhooks: ${failure}. Retrying in ${POLL_MS / 1000} seconds`,
+          msg: `Couldn't set up the webhooks: ${failure}. Herald keeps trying`,
           reason: failure,
         });
       }
       problem = failure;
-      await sleep(clock, MIN_PAUSE_MS, signal);
+      const isTroubled = failure !== undefined || this.#hasRegistered;
+      const pauseMs = isTroubled ? corrections.waitMs(WEBHOOK_CONFIGURATION) : MIN_PAUSE_MS;
+      await sleep(clock, Math.min(pauseMs, MAX_PAUSE_MS), signal);
+      corrections.made(WEBHOOK_CONFIGURATION);
       await sleep(clock, POLL_MS - MIN_PAUSE_MS, this.#unchanged.signal);
     }
     await Promise.all([this.#server?.close(), ...informers.map((informer) => informer.stop())]);
@@ -189,6 +199,7 @@ export class Webhooks {
         const changes = [await register(registration)];
         if (hasConversion === true) changes.push(await registerConversion(registration));
         if (!changes.includes(true)) return;
+        this.#hasRegistered = true;
         log.info("webhooksRegistered", {
           msg: "The API server now trusts Herald's webhook certificate",
         });

@@ -91,10 +91,20 @@ export function isOutage(error: unknown): boolean {
 
 /**
  * During an outage, informers and work queues retry at least this often, so that work resumes
- * within 2 seconds of the API server's return (milliseconds). A failing request costs the API
- * server next to nothing.
+ * within 2 seconds of the API server's return (milliseconds).
  */
 export const OUTAGE_RETRY_MS = 1_000;
+/** Server errors that last longer than this are no outage that is about to end (milliseconds). */
+const LONG_OUTAGE_MS = 120_000;
+
+/**
+ * Whether to retry within OUTAGE_RETRY_MS. Without a connection, a retry costs the API server
+ * nothing. But a server error can be permanent, as with a webhook that is gone, or a full etcd.
+ */
+export function deservesQuickRetry(error: unknown, lastedMs: number): boolean {
+  return isUnanswered(error) || (isOutage(error) && lastedMs < LONG_OUTAGE_MS);
+}
+
 /**
  * After a longer outage, informers list again, because etcd may have been restored (milliseconds).
  * A shorter outage usually means that the API server or this process is overloaded, and lists would

@@ -5,13 +5,14 @@
  */
 import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
-import type { KubeClient } from "./client.ts";
+import { backoffMs } from "./backoff.ts";
+import { isUnanswered, type KubeClient } from "./client.ts";
 import { type EventRecorder, referenceTo } from "./event-recorder.ts";
 import { isMetalLb, metalLbSelectors } from "./metallb-pods.ts";
 import { type Pod, pods } from "./objects.ts";
 import { pollPauseMs } from "./poll-pause.ts";
 
-/** Time between two checks at first, and after a failure (milliseconds). */
+/** Time between two checks at first, and without a connection (milliseconds). */
 const POLL_INTERVAL_MS = 1_000;
 
 /**
@@ -71,6 +72,8 @@ export async function waitForMetalLbToStop(options: CoexistenceOptions): Promise
         error,
       });
       isWarned = true;
+      const lastedMs = isUnanswered(error) ? 0 : clock.now() - startedAt;
+      pauseMs = backoffMs({ lastedMs, shortestMs: POLL_INTERVAL_MS });
     }
     await sleep(clock, pauseMs);
   }

@@ -5,6 +5,7 @@
 import { type Clock, rfc3339Seconds } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
+import { Corrections } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
 import { Informer } from "./informer.ts";
 import { configurationStates, type CustomResource, type OwnerReference } from "./objects.ts";
@@ -12,7 +13,7 @@ import { WorkQueue } from "./work-queue.ts";
 
 /** Longest summary, in characters. The API server takes 32,768, which is too long to read. */
 const MAX_SUMMARY = 4_096;
-/** Delay before restoring an edited or deleted object, in case another program keeps editing it. */
+/** Shortest delay before an edited or deleted object is restored (milliseconds). */
 const REWRITE_MS = 1_000;
 const KEY = "state";
 
@@ -30,7 +31,7 @@ export interface ConfigurationStateOptions {
    * "Valid".
    */
   readonly fieldManager: "poolReconciler" | "configReconciler";
-  /** The program's Pod, so that the object is deleted with it. */
+  /** The program's Pod or its ReplicaSet, so that an uninstallation deletes the object. */
   readonly owner: () => Promise<OwnerReference | undefined>;
 }
 
@@ -43,6 +44,7 @@ interface Summary {
 export class ConfigurationStateWriter {
   readonly #options: ConfigurationStateOptions;
   readonly #queue: WorkQueue;
+  readonly #corrections: Corrections;
   readonly #informer: Informer<CustomResource>;
   readonly #errors = new Map<string, readonly string[]>();
   #summary: Summary | undefined;
@@ -53,6 +55,7 @@ export class ConfigurationStateWriter {
     this.#options = options;
     const { client, clock, random, log, namespace, name } = options;
     this.#queue = new WorkQueue({ name: "configurationState", clock, random, log });
+    this.#corrections = new Corrections(clock, REWRITE_MS);
     this.#informer = new Informer({
       client,
       clock,
@@ -62,7 +65,7 @@ export class ConfigurationStateWriter {
       type: configurationStates,
       fieldSelector: `metadata.name=${name}`,
       onChange: () => {
-        if (!this.#isWritten()) this.#queue.addAfter(KEY, REWRITE_MS);
+        if (!this.#isWritten()) this.#queue.addAfter(KEY, this.#corrections.waitMs(KEY));
       },
     });
   }
@@ -73,6 +76,7 @@ export class ConfigurationStateWriter {
     // A restart writes nothing when the object is right already.
     void this.#informer.whenSynced().then(() =>
       this.#queue.run(async () => {
+        this.#corrections.made(KEY);
         if (!this.#isWritten()) await this.#write();
         return "done";
       }),

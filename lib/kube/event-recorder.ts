@@ -6,7 +6,15 @@ import { dropOldest } from "../drop-oldest.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { isConflict, isNotFound, isOutage, isThrottled, type KubeClient } from "./client.ts";
+import { backoffMs } from "./backoff.ts";
+import {
+  isConflict,
+  isNotFound,
+  isOutage,
+  isThrottled,
+  isUnanswered,
+  type KubeClient,
+} from "./client.ts";
 import {
   apiVersionOf,
   type CoreEvent,
@@ -45,8 +53,10 @@ export const EVENT_REFILL_MS = 300_000;
 /** Most rate limits that are remembered. */
 const MAX_BUCKETS = 20_000;
 const MAX_MESSAGE_LENGTH = 1_024;
-/** Time between two attempts while the API server is overloaded or unreachable (milliseconds). */
+/** Shortest time between two attempts while the API server fails (milliseconds). */
 const RETRY_MS = 1_000;
+/** Dropped events cause a warning at most this often (milliseconds). */
+const WARN_MS = 3_600_000;
 
 /** What is remembered of an event, to count its repeats. */
 interface Entry {
@@ -67,6 +77,9 @@ export class EventRecorder {
   /** By object and reason: when its token bucket is full again. The oldest entry is first. */
   readonly #fullAt = new Map<string, number>();
   #writing: Promise<void> | undefined;
+  /** Since when the API server has answered each write with a server error, or with 429. */
+  #failingSince: number | undefined;
+  #warnAt = 0;
 
   constructor(options: EventRecorderOptions) {
     this.#options = options;
@@ -156,18 +169,23 @@ export class EventRecorder {
     await Promise.resolve();
     for (const [entry, event] of this.#queue) {
       this.#queue.delete(entry);
-      if (await this.#write(entry, event)) continue;
+      if (await this.#write(entry, event)) {
+        this.#failingSince = undefined;
+        continue;
+      }
       // A failed event goes to the end of the queue, so that an event that always fails doesn't
       // hold up the others.
       if (!this.#queue.has(entry)) this.#queue.set(entry, event);
-      await sleep(this.#options.clock, RETRY_MS);
+      const { clock } = this.#options;
+      const lastedMs = clock.now() - (this.#failingSince ?? clock.now());
+      await sleep(clock, backoffMs({ lastedMs, shortestMs: RETRY_MS }));
     }
     this.#writing = undefined;
   }
 
   /** Writes one event, or drops it if the API server rejects it. False: retry later. */
   async #write(entry: Entry, event: CoreEvent): Promise<boolean> {
-    const { client, log } = this.#options;
+    const { client, clock, log } = this.#options;
     const { metadata, count, lastTimestamp } = event;
     try {
       if (entry.isCreated) await client.patch(events, metadata, { count, lastTimestamp });
@@ -175,6 +193,7 @@ export class EventRecorder {
       entry.isCreated = true;
       return true;
     } catch (error) {
+      this.#failingSince = isUnanswered(error) ? undefined : (this.#failingSince ?? clock.now());
       if (isOutage(error) || isThrottled(error)) return false;
       // An earlier attempt created the event, and its response was lost.
       if (isConflict(error)) {
@@ -186,7 +205,9 @@ export class EventRecorder {
         entry.isCreated = false;
         return this.#write(entry, event);
       }
-      log.debug("eventDropped", {
+      const isDue = clock.now() >= this.#warnAt;
+      if (isDue) this.#warnAt = clock.now() + WARN_MS;
+      log[isDue ? "warn" : "debug"]("eventDropped", {
         msg: "Couldn't record a Kubernetes event",
         reason: event.reason,
         object: event.involvedObject.name,

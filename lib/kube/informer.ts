@@ -9,6 +9,7 @@ import { type Clock, sleep } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
 import {
+  deservesQuickRetry,
   isExpired,
   isGatewayTimeout,
   isOutage,
@@ -214,8 +215,9 @@ export class Informer<T extends KubeObject> {
       // the API server timed out, because frequent retries would then be expensive.
       const hasListed = needsList && this.#version !== undefined;
       const isTimeout = isGatewayTimeout(failure);
-      if (isOutage(failure) && !hasListed && !isTimeout) this.#outageAt = clock.now();
       const failingMs = clock.now() - this.#failingSince;
+      const isDown = deservesQuickRetry(failure, failingMs);
+      if (isDown && !hasListed && !isTimeout) this.#outageAt = clock.now();
       if (!canResume(failure, worked, failingMs)) this.#version = undefined;
       await this.#waitAfterFailure(failure, signal);
     }

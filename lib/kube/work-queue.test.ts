@@ -82,25 +82,25 @@ describe("WorkQueue", () => {
     expect(queue.depth).toBe(0);
   });
 
-  test("retries back off up to 30 s, and start again at 5 ms after a success", async () => {
+  test("retries back off exponentially, and start again at 5 ms after a success", async () => {
     const { clock, queue } = setUp();
     const times: number[] = [];
     queue.run(async () => {
       times.push(clock.now());
-      return times.length === 20 ? "done" : "retry";
+      return times.length === 12 ? "done" : "retry";
     });
     queue.add("a");
     await clock.advance(400_000);
-    expect(times).toHaveLength(20);
+    expect(times).toHaveLength(12);
     const waits = times.slice(1).map((time, index) => time - (times[index] ?? 0));
     for (const [index, wait] of waits.entries()) {
-      const full = Math.min(30_000, 5 * 2 ** index);
+      const full = 5 * 2 ** index;
       expect(wait).toBeGreaterThanOrEqual(full / 2);
       expect(wait).toBeLessThanOrEqual(full);
     }
     queue.add("a");
     await clock.advance(10);
-    expect(times.length).toBeGreaterThan(21);
+    expect(times.length).toBeGreaterThan(13);
   });
 
   test("a worker that throws is retried, and its error reported", async () => {

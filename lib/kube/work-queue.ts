@@ -1,24 +1,39 @@
 /**
  * The work queue of a reconciler, like client-go's: one worker per key at a time, bounded
- * concurrency, and retries with exponential backoff. While the API server is down, one key is
- * retried every second. When it succeeds, the others don't wait for the end of their backoff.
+ * concurrency, and retries with exponential backoff. The queue logs what a worker throws, so a
+ * worker doesn't have to.
+ *
+ * Keys are *stalled* while the API server is down, and when their failure lasts. The queue tries
+ * one stalled key at a time, and all others when it succeeds. So the cost of a lasting fault
+ * doesn't grow with the number of keys.
  */
 import type { Clock, Timer } from "../runtime/clock.ts";
 import type { Logger } from "../runtime/log.ts";
 import type { Random } from "../runtime/random.ts";
-import { isOutage, isThrottled, KubeError, OUTAGE_RETRY_MS, retryAfterMs } from "./client.ts";
+import { backoffMs } from "./backoff.ts";
+import {
+  deservesQuickRetry,
+  isOutage,
+  isThrottled,
+  KubeError,
+  OUTAGE_RETRY_MS,
+  retryAfterMs,
+} from "./client.ts";
+import { FailureLog } from "./failure-log.ts";
 
 /**
  * For this time after an outage, any failed request counts as part of the outage
  * (milliseconds).
  */
 const START_MS = 10_000;
+/** A key that has failed for this long is stalled, and has no retries of its own (milliseconds). */
+const LASTING_MS = 20_000;
 
 /** The result of a worker. "retry" backs off exponentially, and "retryAfter" waits for `ms`. */
 export type WorkResult = "done" | "retry" | { readonly kind: "retryAfter"; readonly ms: number };
 
 export interface WorkQueueOptions {
-  /** For the log. */
+  /** What the queue updates, for the log and the metric, such as "services". */
   readonly name: string;
   readonly clock: Clock;
   readonly random: Random;
@@ -30,6 +45,14 @@ export interface WorkQueueOptions {
   readonly onResult?: (key: string, result: WorkResult, error?: unknown) => void;
 }
 
+/** The attempts for a key that have failed in a row. Times are monotonic milliseconds. */
+interface Failure {
+  readonly count: number;
+  readonly since: number;
+  readonly lastAt: number;
+  readonly error: unknown;
+}
+
 /** A key that is added several times before a worker takes it is processed once. */
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
@@ -39,12 +62,13 @@ export class WorkQueue {
   /** Keys that were added while a worker had them. */
   readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, { readonly at: number; readonly timer: Timer }>();
-  readonly #failures = new Map<string, number>();
-  /** Keys whose last attempt met an outage, the least recently tried first. */
-  readonly #stalled = new Set<string>();
+  readonly #failures = new Map<string, Failure>();
+  readonly #stalled = new Map<string, Failure>();
+  readonly #failureLog: FailureLog;
   /** When a worker last met an outage. Undefined if none has. */
   #outageAt: number | undefined;
-  #outageTimer: Timer | undefined;
+  /** The next attempt for a stalled key. */
+  #trial: { readonly at: number; readonly timer: Timer } | undefined;
   #worker: ((key: string) => Promise<WorkResult>) | undefined;
   #concurrency = 1;
   #isStopped = false;
@@ -52,13 +76,13 @@ export class WorkQueue {
 
   constructor(options: WorkQueueOptions) {
     this.#options = options;
+    this.#failureLog = new FailureLog(options);
   }
 
   /** Queues `key` now, even if it was to wait. Never calls the worker synchronously. */
   add(key: string): void {
     if (this.#isStopped) return;
-    this.#delayed.get(key)?.timer.cancel();
-    this.#delayed.delete(key);
+    this.cancel(key);
     if (this.#active.has(key)) this.#dirty.add(key);
     else this.#queued.add(key);
     this.#pump();
@@ -78,6 +102,12 @@ export class WorkQueue {
     this.#delayed.set(key, { at, timer: this.#options.clock.after(ms, () => this.add(key)) });
   }
 
+  /** Takes back the calls of `addAfter` for `key`. */
+  cancel(key: string): void {
+    this.#delayed.get(key)?.timer.cancel();
+    this.#delayed.delete(key);
+  }
+
   /** Starts to work, on `concurrency` keys at a time (1 by default). Call it once. */
   run(worker: (key: string) => Promise<WorkResult>, options: { concurrency?: number } = {}): void {
     this.#worker = worker;
@@ -89,7 +119,8 @@ export class WorkQueue {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
-    this.#outageTimer?.cancel();
+    this.#trial?.timer.cancel();
+    this.#failureLog.stop();
     this.#queued.clear();
     await Promise.all(this.#active.values());
   }
@@ -123,56 +154,93 @@ export class WorkQueue {
     }
     this.#active.delete(key);
     this.#options.onResult?.(key, result, error);
-    const waitMs = this.#requeueDelay(key, result, error);
+    if (this.#isStopped) return;
+    const waitMs = result === "retry" ? this.#failed(key, error) : this.#succeeded(key, result);
     // A key that was added again has changed, which may have removed the cause of a failure.
     if (this.#dirty.delete(key)) this.add(key);
     else if (waitMs !== undefined) this.addAfter(key, waitMs);
-    this.#trackOutage(key, error);
+    this.#trackStall(key, error);
     this.#pump();
   }
 
-  #trackOutage(key: string, error: unknown): void {
+  /** Returns when to work on the key again (milliseconds), if at all. */
+  #succeeded(key: string, result: Exclude<WorkResult, "retry">): number | undefined {
+    this.#failures.delete(key);
+    this.#failureLog.succeeded(key);
+    return result === "done" ? undefined : result.ms;
+  }
+
+  /**
+   * Returns the delay until the key's own retry (milliseconds), if it has one. Half of it is
+   * jitter, and it respects Retry-After.
+   */
+  #failed(key: string, error: unknown): number | undefined {
+    const { clock, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
+    const now = clock.now();
+    const { count = 0, since = now } = this.#failures.get(key) ?? {};
+    const failure = { count: count + 1, since, lastAt: now, error };
+    this.#failures.set(key, failure);
+    this.#failureLog.failed(key, error, now - since);
+    if (isLasting(failure)) return undefined;
+    const fullMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(count, 30));
+    return Math.max(fullMs / 2 + (fullMs / 2) * random.next(), retryAfterMs(error));
+  }
+
+  #trackStall(key: string, error: unknown): void {
     const wasStalled = this.#stalled.delete(key);
+    const failure = this.#failures.get(key);
     const { clock } = this.#options;
     if (isOutage(error)) this.#outageAt = clock.now();
     // An API server that is starting also answers 403 and 404, for a few seconds.
     const isOutageRecent = this.#outageAt !== undefined && clock.now() < this.#outageAt + START_MS;
-    const hasRequestFailed = error instanceof KubeError && !isThrottled(error);
-    if (hasRequestFailed && isOutageRecent) {
-      this.#stalled.add(key);
+    const isInOutage = isOutageRecent && error instanceof KubeError && !isThrottled(error);
+    if (failure !== undefined && (isLasting(failure) || isInOutage)) {
+      this.#stalled.set(key, failure);
+      this.#planTrial(pauseMsOf(failure, clock.now()));
     } else if (wasStalled && !isThrottled(error)) {
-      for (const each of this.#stalled) this.add(each);
+      for (const each of this.#stalled.keys()) this.add(each);
       this.#stalled.clear();
     }
-    if (this.#stalled.size === 0 || this.#isStopped) return;
-    this.#outageTimer ??= clock.after(OUTAGE_RETRY_MS, () => {
-      this.#outageTimer = undefined;
-      const [oldest] = this.#stalled;
-      if (oldest !== undefined) this.add(oldest);
-    });
   }
 
-  /** When to work on the key again (milliseconds), if at all. Also counts its failures. */
-  #requeueDelay(key: string, result: WorkResult, error: unknown): number | undefined {
-    if (result === "retry") return this.#backoff(key, error);
-    this.#failures.delete(key);
-    return result === "done" ? undefined : result.ms;
+  /** Of several calls, the earliest time counts. */
+  #planTrial(ms: number): void {
+    const { clock } = this.#options;
+    const at = clock.now() + ms;
+    if (this.#trial !== undefined && this.#trial.at <= at) return;
+    this.#trial?.timer.cancel();
+    this.#trial = { at, timer: clock.after(ms, () => this.#tryStalled()) };
   }
 
-  /** The delay after a failure (ms). Half of it is jitter, and it respects Retry-After. */
-  #backoff(key: string, error: unknown): number {
-    const { name, log, baseBackoffMs = 5, maxBackoffMs = 30_000, random } = this.#options;
-    const failures = this.#failures.get(key) ?? 0;
-    this.#failures.set(key, failures + 1);
-    const backoffMs = Math.min(maxBackoffMs, baseBackoffMs * 2 ** Math.min(failures, 30));
-    const waitMs = Math.max(backoffMs / 2 + (backoffMs / 2) * random.next(), retryAfterMs(error));
-    log.debug("workRetried", {
-      msg: "An update failed; trying again",
-      queue: name,
-      key,
-      reason: error,
-      waitMs: Math.round(waitMs),
-    });
-    return waitMs;
+  /** Queues the stalled key that is most overdue, so that old failures don't hold up a new one. */
+  #tryStalled(): void {
+    this.#trial = undefined;
+    const now = this.#options.clock.now();
+    let next: { readonly key: string; readonly overdue: number } | undefined;
+    let shortestMs = Infinity;
+    for (const [key, failure] of this.#stalled) {
+      const pauseMs = pauseMsOf(failure, now);
+      const overdue = (now - failure.lastAt) / pauseMs;
+      if (next === undefined || overdue > next.overdue) next = { key, overdue };
+      shortestMs = Math.min(shortestMs, pauseMs);
+    }
+    if (next === undefined) return;
+    // A request that hangs, as with a slow webhook, is the trial until it ends.
+    const isHanging = [...this.#active.keys()]
+      .flatMap((key) => this.#stalled.get(key) ?? [])
+      .some(isLasting);
+    if (!isHanging) this.add(next.key);
+    if (this.#stalled.size > 1) this.#planTrial(shortestMs);
   }
+}
+
+function isLasting({ since, lastAt }: Failure): boolean {
+  return lastAt - since >= LASTING_MS;
+}
+
+/** How long a stalled key should wait (milliseconds). */
+function pauseMsOf(failure: Failure, now: number): number {
+  const lastedMs = now - failure.since;
+  if (!isLasting(failure) || deservesQuickRetry(failure.error, lastedMs)) return OUTAGE_RETRY_MS;
+  return backoffMs({ lastedMs, shortestMs: retryAfterMs(failure.error) });
 }

@@ -9,8 +9,10 @@ import type { Fault } from "./network-faults.ts";
 export const CONTROLLER_STATE = "controller";
 /** Most entries. One cause affects all Services, so a few are enough to find it. */
 export const MAX_CONTESTED = 100;
-/** An entry counts for this long (milliseconds). The controller renews it every 10 seconds. */
-export const CONTESTED_MS = 30_000;
+/** The controller corrects a contested Service, and renews its entry, at least this often (ms). */
+export const LONGEST_CONTEST_PAUSE_MS = 40_000;
+/** An entry counts for this long (milliseconds). */
+export const CONTESTED_MS = LONGEST_CONTEST_PAUSE_MS + 10_000;
 
 /** What the other program overwrites: the addresses, or only an annotation or a condition. */
 export type Contest = "StatusContested" | "MetadataContested";

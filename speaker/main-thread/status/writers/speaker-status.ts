@@ -2,7 +2,6 @@
  * The reconciler of one part of this speaker's SpeakerStatus. Each part has its own field manager
  * and its own requests, so that the report that a node is down waits for nothing else.
  */
-import { isNotFound } from "../../../../lib/kube/client.ts";
 import { speakerStatuses } from "../../../../lib/kube/objects.ts";
 import { WorkQueue, type WorkResult } from "../../../../lib/kube/work-queue.ts";
 import type { SpeakerStatus } from "../../../../lib/status/speaker-status.ts";
@@ -24,11 +23,6 @@ const PARTS = {
     firstTimeoutMs: MAX_TIMEOUT_MS,
   },
 } as const;
-/**
- * Time until the next attempt if the CRD is missing, as in a cluster that only has MetalLB's CRDs
- * (milliseconds).
- */
-const NO_CRD_MS = 60_000;
 /**
  * Time until the same content is written again, in case the object was deleted or restored from a
  * backup (milliseconds). Without a difference, the API server stores nothing.
@@ -96,9 +90,6 @@ export class SpeakerStatusWriter {
       return { kind: "retryAfter", ms: REWRITE_MS };
     } catch (error) {
       this.#failures += 1;
-      if (isNotFound(error)) {
-        return { kind: "retryAfter", ms: NO_CRD_MS };
-      }
       throw error;
     }
   }

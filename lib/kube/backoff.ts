@@ -1,0 +1,67 @@
+/**
+ * The backoff of everything that Herald repeats while a fault lasts: requests that fail, and
+ * corrections that another program undoes. A pause depends on how long the fault has lasted, so a
+ * short fault ends quickly, and one that never ends costs about 300 attempts on the first day, and
+ * 100 on each later one.
+ */
+import { dropOldest } from "../drop-oldest.ts";
+import type { Clock } from "../runtime/clock.ts";
+
+/** While somebody may be working on the fault, Herald notices the fix within a minute. */
+const EARLY = { share: 1 / 4, longestMs: 45_000 } as const;
+const LATE = { share: 1 / 60, longestMs: 900_000 } as const;
+/** A correction that stands for this long has ended the dispute (milliseconds). */
+const STANDS_MS = 60_000;
+/** Most disputes that are remembered. */
+const MAX_DISPUTES = 20_000;
+
+/** The pause before the next attempt, after a fault has lasted for `lastedMs` (milliseconds). */
+export function backoffMs(options: {
+  readonly lastedMs: number;
+  readonly shortestMs: number;
+}): number {
+  const pauses = [EARLY, LATE].map(({ share, longestMs }) =>
+    Math.min(share * options.lastedMs, longestMs),
+  );
+  return Math.max(options.shortestMs, ...pauses);
+}
+
+interface Dispute {
+  readonly since: number;
+  /** When the latest correction is due, or when it was made. */
+  readonly at: number;
+  readonly isMade: boolean;
+}
+
+/** Spaces the corrections of objects that another program keeps changing back. */
+export class Corrections {
+  readonly #clock: Clock;
+  readonly #shortestMs: number;
+  readonly #disputes = new Map<string, Dispute>();
+
+  /** @param shortestMs the wait before the first correction */
+  constructor(clock: Clock, shortestMs: number) {
+    this.#clock = clock;
+    this.#shortestMs = shortestMs;
+  }
+
+  /** Call it when the object is wrong. Returns the time until its correction (milliseconds). */
+  waitMs(key: string): number {
+    const now = this.#clock.now();
+    const last = this.#disputes.get(key);
+    const goesOn = last !== undefined && now < last.at + STANDS_MS;
+    if (goesOn && !last.isMade) return Math.max(0, last.at - now);
+    const since = goesOn ? last.since : now;
+    const waitMs = backoffMs({ lastedMs: now - since, shortestMs: this.#shortestMs });
+    this.#disputes.set(key, { since, at: now + waitMs, isMade: false });
+    dropOldest(this.#disputes, MAX_DISPUTES);
+    return waitMs;
+  }
+
+  /** Call it when you write the object. */
+  made(key: string): void {
+    const dispute = this.#disputes.get(key);
+    if (dispute?.isMade !== false) return;
+    this.#disputes.set(key, { since: dispute.since, at: this.#clock.now(), isMade: true });
+  }
+}

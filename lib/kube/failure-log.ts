@@ -1,0 +1,110 @@
+/**
+ * Reports the failures of a work queue: a warning when a cause persists, a reminder every hour, and
+ * a line when the last failure has ended. An exception that isn't a KubeError is a bug.
+ */
+import type { Clock } from "../runtime/clock.ts";
+import type { Logger } from "../runtime/log.ts";
+import { isConflict, isForbidden, isNotFound, KubeError } from "./client.ts";
+
+/**
+ * How long a key must fail before it's reported (milliseconds). A conflict is routine, and so is a
+ * worker that asks for a retry without an error.
+ */
+const PERSISTS_MS = { error: 5_000, routine: 60_000 } as const;
+const REMINDER_MS = 3_600_000;
+
+/** The logs of this process that have failing keys. */
+const troubled = new Set<FailureLog>();
+
+/** By name of the queue: how many keys of this process keep failing. */
+export function failingKeys(): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const { queue, size } of troubled) counts.set(queue, (counts.get(queue) ?? 0) + size);
+  return counts;
+}
+
+export class FailureLog {
+  readonly queue: string;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  /** The keys whose failure persists. */
+  readonly #keys = new Set<string>();
+  /** By HTTP status: when the last warning about it was logged. */
+  readonly #warnedAt = new Map<number | undefined, number>();
+  /** By class of the exception: when it was last logged. */
+  readonly #bugLoggedAt = new Map<string, number>();
+
+  constructor(options: { readonly name: string; readonly clock: Clock; readonly log: Logger }) {
+    this.queue = options.name;
+    this.#clock = options.clock;
+    this.#log = options.log;
+  }
+
+  get size(): number {
+    return this.#keys.size;
+  }
+
+  /** @param lastedMs for how long each attempt for the key has failed */
+  failed(key: string, error: unknown, lastedMs: number): void {
+    const fields = { queue: this.queue, key, reason: error };
+    this.#log.debug("workRetried", { msg: "An update failed; trying again", ...fields });
+    const isRoutine = error === undefined || isConflict(error);
+    const persists = lastedMs >= PERSISTS_MS[isRoutine ? "routine" : "error"];
+    if (persists) {
+      this.#keys.add(key);
+      troubled.add(this);
+    }
+    if (error !== undefined && !(error instanceof KubeError)) {
+      this.#logBug(error, fields);
+      return;
+    }
+    // The informers warn about an API server that can't be reached.
+    if (!persists || error?.reason === "Unreachable") return;
+    if (!this.#isDue(this.#warnedAt, error?.code)) return;
+    this.#log.warn("updatesFailing", {
+      msg: `Updates of ${this.queue} keep failing, and Herald keeps trying. ${adviceOn(error)}`,
+      ...fields,
+    });
+  }
+
+  succeeded(key: string): void {
+    if (!this.#keys.delete(key) || this.#keys.size > 0) return;
+    troubled.delete(this);
+    if (this.#warnedAt.size === 0) return;
+    this.#warnedAt.clear();
+    this.#log.info("updatesRecovered", {
+      msg: `Updates of ${this.queue} no longer fail`,
+      queue: this.queue,
+    });
+  }
+
+  stop(): void {
+    troubled.delete(this);
+  }
+
+  #logBug(error: unknown, fields: object): void {
+    const { name, stack } = error instanceof Error ? error : new Error(String(error));
+    if (!this.#isDue(this.#bugLoggedAt, name)) return;
+    this.#log.error("reconcilerFailed", {
+      msg: "An update failed because of a bug in Herald. Please report it with this log",
+      ...fields,
+      stack,
+    });
+  }
+
+  #isDue<Cause>(loggedAt: Map<Cause, number>, cause: Cause): boolean {
+    const now = this.#clock.now();
+    if (now < (loggedAt.get(cause) ?? -Infinity) + REMINDER_MS) return false;
+    loggedAt.set(cause, now);
+    return true;
+  }
+}
+
+function adviceOn(error: KubeError | undefined): string {
+  if (error === undefined || isConflict(error)) {
+    return "Check which other program keeps changing the object";
+  }
+  if (isNotFound(error)) return "Check that Herald's CRDs are installed";
+  if (isForbidden(error)) return "Check the RBAC rule, policy, or quota that the reason names";
+  return "Check the API server, or the webhook or policy that the reason names";
+}
