@@ -237,7 +237,7 @@ function createReporters(context: Context): Reporters {
     owner: () => context.workload() ?? statusOptions.owner(),
   });
   const reports = new SpeakerStatusWriter("reports", statusOptions);
-  const leaderStatuses = new LeaderStatuses(node, statuses);
+  const leaderStatuses = new LeaderStatuses(node, statuses, clock);
   return {
     configurationState,
     reportProblems(problems, part) {

@@ -171,7 +171,7 @@ describe.skipIf(missing)(`on a real API server${missing ? ` (${found.reason})` :
         owner: () => undefined,
         onResult: () => {},
       });
-      const leaders = new LeaderStatuses("node1", statuses);
+      const leaders = new LeaderStatuses("node1", statuses, systemClock);
       const address = {
         sinceUnixMs: 0,
         reason: "FirstInRank",

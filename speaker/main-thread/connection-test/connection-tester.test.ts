@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { KubeError } from "../../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../../lib/kube/fake/client-fake.ts";
 import { Informer } from "../../../lib/kube/informer.ts";
 import {
@@ -171,6 +172,19 @@ class TesterFixture {
       ...object,
       status: { ...Object(object.status), ...fields },
     });
+  }
+
+  /** From now on, node4 and the others see each other in this state. */
+  isolateNode4(state: "down" | "away"): void {
+    for (const [index, tester] of this.testers.entries()) {
+      for (const node of NODES[index] === "node4" ? NODES.slice(0, 3) : ["node4"]) {
+        tester.onThreadMessage({ kind: "member", node, state, before: "alive" });
+      }
+    }
+  }
+
+  get patches(): number {
+    return this.client.calls.filter(({ verb }) => verb === "patch").length;
   }
 
   async pass(ms: number): Promise<void> {
@@ -348,4 +362,28 @@ test("tests a new Service soon, however many others fail", async () => {
   await clock.advance(3_000);
   expect(tested.filter((address) => address.startsWith("10.2."))).not.toEqual([]);
   tester.stop();
+});
+
+test.each(["down", "away"] as const)(
+  "testers that see each other as %s don't overwrite each other's result",
+  async (state) => {
+    const fixture = new TesterFixture();
+    fixture.ports = new Map([[80, "open"]]);
+    fixture.isolateNode4(state);
+    await fixture.pass(130_000);
+    const before = fixture.patches;
+    await fixture.pass(300_000);
+    expect([before > 0, fixture.patches]).toEqual([true, before]);
+  },
+);
+
+test("a result that the API server refuses is written less and less often", async () => {
+  const fixture = new TesterFixture();
+  const error = new KubeError({ code: 403, reason: "Forbidden", message: "broken house rule" });
+  fixture.client.failNext({ verb: "patch", error, times: Infinity });
+  await fixture.pass(300_000);
+  const before = fixture.patches;
+  await fixture.pass(300_000);
+  expect(fixture.patches - before).toBeGreaterThan(0);
+  expect(fixture.patches - before).toBeLessThanOrEqual(7);
 });

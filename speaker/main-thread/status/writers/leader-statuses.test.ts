@@ -46,7 +46,7 @@ class Speaker {
       owner: () => owner,
       onResult: () => {},
     });
-    this.#statuses = new LeaderStatuses(node, statuses);
+    this.#statuses = new LeaderStatuses(node, statuses, clock);
     const informer: Informer<CustomResource> = new Informer({
       ...common,
       type: serviceL2Statuses,
@@ -193,16 +193,63 @@ describe("LeaderStatuses", () => {
     expect(statuses()).toEqual([expect.objectContaining({ serviceName: "svc1" })]);
   });
 
-  test("limits writes during a split brain, and leaves one object afterwards", async () => {
+  test("two leaders in separate networks settle, and leave one object afterwards", async () => {
+    const one = start("node1", SERVICE);
+    const two = start("node2", SERVICE);
+    await clock.advance(30_000);
+    const before = writes();
+    two.lead(SERVICE);
+    await clock.advance(1_800_000);
+    expect([writes() - before, statuses().length]).toEqual([0, 2]);
+    await clock.advance(86_400_000);
+    expect(writes() - before).toBeLessThan(20);
+    one.lose(SERVICE);
+    await clock.advance(2_000);
+    expect(statuses()).toEqual(leader("node2"));
+  });
+
+  test("a former leader doesn't delete the object of its successor later", async () => {
     const one = start("node1", SERVICE);
     start("node2", SERVICE);
-    await clock.advance(5_000);
-    const before = writes();
-    await clock.advance(60_000);
-    expect((writes() - before) / 60).toBeLessThan(8);
+    await clock.advance(30_000);
     one.lose(SERVICE);
+    await clock.advance(2_000);
+    const before = writes();
+    await clock.advance(86_400_000);
+    expect(writes()).toBe(before);
+  });
+
+  test("a failover after a long split replaces all other objects at once", async () => {
+    start("node1", SERVICE);
+    start("node2", SERVICE);
+    await clock.advance(600_000);
+    await stop();
+    const three = start("node3");
     await clock.advance(5_000);
-    expect(statuses()).toEqual(leader("node2"));
+    three.lead(SERVICE);
+    await clock.advance(0);
+    expect(statuses()).toEqual(leader("node3"));
+  });
+
+  test("restores an object less and less often if a program keeps deleting it", async () => {
+    const cleaner = new Informer({
+      client: api,
+      clock,
+      random: seededRandom(1),
+      log: silentLogger,
+      type: serviceL2Statuses,
+      onChange({ kind, object: { metadata, status } }) {
+        if (kind === "deleted" || status === undefined) return;
+        api.remove(serviceL2Statuses, { namespace, name: metadata.name });
+      },
+    });
+    cleaner.start();
+    start("node1", SERVICE);
+    await clock.advance(86_400_000);
+    expect(writes()).toBeLessThan(700);
+    await cleaner.stop();
+    await clock.advance(900_000);
+    expect(statuses()).toEqual(leader("node1"));
   });
 
   test("repeats failed writes without a flood until the API server answers", async () => {

@@ -1,17 +1,19 @@
 /**
  * Writes a ServiceL2Status for each Service that this node leads. The leader also deletes the
  * Service's statuses of other nodes, because a node that has failed can't delete its own.
+ *
+ * An object that keeps coming back belongs to a node that leads the VIP too, in another network.
+ * Both objects then stay, and `leaderAmong` chooses between them.
  */
 import { compareText } from "../../../../lib/compare-text.ts";
 import type { Change } from "../../../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../../../lib/kube/objects-by-service.ts";
 import type { CustomResource } from "../../../../lib/kube/objects.ts";
 import { identityOf } from "../../../../lib/kube/strip.ts";
-import { rfc3339Seconds } from "../../../../lib/runtime/clock.ts";
+import { type Clock, rfc3339Seconds } from "../../../../lib/runtime/clock.ts";
 import type { LeadReason } from "../../../election/election-protocol.ts";
 import type { NetworkInterface } from "../../../layer2/network-interface.ts";
 import {
-  GATHER_MS,
   isObjectName,
   NODE_LABEL,
   objectName,
@@ -20,6 +22,24 @@ import {
   serviceStatus,
   type StatusObjects,
 } from "./status-objects.ts";
+
+const HOUR_MS = 3_600_000;
+/**
+ * The waits before another node's object is deleted, for each time that it comes back
+ * (milliseconds). The last one repeats. The short ones are for a former leader that restores its
+ * object while it stops. The long ones are for a second leader that fails one day.
+ */
+const DELETE_AFTER_MS = [1_000, 2_000, 4_000, HOUR_MS, 6 * HOUR_MS, 24 * HOUR_MS] as const;
+/** An object that appears later than this after a deletion hasn't come back (milliseconds). */
+const COMES_BACK_MS = 60_000;
+
+/** The objects of other nodes for a Service that this node leads. */
+interface Rivals {
+  /** How many have appeared, each soon after a deletion. */
+  count: number;
+  /** When one last appeared or was deleted. */
+  changedAt: number;
+}
 
 /** An address that this node answers for. */
 export interface LedAddress {
@@ -39,10 +59,14 @@ export interface Leading {
 export class LeaderStatuses {
   readonly #node: string;
   readonly #statuses: StatusObjects;
+  readonly #clock: Clock;
+  /** By Service. */
+  readonly #rivals = new Map<string, Rivals>();
   /** The objects of all nodes. */
   readonly #found = new ObjectsByService<CustomResource>(serviceOf);
 
-  constructor(node: string, statuses: StatusObjects) {
+  constructor(node: string, statuses: StatusObjects, clock: Clock) {
+    this.#clock = clock;
     this.#node = node;
     this.#statuses = statuses;
   }
@@ -53,13 +77,17 @@ export class LeaderStatuses {
    */
   setLeading(service: string, leading: Leading | undefined): void {
     const own = objectName("l2", this.#node, service);
+    const hasLed = this.leads(service);
     this.#statuses.set(
       own,
       leading === undefined ? undefined : statusOf(this.#node, service, leading),
     );
-    if (leading === undefined) return;
+    if (hasLed === this.leads(service)) return;
+    this.#rivals.delete(service);
     for (const { metadata } of this.#found.of(service)) {
-      if (metadata.name !== own) this.#statuses.correct(metadata.name, 0);
+      if (metadata.name === own) continue;
+      if (hasLed) this.#statuses.spare(metadata.name);
+      else this.#statuses.correct(metadata.name, 0);
     }
   }
 
@@ -90,11 +118,18 @@ export class LeaderStatuses {
     if (service === undefined) return;
     const { name } = change.object.metadata;
     const own = objectName("l2", this.#node, service);
-    // During a split brain, two leaders delete each other's objects. The delay limits the rate.
-    const isOtherLeader = name !== own && change.kind !== "deleted";
-    if (isOtherLeader && this.leads(service)) {
-      this.#statuses.correct(name, GATHER_MS);
+    if (name === own || change.kind === "updated" || !this.leads(service)) return;
+    const now = this.#clock.now();
+    const rivals = this.#rivals.get(service) ?? { count: 0, changedAt: now };
+    this.#rivals.set(service, rivals);
+    if (change.kind === "deleted") {
+      this.#statuses.spare(name);
+    } else {
+      if (now > rivals.changedAt + COMES_BACK_MS) rivals.count = 0;
+      const round = Math.min(rivals.count++, DELETE_AFTER_MS.length - 1);
+      this.#statuses.correct(name, DELETE_AFTER_MS[round] ?? 0);
     }
+    rivals.changedAt = now;
   }
 }
 

@@ -4,6 +4,7 @@
  * deletes the objects together with their owner.
  */
 import { hash } from "node:crypto";
+import { Corrections } from "../../../../lib/kube/backoff.ts";
 import { isNotFound, type KubeClient } from "../../../../lib/kube/client.ts";
 import { Informer } from "../../../../lib/kube/informer.ts";
 import {
@@ -63,6 +64,7 @@ export class StatusObjects {
   readonly #options: StatusObjectsOptions;
   readonly #type: ResourceType<CustomResource>;
   readonly #queue: WorkQueue;
+  readonly #corrections: Corrections;
   /** The objects that should exist, by name. Any other object of this node and kind is deleted. */
   readonly #wanted = new Map<string, StatusObject>();
   /**
@@ -77,6 +79,7 @@ export class StatusObjects {
     const { client, clock, random, log, namespace, node, onResult } = options;
     const common = { clock, random, log };
     this.#queue = new WorkQueue({ ...common, name: type.plural, onResult, ...BACKOFF });
+    this.#corrections = new Corrections(clock, GATHER_MS);
     this.#found = new Informer({
       ...common,
       client,
@@ -90,7 +93,8 @@ export class StatusObjects {
         const { name } = change.object.metadata;
         const exists = change.kind !== "deleted";
         const isAsWanted = exists === this.#wanted.has(name);
-        if (!isAsWanted || wasRestored(change)) this.correct(name, GATHER_MS);
+        if (isAsWanted && !wasRestored(change)) return;
+        this.correct(name, this.#corrections.waitMs(disputeOf(name)));
       },
     });
   }
@@ -131,7 +135,12 @@ export class StatusObjects {
    * is written again, or deleted if it shouldn't exist.
    */
   correct(name: string, afterMs: number): void {
-    this.#queue.addAfter(name, isObjectName(name) ? afterMs : METALLB_STAYS_MS);
+    this.#queue.addAfter(name, Math.max(afterMs, isObjectName(name) ? 0 : METALLB_STAYS_MS));
+  }
+
+  /** Takes back the correction of another node's object. */
+  spare(name: string): void {
+    if (isObjectName(name)) this.#queue.cancel(name);
   }
 
   async stop(): Promise<void> {
@@ -142,6 +151,7 @@ export class StatusObjects {
   async #write(name: string): Promise<"done"> {
     const { client, namespace, owner } = this.#options;
     const object = this.#wanted.get(name);
+    this.#corrections.made(disputeOf(name));
     if (object === undefined) {
       await isFound(client.delete(this.#type, { namespace, name }));
       return "done";
@@ -194,6 +204,11 @@ async function isFound(request: Promise<unknown>): Promise<boolean> {
     if (isNotFound(error)) return false;
     throw error;
   }
+}
+
+/** MetalLB gives each object that it writes again a new name, so all of them are one dispute. */
+function disputeOf(name: string): string {
+  return isObjectName(name) ? name : "MetalLB";
 }
 
 function ownersOf({ ownerReferences }: ObjectMeta): Pick<ObjectMeta, "ownerReferences"> {
