@@ -2,15 +2,16 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 BIN := node_modules/.bin
+BINDIR := /usr/local/bin
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
-.PHONY: help setup build deploy publish image package manifests plugin site
+.PHONY: help setup build deploy publish image package manifests plugin install-plugin site
 .PHONY: demo recording lab test test-e2e soak coverage bench clean
 
 help: ## list these commands
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | \
-		sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
+		sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 23
 
 setup: ## install npm packages, Debian packages (as root), Kubernetes, and Helm, if they are missing
 	@scripts/setup all
@@ -40,6 +41,12 @@ manifests: ## write the chart with its default values as plain YAML, dist/manife
 plugin: ## pack the kubectl plugin for this machine with Node.js as one program, in dist/plugin
 	@scripts/setup npm
 	@scripts/with-node 26 scripts/plugin.ts
+
+install-plugin: plugin ## install that program in /usr/local/bin, or in BINDIR=DIRECTORY
+	@mkdir -p "$(BINDIR)" 2>/dev/null && [[ -w "$(BINDIR)" ]] || sudo=sudo; \
+		$$sudo mkdir -p "$(BINDIR)" && $$sudo tar -xz --no-same-owner -C "$(BINDIR)" \
+		-f "$$(ls -t dist/plugin/*.tar.gz | head -n 1)" kubectl-herald
+	@echo "The plugin is in $(BINDIR). Try it: kubectl herald status"
 
 site: ## build the documentation as a web site in dist/site, and check its links
 	@scripts/setup site

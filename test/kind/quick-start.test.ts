@@ -22,13 +22,13 @@ const REGISTRY_ADDRESS = "172.20.0.1";
 
 describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) => {
   let registry: Registry;
-  let readme: PageCommands;
+  let installation: PageCommands;
   let tutorial: PageCommands;
   beforeAll(async () => {
     registry = await startRegistry(REGISTRY_ADDRESS);
     await trustOnNodes(lab, registry);
     const variables = Object.entries(registry.env).map(([name, value]) => `${name}=${value}`);
-    readme = new PageCommands(lab, "README.md", {
+    installation = new PageCommands(lab, "docs/guides/install.md", {
       "docker login ghcr.io\n": "",
       "ghcr.io/your-name": `${registry.host}/your-name ${variables.join(" ")}`,
       ...ADDRESSES,
@@ -36,7 +36,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     tutorial = new PageCommands(lab, "docs/get-started.md", ADDRESSES);
   });
   afterAll(async () => {
-    readme?.close();
+    installation?.close();
     tutorial?.close();
     await registry?.stop();
   });
@@ -48,7 +48,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     onTestFinished(async () => {
       await lab.kubectl(["delete", "deployment", "controller"]);
     });
-    const said = await readme.run("Install it in your cluster").catch(String);
+    const said = await installation.run("Build and install").catch(String);
     expect(said).toContain("MetalLB's controller is still running");
     expect(said).not.toContain("Building the image");
     expect(await lab.releases()).toEqual([]);
@@ -57,7 +57,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
   test("ends with a working address", async () => {
     // A second try begins without Herald too.
     await lab.clear();
-    expect(await readme.run("Install it in your cluster")).toContain(
+    expect(await installation.run("Build and install")).toContain(
       `in the cluster "kind-${NAME}" at https://`,
     );
     const path = "jsonpath={.items[*].spec.containers[*].image}";
@@ -159,7 +159,7 @@ describeOnKind("the quick start", { name: "quick-start", herald: false }, (lab) 
     const guide = new PageCommands(lab, "docs/guides/upgrade-and-uninstall.md");
     try {
       // The first try can have removed Herald.
-      if ((await lab.releases()).length === 0) await readme.run("Install it in your cluster");
+      if ((await lab.releases()).length === 0) await installation.run("Build and install");
       await guide.run("Upgrade");
       await guide.run("Uninstall");
     } finally {

@@ -38,7 +38,10 @@ export interface PageBlock {
   readonly line: number;
 }
 
-/** The fenced blocks of a page, in order; those in lists too, without their indentation. */
+/**
+ * The fenced blocks of a page, in order; those in lists too, without their indentation. Readers
+ * don't see blocks in comments, so those are left out.
+ */
 export function pageBlocks(markdown: string): PageBlock[] {
   const blocks: PageBlock[] = [];
   let headings: string[] = [];
@@ -51,7 +54,8 @@ export function pageBlocks(markdown: string): PageBlock[] {
         readonly lines: string[];
       }
     | undefined;
-  for (const [index, line] of markdown.split("\n").entries()) {
+  const visible = markdown.replaceAll(/<!--.*?-->/gs, (text) => text.replaceAll(/[^\n]/g, ""));
+  for (const [index, line] of visible.split("\n").entries()) {
     if (open !== undefined) {
       if (line.trim() !== open.fence) {
         open.lines.push(
