@@ -153,7 +153,8 @@ describe("kubectl herald doctor", () => {
         "MetalLB's controller, k3s's ServiceLB, resources in other namespaces, " +
         "and the networks of pods and cluster IPs.\n" +
         "Herald tests only TCP ports, and only from another node, " +
-        "not from your clients' networks.\n",
+        "not from your clients' networks. A result can be minutes old. " +
+        "To test now, run 'kubectl herald test'.\n",
     });
   });
 

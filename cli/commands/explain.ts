@@ -174,7 +174,7 @@ function describeFields(details: ServiceDetails, now: string): Block[] {
     blocks.push(command(`nc -vz ${addresses[0] ?? ""} ${tcpPort}`, labelOf("Try it:")));
     const ping = details.answersPing
       ? "The leader answers ping, even if the pods don't work."
-      : "Service addresses don't answer ping.";
+      : "VIPs usually don't answer ping.";
     blocks.push(field("", ping));
   }
   return blocks;

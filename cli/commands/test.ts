@@ -174,7 +174,7 @@ function describeTest(
     each.summary,
   ]);
   return sections(
-    [paragraph(toned(tone, summary)), ...describeScope(services)],
+    [paragraph(toned(tone, summary)), ...describeScope(services, true)],
     ...findings.map(describeFinding),
     rows.length === 0 ? [] : table(["SERVICE", "ADDRESS", "STATE", "RESULT"], rows),
   );

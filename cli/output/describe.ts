@@ -42,9 +42,10 @@ export function describeUntested(services: readonly ServiceReport[]): Block[] {
 }
 
 /** What "reachable" proves. Empty if no Service is reachable. */
-export function describeScope(services: readonly ServiceReport[]): Block[] {
+export function describeScope(services: readonly ServiceReport[], isFresh = false): Block[] {
   if (!services.some(({ health }) => health === "works")) return [];
-  return [paragraph(TEST_SCOPE)];
+  const age = " A result can be minutes old. To test now, run 'kubectl herald test'.";
+  return [paragraph(isFresh ? TEST_SCOPE : TEST_SCOPE + age)];
 }
 
 export function describeFinding(finding: Finding): Block[] {

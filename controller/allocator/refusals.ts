@@ -140,15 +140,17 @@ export function refuseAddress(
     case "exclusive":
       return refuse(
         reason,
-        `${text} is used by ${names}${detail}. Request another address, ` +
-          "or set the same metallb.io/allow-shared-ip value on all Services that use this one.",
+        `${text} is used by ${names}${detail}. Request another address for this Service, or ` +
+          "for the other one if its clients don't need this address. To keep addresses for the " +
+          "Services that request them, put them in a pool with autoAssign: false. Only Services " +
+          "with different ports can share an address, with metallb.io/allow-shared-ip.",
       );
     case "key":
       return refuse(
         reason,
         `${text} is used by ${names} with a different sharing key. ` +
-          "Set the same metallb.io/allow-shared-ip value on all Services that use this address, " +
-          "or request another address.",
+          "Request another address. If this Service uses other ports, you can give it their " +
+          "value of metallb.io/allow-shared-ip instead.",
       );
     case "backend":
       return refuse(

@@ -40,6 +40,8 @@ export function clusterNetworkOf(
   const purpose = network === ofServices ? "cluster IPs" : "pods";
   return {
     message: `The pool contains addresses of ${network}, which the cluster uses for ${purpose}.`,
-    nextStep: "Use free addresses from the network of your nodes.",
+    nextStep:
+      "Add a pool with free addresses from the network of your nodes, and move the Services to " +
+      "it before you remove this range.",
   };
 }

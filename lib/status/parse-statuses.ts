@@ -30,6 +30,8 @@ export interface ConnectionTestStatus {
   readonly from: string;
   /** One word, such as "Connected". */
   readonly result: string;
+  /** Of a Service with two addresses: the one that has failed. */
+  readonly address: string | undefined;
   /** The MAC address of another machine that has the Service's address. */
   readonly mac: string | undefined;
   /** The name of that machine if it's a node with a speaker. */
@@ -98,6 +100,7 @@ function connectionTestStatus(
   return {
     from: textOf(from),
     result: textOf(result),
+    address: optionalTextOf(test["address"]),
     mac: optionalTextOf(mac),
     node: optionalTextOf(node),
     ports: Array.isArray(ports) ? ports.map(numberOf) : [],

@@ -8,7 +8,6 @@ export const SECTIONS = [
   "only-some-connections-work",
   "speakers-cant-reach-each-other",
   "a-router-doesnt-receive-the-routes",
-  "it-works-only-from-the-same-subnet",
 ] as const;
 
 /** A sentence that refers to a section of the page. */

@@ -63,6 +63,7 @@ const HEALTHY: Series = {
   [`metallb_speaker_announced{${OF.speaker1},protocol="layer2",ip="10.0.0.8",service="a"}`]: "1x20",
   [`metallb_speaker_announced{${OF.speaker1},protocol="layer2",ip="10.0.0.8",service="b"}`]: "1x20",
   [`metallb_speaker_announced{${OF.speaker1},protocol="layer2",ip="10.0.0.9",service="c"}`]: "1x20",
+  [`herald_connection_test_success_ratio{${OF.speaker2},service="a/web"}`]: "1x20",
   [`herald_speakers_unreachable{${OF.speaker1}}`]: "0x20",
   [`herald_node_deaths_total{${OF.speaker1}}`]: "3x20",
 };
@@ -141,11 +142,17 @@ const PROBLEMS: readonly (readonly [
       "Affected VIPs: 1",
   ],
   [
+    "HeraldConnectionTestFailed",
+    { [`herald_connection_test_success_ratio{${OF.speaker2},service="a/web"}`]: "0.5x20" },
+    { namespace: "lb", service: "a/web" },
+    "Test connections from another node to Service a/web have failed for more than 5 minutes",
+  ],
+  [
     "HeraldSpeakersUnreachable",
     { [`herald_speakers_unreachable{${OF.speaker1}}`]: "1x20" },
     speaker,
     "Speaker speaker-1 can't exchange messages with some other speakers. " +
-      "Open UDP and TCP port 7947 between all nodes",
+      "Check that they run, and that UDP and TCP port 7947 is open",
   ],
   [
     "HeraldNodeDown",

@@ -108,6 +108,9 @@ spec:
                         Machine-readable result. "Connected" means that the connections worked, and
                         "Partial" that only some connections work.
                       type: string
+                    address:
+                      description: If the Service has two IPs and a test failed, the IP that failed.
+                      type: string
                     mac:
                       description: MAC address of another host that uses the Service's IP.
                       type: string

@@ -1,23 +1,48 @@
-/** Annotations of Services that look like Herald's, and have no effect. */
-import { unknownAnnotation } from "../../config/annotations.ts";
-import { namespacedNameOf } from "../../kube/objects.ts";
+/** Requests of Services that have no effect, because they are misspelled or misplaced. */
+
+import { ANNOTATIONS_READ, PREFERRED_NODE, unknownAnnotation } from "../../config/annotations.ts";
+import { namespacedNameOf, type ObjectMeta } from "../../kube/objects.ts";
+import type { Explanation } from "../explanation.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-export function annotationProblems({ snapshot: { services } }: ClusterView): Problem[] {
-  return services.flatMap(({ metadata }): Problem[] => {
+const MAY_MOVE = "If it requests another IP or pool, the Service's address then changes.";
+
+export function annotationProblems({ snapshot: { services, nodes } }: ClusterView): Problem[] {
+  const nodeNames = new Set(nodes.map(({ metadata }) => metadata.name));
+  return services.flatMap(({ metadata }) => {
     const { namespace, name } = namespacedNameOf(metadata);
-    const unknown = unknownAnnotation(metadata);
-    if (unknown === undefined) return [];
-    return [
-      {
-        severity: "warning",
-        subject: { kind: "Service", namespace, name },
-        reason: "UnknownAnnotation",
-        message: unknown,
-        nextStep: "Correct the name of the annotation.",
-        command: `kubectl edit service ${name} --namespace ${namespace}`,
-      },
-    ];
+    const subject = { kind: "Service", namespace, name };
+    const command = `kubectl edit service ${name} --namespace ${namespace}`;
+    return [...mistakesIn(metadata, nodeNames)].map((mistake): Problem => ({
+      severity: "warning",
+      subject,
+      ...mistake,
+      command,
+    }));
   });
+}
+
+function* mistakesIn(metadata: ObjectMeta, nodes: ReadonlySet<string>): Iterable<Explanation> {
+  const { annotations = {}, labels = {} } = metadata;
+  const unknown = unknownAnnotation(metadata);
+  if (unknown !== undefined) {
+    const nextStep = `Correct the name of the annotation. ${MAY_MOVE}`;
+    yield { reason: "UnknownAnnotation", message: unknown, nextStep };
+  }
+
+  const label = ANNOTATIONS_READ.find((key) => key in labels && !(key in annotations));
+  if (label !== undefined) {
+    const message = `${label} is a label of the Service. Herald reads it only as an annotation.`;
+    const nextStep = `Add it to metadata.annotations. ${MAY_MOVE}`;
+    yield { reason: "AnnotationAsLabel", message, nextStep };
+  }
+
+  // A tenant can write any text into the annotation, so the message doesn't quote it.
+  const preferred = annotations[PREFERRED_NODE] ?? "";
+  if (preferred !== "" && !nodes.has(preferred)) {
+    const message = `The annotation ${PREFERRED_NODE} names no existing node, so it has no effect.`;
+    const nextStep = "Use a name that 'kubectl get nodes' lists, or remove the annotation.";
+    yield { reason: "UnknownPreferredNode", message, nextStep };
+  }
 }

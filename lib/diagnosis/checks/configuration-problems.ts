@@ -4,7 +4,7 @@ import { fieldsOf, textOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
-const EFFECT = "The other resources aren't affected.";
+const EFFECT = "Herald skips what is invalid, and applies the rest.";
 
 export function configurationProblems({
   errors,

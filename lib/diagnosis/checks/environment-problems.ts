@@ -41,8 +41,8 @@ const WITHOUT_STRICT_ARP: Problem = {
   subject: { kind: "ConfigMap", namespace: "kube-system", name: "kube-proxy" },
   reason: "KubeProxyWithoutStrictArp",
   message:
-    "kube-proxy runs in IPVS mode without strict ARP. " +
-    "Every node answers ARP requests for every Service address, instead of only the leader.",
+    "kube-proxy is configured for IPVS mode without strict ARP. " +
+    "Every node then answers ARP requests for every Service address, instead of only the leader.",
   nextStep: "Turn on strict ARP. This command also restarts kube-proxy.",
   command:
     `kubectl get configmap ${PROXY} --output yaml` +

@@ -27,6 +27,11 @@ function contested(at: string, reason = "StatusContested"): Partial<Snapshot> {
   return { configurationStates: [resource("controller", {}, { contestedServices })] };
 }
 
+function preferring(name: string): Partial<Snapshot> {
+  const annotations = { "metallb.io/preferred-node": name };
+  return { services: [service("web", "10.0.0.1", { annotations })] };
+}
+
 function podSecurity(level: string): Partial<Snapshot> {
   const labels = { "pod-security.kubernetes.io/enforce": level };
   return { namespaces: [{ metadata: { name: "metallb-system", labels } }] };
@@ -330,6 +335,17 @@ describe("problems", () => {
       },
       ["warning UnknownAnnotation Service/web"],
     ],
+    [
+      "an annotation that is written as a label",
+      { services: [service("web", "10.0.0.1", { labels: { "metallb.io/address-pool": "p" } })] },
+      ["warning AnnotationAsLabel Service/web"],
+    ],
+    [
+      "a preferred node that doesn't exist",
+      preferring("nod2"),
+      ["warning UnknownPreferredNode Service/web"],
+    ],
+    ["no preferred node that exists", preferring("node2"), []],
     [
       "a pool without an advertisement",
       { l2Advertisements: [], services: [], l2Statuses: [] },

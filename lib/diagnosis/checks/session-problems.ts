@@ -1,6 +1,7 @@
 /** BGP sessions that aren't established, or that don't announce everything. */
 
 import type { SessionStatus } from "../../status/parse-statuses.ts";
+import { seeTroubleshooting } from "../../status/troubleshooting.ts";
 import type { Problem } from "../problem.ts";
 import { fixForSession, listSessions } from "../reachability/bgp.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -23,24 +24,13 @@ export function sessionProblems({ snapshot: { namespace }, cluster }: ClusterVie
         subject: { kind: "Router", name: peer },
         reason: "BgpSessionDown",
         message: describeSessions(peer, faulty),
-        nextStep: fixForSession(firstWithError(faulty)) ?? nextStepFor(faulty, sessions),
+        nextStep:
+          fixForSession(firstWithError(faulty)) ??
+          seeTroubleshooting("a-router-doesnt-receive-the-routes"),
         command: listSessions(namespace),
       },
     ];
   });
-}
-
-function nextStepFor(faulty: readonly SessionStatus[], all: readonly SessionStatus[]): string {
-  if (faulty[0]?.state === "Established") {
-    return "Compare the BGPPeer with the configuration of the router.";
-  }
-  if (faulty.length === all.length) {
-    return "Check the BGPPeer, port 179, and the configuration of the router.";
-  }
-  return (
-    "Other nodes have a working session. Check that the router has these nodes as " +
-    "neighbors, and that they reach its port 179."
-  );
 }
 
 function firstWithError(sessions: readonly SessionStatus[]): SessionStatus | undefined {

@@ -4,6 +4,7 @@ import type { CustomResource } from "../../kube/objects.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
 import {
   type AddressConflict,
+  type DownNode,
   type DrainingVip,
   type FirewallProblem,
   type PoolWarning,
@@ -17,6 +18,8 @@ export interface SpeakerReports {
   readonly withoutInterface: ReadonlyMap<string, string>;
   /** By node: the other nodes whose speakers that node can't reach. No list is empty. */
   readonly unreachable: ReadonlyMap<string, readonly string[]>;
+  /** By node: the other nodes from which it gets no answer at all. */
+  readonly silent: ReadonlyMap<string, readonly DownNode[]>;
   /** The nodes whose speakers receive messages that they can't decrypt. */
   readonly withOtherKey: ReadonlySet<string>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
@@ -52,6 +55,7 @@ export function speakerReportsOf(
         unreachableNodes.length === 0 ? [] : [[node, unreachableNodes]],
       ),
     ),
+    silent: new Map(statuses.map(({ node, downNodes = [] }) => [node, downNodes])),
     withOtherKey: new Set(statuses.filter((each) => each.hasOtherKey).map(({ node }) => node)),
     poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
       poolWarnings.map((warning) => ({ ...warning, node })),

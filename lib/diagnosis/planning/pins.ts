@@ -29,3 +29,16 @@ export function unpinCommand(key: string): string {
   const { namespace, name } = splitKey(key);
   return `kubectl annotate service ${name} --namespace ${namespace} ${PREFERRED_NODE}-`;
 }
+
+/** Why the leader keeps these addresses if one of them is its own. Undefined otherwise. */
+export function whyOwned(
+  leader: string,
+  addresses: readonly string[],
+  { cluster }: ClusterView,
+): string | undefined {
+  const own = cluster.reports.poolWarnings.find(
+    ({ reason, node, address }) =>
+      reason === "NodeAddressInPool" && node === leader && addresses.includes(address),
+  );
+  return own && `${own.address} is an address of ${leader} itself, so it stays on that node.`;
+}

@@ -9,10 +9,12 @@ import {
   resource,
   service,
   snapshotWith,
+  speakerStatus,
 } from "../cluster/snapshot-fake.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { viewOf } from "../view/cluster-view.ts";
 import { planMove } from "./planned-move.ts";
+import { planRebalance } from "./rebalance.ts";
 
 function plan(to: string, changes: Partial<Snapshot> = {}): unknown {
   return planMove(viewOf(snapshotWith(changes)), "default/web", to);
@@ -46,6 +48,18 @@ describe("a planned move", () => {
         "node2 can't take over 10.0.0.1: the node is down. " +
         "Choose another node, or check its power and its network.",
     });
+  });
+
+  test("is refused, and isn't part of a drain, if the address is the leader's own", () => {
+    const poolWarnings = [
+      { pool: "pool", reason: "NodeAddressInPool", address: "10.0.0.1" } as const,
+    ];
+    const speakerStatuses = [speakerStatus("node1", { poolWarnings })];
+    expect(plan("node2", { speakerStatuses })).toEqual({
+      kind: "refused",
+      message: "10.0.0.1 is an address of node1 itself, so it stays on that node.",
+    });
+    expect(planRebalance(viewOf(snapshotWith({ speakerStatuses })), "node1")).toEqual([]);
   });
 
   test("takes along the Services that share the address", () => {

@@ -16,7 +16,7 @@ import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
 import { explainUnmanagedService } from "../view/unmanaged-service.ts";
 import { listOf } from "../wording.ts";
-import { type Pin, pinsOf } from "./pins.ts";
+import { type Pin, pinsOf, whyOwned } from "./pins.ts";
 import { lastingLeader } from "./succession.ts";
 
 /**
@@ -62,6 +62,8 @@ export function planMove(view: ClusterView, key: string, to: string, pins = fals
     .map(({ address }) => address)
     .sort();
   const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
+  const owned = from === to ? undefined : whyOwned(from, addresses, view);
+  if (owned !== undefined) return refused(owned);
   if (!row.candidates.some((candidate) => candidate.node === to)) {
     return refused(
       `${to} can't announce ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,

@@ -5,6 +5,7 @@
 import type { AddressRow } from "../../placement/address-table.ts";
 import type { Candidate } from "../../placement/eligibility.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
+import { whyOwned } from "./pins.ts";
 
 /** Addresses that move together, and their Services ("namespace/name"). */
 export interface BalancingMove {
@@ -40,7 +41,8 @@ export function planRebalance(view: ClusterView, drained?: string): BalancingMov
     const addresses = rows.map(({ address }) => address).sort();
     const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
     const isPinned = together.some((key) => services.get(key)?.info.preferredNode !== undefined);
-    if (isPinned || !ready.has(leader)) continue;
+    const isOwned = whyOwned(leader, addresses, view) !== undefined;
+    if (isPinned || isOwned || !ready.has(leader)) continue;
     const others = alternativesTo(leader, rows[0]?.candidates ?? []).filter((node) =>
       targets.has(node),
     );
@@ -79,7 +81,9 @@ export function stayingOn(
     const addresses = rows.map(({ address }) => address).sort();
     const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
     const pinned = together.filter((key) => services.get(key)?.info.preferredNode !== undefined);
-    const why = pinned.length > 0 ? "It's pinned." : whyUnpinnedStays(node, rows[0], view);
+    const why =
+      whyOwned(node, addresses, view) ??
+      (pinned.length > 0 ? "It's pinned." : whyUnpinnedStays(node, rows[0], view));
     return { services: together, addresses, pinned, why };
   });
 }

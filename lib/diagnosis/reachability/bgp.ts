@@ -9,6 +9,7 @@ import { familyOf, type IpFamily } from "../../net/ip-address.ts";
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { RouteStatus, SessionStatus } from "../../status/parse-statuses.ts";
 import type { SessionReason } from "../../status/session-reason.ts";
+import { seeTroubleshooting } from "../../status/troubleshooting.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
 import { countOf, listOf } from "../wording.ts";
 import { type Unreachable, unreachable } from "./result.ts";
@@ -100,8 +101,8 @@ export function explainUnplanned(
   if (sessions.length === 0) {
     return unreachable(
       "NoBgpSession",
-      `${listOf(nodes)} can announce ${address} over BGP, but there is no BGP session.`,
-      "Create a BGPPeer that selects these nodes.",
+      `${listOf(nodes)} can announce ${address} over BGP, but no speaker reports a BGP session.`,
+      "Check that a valid BGPPeer selects these nodes.",
       `kubectl get bgppeers --namespace ${namespace}`,
     );
   }
@@ -138,7 +139,7 @@ function explainDown(
   return unreachable(
     "NoBgpSession",
     `No BGP session that could announce ${address} is established.${why}`,
-    fixForSession(broken) ?? "Check the BGPPeer and the router.",
+    fixForSession(broken) ?? seeTroubleshooting("a-router-doesnt-receive-the-routes"),
     listSessions(namespace),
   );
 }

@@ -8,6 +8,7 @@ import {
   l2Status,
   node,
   pod,
+  reportsDown,
   resource,
   service,
   session,
@@ -121,7 +122,7 @@ describe("a Service that no node announces", () => {
   };
 
   test("because there is no BGP session, or none that works", () => {
-    expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*there is no BGP session. Create a BGPPeer/);
+    expect(webWith(overBgp)).toMatch(/^NoBgpSession: .*reports a BGP session. Check that a valid/);
     expect(
       webWith({ ...overBgp, bgpSessions: [session("node1", "Connect", "Connection refused.")] }),
     ).toMatch(/^NoBgpSession: .*between node1 and 10.0.0.254: Connection refused/);
@@ -290,6 +291,23 @@ describe("a Service that another node has tested", () => {
     const addressConflicts = [{ address: "10.0.0.1", mac: "02:00:00:00:00:99" }];
     const speakerStatuses = [speakerStatus("node1", { addressConflicts })];
     expect(explainCluster(snapshotWith({ speakerStatuses })).services[0]?.health).toBe("fails");
+  });
+
+  test("doesn't call it unreachable if the testing node has lost the leader's node", () => {
+    const l2Statuses = [l2Status("web", "node1", "FirstInRank", "NoHost")];
+    const speakerStatuses = [reportsDown("node1", "node2"), reportsDown("node2", "node1")];
+    const [web] = explainCluster(snapshotWith({ l2Statuses, speakerStatuses })).services;
+    expect(web?.state).toBe("uncertain");
+  });
+
+  test("names the one address of two that fails", () => {
+    const ingress = [{ ip: "10.0.0.1" }, { ip: "fd00::1" }];
+    const services = [{ ...service("web"), status: { loadBalancer: { ingress } } }];
+    const tested = l2Status("web", "node1", "FirstInRank", "Refused");
+    Object(tested.status).test.address = "fd00::1";
+    expect(explainCluster(snapshotWith({ services, l2Statuses: [tested] })).services).toMatchObject(
+      [{ state: "degraded", summary: expect.stringMatching(/^node1 announces fd00::1, but/) }],
+    );
   });
 
   test("names a node that answers besides the leader", () => {

@@ -56,10 +56,17 @@ export function reachabilityOf(
 }
 
 /** What the connection test means for all clients, including those behind a BGP router. */
-function testedVerdictOf(state: Led, { parts: { speakers } }: ClusterInfo): Reachability {
-  const otherSpeakers = [...speakers.ready].filter((node) => node !== state.leader.node).length;
-  const verdict = verdictOf(state, otherSpeakers);
-  if (verdict.kind !== "unreachable" || state.routes.length === 0) return verdict;
+function testedVerdictOf(state: Led, { parts: { speakers }, reports }: ClusterInfo): Reachability {
+  const { node: leader, test } = state.leader;
+  const verdict = verdictOf(state, [...speakers.ready].filter((node) => node !== leader).length);
+  if (verdict.kind !== "unreachable") return verdict;
+
+  // If the two nodes have lost each other, the fault can be on the side of the testing node.
+  const isCutOff = reports.silent.get(test?.from ?? "")?.some(({ node }) => node === leader);
+  if (isCutOff === true && verdict.reason === "NoAnswer") {
+    return { ...verdict, extent: "uncertain" };
+  }
+  if (state.routes.length === 0) return verdict;
   if (verdict.reason === "ConnectionRefused") return verdict;
   if (verdict.reason === "NoRoute" || verdict.reason === "SomeConnectionsFail") {
     return untested("a BGP router can drop the test, or send it back to the testing node");

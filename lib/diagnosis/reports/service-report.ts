@@ -147,7 +147,7 @@ function isStarting(reason: string, { object }: ServiceEntry, { snapshot }: Clus
 
 function explainPending(service: Service, { cluster }: ClusterView): Explanation {
   const condition = assignmentOf(service.status);
-  if (condition !== undefined) {
+  if (condition?.status === "False") {
     const { reason, message } = condition;
     // The message names the fixes. Only the user knows whether the request or the pool is wrong.
     return { reason, message, nextStep: "" };

@@ -33,10 +33,12 @@ const INDEPENDENT = new Set([
   "BgpSessionDown",
   "ConfigurationError",
   "ExternalIpConflict",
+  "GatewayInPool",
   "NoNodeSelected",
   "PoolInsideNetwork",
   "PoolOutsideNetwork",
   "UnknownAnnotation",
+  "AnnotationAsLabel",
 ]);
 
 /**
@@ -76,8 +78,11 @@ function causeFinder(
   view: ClusterView,
 ): (problem: Problem) => Problem | undefined {
   const candidates = problems.filter(({ subject }) => subject.kind !== "Service");
-  const first = (reasons: readonly string[] = []): Problem | undefined =>
-    reasons.flatMap((wanted) => candidates.find(({ reason }) => reason === wanted) ?? [])[0];
+  /** With several candidates, nothing shows which of them is the cause. */
+  const only = (reasons: readonly string[] = []): Problem | undefined => {
+    const [first, second] = candidates.filter(({ reason }) => reasons.includes(reason));
+    return second === undefined ? first : undefined;
+  };
   const slices = Map.groupBy(view.snapshot.endpointSlices, serviceKeyOfSlice);
 
   /** The node of each pod that the problem is about. Undefined for a pod without a node. */
@@ -100,8 +105,8 @@ function causeFinder(
     return WITH_ANY_POD.has(reason) || (WITH_ALL_PODS.has(reason) && lost === nodes.length);
   };
   return (problem) => {
-    if (isExplainedBy(problem, view.downNodes)) return first(["NodeDown"]);
-    if (isExplainedBy(problem, view.cluster.parts.notReady)) return first(["NodeNotReady"]);
-    return problem.subject.kind === "Service" ? first(CAUSES.get(problem.reason)) : undefined;
+    if (isExplainedBy(problem, view.downNodes)) return only(["NodeDown"]);
+    if (isExplainedBy(problem, view.cluster.parts.notReady)) return only(["NodeNotReady"]);
+    return problem.subject.kind === "Service" ? only(CAUSES.get(problem.reason)) : undefined;
   };
 }

@@ -89,6 +89,8 @@ export type TestResult =
 
 export interface TestOutcome {
   readonly result: TestResult;
+  /** Of a Service with several addresses: the one that has failed. */
+  readonly address?: string;
   /** If the result is `OtherHost`: the MAC address of that host. */
   readonly mac?: string;
   /** Undefined if no host has answered ARP or NDP. With `OtherHost`: those to that host. */

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { type FakeCluster, fakeCluster } from "../../../cli/page/cluster-fake.ts";
 import type { Playground } from "../../../cli/page/model/playground.ts";
 import { LivePage, whyNoBrowser } from "../../../lab/observers/live-page.ts";
-import { service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
+import { l2Status, service } from "../../../lib/diagnosis/cluster/snapshot-fake.ts";
 import { FakePage } from "./fake-page.ts";
 
 const SMALL = { nodes: 3, services: 5 };
@@ -82,6 +82,16 @@ describe.skipIf(reason !== undefined)(
       );
       await soon(() => page.count(".wires .on-path")).toBe(2);
       await expectToFitPhone();
+    });
+
+    test("shows a Service in green only if its test has connected", async () => {
+      await open(SMALL);
+      fake.put({ l2Statuses: [l2Status("web", "node1", "FirstInRank", "Silence")] });
+      await soon(() => page.text(".services .state.warning")).toBe("Test failed");
+      expect(await page.text(".services .state.untested")).toBe("Not tested");
+      expect(await page.count(".services .state.good")).toBe(3);
+      expect(await page.count(".headline.good")).toBe(0);
+      expect(await page.count(".chip[data-health=notTested]")).toBe(3);
     });
 
     test("works by keyboard, and without motion", async () => {

@@ -36,9 +36,12 @@
   (dict "alert" "HeraldAddressWithoutLeader" "summary" "Some VIPs have no leader" "values" .addressWithoutLeader "for" "1m" "see" "no-node-announces-the-vip"
     "expr" (printf "%s - (%s or 0 * %s) > 0 and max %s < count %s" $expected $announced $expected $alive $alive)
     "message" "Some VIPs are unreachable, because no node has announced them for more than a minute. Affected VIPs: {{ $value }}")
+  (dict "alert" "HeraldConnectionTestFailed" "summary" "A Service fails its connection test" "values" .connectionTestFailed "for" "5m" "see" "connections-dont-reach-the-pods"
+    "expr" (printf "min by (namespace, service) (herald_connection_test_success_ratio{%s}) < 1" $job)
+    "message" "Test connections from another node to Service {{ $labels.service }} have failed for more than 5 minutes")
   (dict "alert" "HeraldSpeakersUnreachable" "summary" "Speakers can't reach each other" "values" .speakersUnreachable "for" "1m" "see" "speakers-cant-reach-each-other"
     "expr" (printf "herald_speakers_unreachable{%s} > 0" $job)
-    "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Open UDP and TCP port 7947 between all nodes")
+    "message" "Speaker {{ $labels.pod }} can't exchange messages with some other speakers. Check that they run, and that UDP and TCP port 7947 is open")
   (dict "alert" "HeraldNodeDown" "summary" "A node is down" "values" .nodeDown "see" "connections-fail-after-a-node-dies"
     "expr" (printf "max by (namespace, node) (herald_node_down{%s}) > 0" $job)
     "message" "Node {{ $labels.node }} doesn't answer the other nodes. Check its power and its network")
