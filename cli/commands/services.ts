@@ -3,7 +3,6 @@
  * and its state.
  */
 import { buildCommand } from "@stricli/core";
-import { announcingNodes } from "../../lib/diagnosis/reports/announcing-nodes.ts";
 import type { ServiceReport } from "../../lib/diagnosis/reports/service-report.ts";
 import { reportOf } from "../../lib/diagnosis/summary/cluster-report.ts";
 import type { ClusterView } from "../../lib/diagnosis/view/cluster-view.ts";
@@ -93,6 +92,11 @@ function isWanted(report: ServiceReport, { problems, pool, node }: ServicesFlags
   if (problems && report.health !== "fails" && report.state !== "starting") return false;
   if (pool !== undefined && pool !== report.pool) return false;
   return node === undefined || announcingNodes(report).includes(node);
+}
+
+/** The layer 2 leader, and the nodes that announce the Service over BGP. */
+function announcingNodes({ layer2, bgp }: ServiceReport): string[] {
+  return [...new Set([layer2 ?? [], bgp].flat().map(({ node }) => node))];
 }
 
 function header({ allNamespaces, output }: ServicesFlags): readonly string[] {

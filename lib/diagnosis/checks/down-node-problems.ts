@@ -33,7 +33,10 @@ function aboutDownNodes(view: ClusterView, services: readonly ServiceReport[]): 
   const isOne = down.length === 1;
   const isMajority = 2 * down.length > view.snapshot.nodes.length;
   const names = listOf(down);
-  const affected = services.filter(({ lostPods }) => lostPods !== undefined);
+  const affected = services.flatMap(({ service, lostPods }) => (lostPods ? [service] : []));
+  const effect =
+    ` Pods there still count as ready, so connections to ${countOf(affected.length, "Service")} ` +
+    `can fail: ${listOf(affected)}.`;
   return [
     {
       severity: affected.length > 0 ? "error" : "warning",
@@ -41,19 +44,11 @@ function aboutDownNodes(view: ClusterView, services: readonly ServiceReport[]): 
       reason: "NodeDown",
       message:
         `${names} ${isOne ? "is" : "are"} down: the other nodes get no answer, not even from ` +
-        `the kernel.${describeAffected(affected.map(({ service }) => service))}`,
+        `the kernel.${affected.length > 0 ? effect : ""}`,
       nextStep:
         `Check the power and the network of the ${isOne ? "node" : "nodes"}.` +
         (isMajority && affected.length > 0 ? ` ${NO_MARKS}` : ""),
       command: isOne ? `kubectl describe node ${names}` : "kubectl get nodes",
     },
   ];
-}
-
-function describeAffected(services: readonly string[]): string {
-  if (services.length === 0) return "";
-  return (
-    ` Pods there still count as ready, so connections to ${countOf(services.length, "Service")} ` +
-    `can fail: ${listOf(services)}.`
-  );
 }

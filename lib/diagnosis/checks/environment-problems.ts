@@ -9,16 +9,10 @@ import type { Problem } from "../problem.ts";
 import type { PoolReport } from "../reports/pool-report.ts";
 
 export function environmentProblems(
-  {
-    misplaced,
-    kubeProxy = "",
-    metalLb,
-    lacksSpeakerStatusCrd,
-    pools: resources,
-    networks,
-  }: Environment,
+  environment: Environment,
   { namespace, pools }: { readonly namespace: string; readonly pools: readonly PoolReport[] },
 ): Problem[] {
+  const { misplaced, kubeProxy = "", metalLb, lacksSpeakerStatusCrd, networks } = environment;
   const hasLayer2 = pools.some(({ l2Advertisements }) => l2Advertisements.length > 0);
   const usesIpvs = /^mode: *"?ipvs"?\s*$/m.test(kubeProxy);
   const hasStrictArp = /^ +strictARP: *true\s*$/m.test(kubeProxy);
@@ -27,7 +21,7 @@ export function environmentProblems(
     ...(metalLb === undefined ? [] : [metalLbRuns(metalLb)]),
     ...(lacksStrictArp ? [WITHOUT_STRICT_ARP] : []),
     ...(lacksSpeakerStatusCrd ? [WITHOUT_SPEAKER_STATUS] : []),
-    ...resources.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
+    ...environment.pools.flatMap((pool) => poolInClusterNetwork(pool, networks, namespace)),
     ...misplaced.map(({ kind, object: { metadata } }) =>
       wrongNamespace(kind, namespacedNameOf(metadata).namespace, metadata.name, namespace),
     ),

@@ -3,13 +3,14 @@
  * use a Service's address.
  */
 
-/** Speakers that miss each other, and other programs that write the status of Services. */
+/** What speakers report about their nodes, and other programs that write the status of Services. */
 import {
   CONTESTED_MS,
   type ContestedService,
   CONTESTS,
   CONTROLLER_STATE,
 } from "../../status/contested-services.ts";
+import { describeFirewallProblem } from "../../status/firewall-problems.ts";
 import { describeUnreachable } from "../../status/network-faults.ts";
 import { fieldsOf } from "../../status/parse-statuses.ts";
 import type { Problem } from "../problem.ts";
@@ -17,17 +18,21 @@ import { named } from "../reachability/service-state.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export function networkProblems(view: ClusterView): Problem[] {
-  return [...unreachableSpeakers(view), ...contestedServices(view)];
+  return [...reportedBySpeakers(view), ...contestedServices(view)];
 }
 
 /** The speaker that reaches the fewest others comes first, because it's the likely cause. */
-function unreachableSpeakers({ cluster: { reports } }: ClusterView): Problem[] {
-  const worstFirst = [...reports.unreachable].sort(([, a], [, b]) => b.length - a.length);
-  return worstFirst.map(([name, others]) => ({
-    severity: "warning",
-    subject: { kind: "Node", name },
-    ...describeUnreachable(name, others, reports.withOtherKey.has(name)),
-  }));
+function reportedBySpeakers({ cluster: { reports } }: ClusterView): Problem[] {
+  const worstFirst = [...reports.byNode].sort(
+    ([, a], [, b]) => (b.unreachableNodes?.length ?? 0) - (a.unreachableNodes?.length ?? 0),
+  );
+  return worstFirst.flatMap(([name, status]) => {
+    const { unreachableNodes: others = [], hasOtherKey = false, firewallProblems = [] } = status;
+    const faults = firewallProblems.map((problem) => describeFirewallProblem(name, problem));
+    if (others.length > 0) faults.unshift(describeUnreachable(name, others, hasOtherKey));
+    const subject = { kind: "Node", name };
+    return faults.map((fault): Problem => ({ severity: "warning", subject, ...fault }));
+  });
 }
 
 function contestedServices({ snapshot, services }: ClusterView): Problem[] {

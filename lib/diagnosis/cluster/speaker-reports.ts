@@ -4,10 +4,9 @@ import type { CustomResource } from "../../kube/objects.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
 import {
   type AddressConflict,
-  type DownNode,
   type DrainingVip,
-  type FirewallProblem,
   type PoolWarning,
+  type SpeakerStatus,
   speakerStatusOf,
 } from "../../status/speaker-status.ts";
 
@@ -16,16 +15,11 @@ export interface SpeakerReports {
   readonly conflicts: ReadonlyMap<string, AddressConflict>;
   /** By address: the node that would lead the address if it had a usable interface. */
   readonly withoutInterface: ReadonlyMap<string, string>;
-  /** By node: the other nodes whose speakers that node can't reach. No list is empty. */
-  readonly unreachable: ReadonlyMap<string, readonly string[]>;
-  /** By node: the other nodes from which it gets no answer at all. */
-  readonly silent: ReadonlyMap<string, readonly DownNode[]>;
-  /** The nodes whose speakers receive messages that they can't decrypt. */
-  readonly withOtherKey: ReadonlySet<string>;
+  /** Everything that the speaker of a node reports, sorted by node. */
+  readonly byNode: ReadonlyMap<string, SpeakerStatus>;
   readonly poolWarnings: readonly (PoolWarning & { readonly node: string })[];
   /** By address. `node` is the leader that reports the draining. */
   readonly draining: ReadonlyMap<string, DrainingVip & { readonly node: string }>;
-  readonly firewallProblems: readonly (FirewallProblem & { readonly node: string })[];
 }
 
 export function speakerReportsOf(
@@ -50,13 +44,7 @@ export function speakerReportsOf(
         addressesWithoutInterface.map((address) => [address, node]),
       ),
     ),
-    unreachable: new Map(
-      statuses.flatMap(({ node, unreachableNodes = [] }) =>
-        unreachableNodes.length === 0 ? [] : [[node, unreachableNodes]],
-      ),
-    ),
-    silent: new Map(statuses.map(({ node, downNodes = [] }) => [node, downNodes])),
-    withOtherKey: new Set(statuses.filter((each) => each.hasOtherKey).map(({ node }) => node)),
+    byNode: new Map(statuses.map((status) => [status.node, status])),
     poolWarnings: statuses.flatMap(({ node, poolWarnings = [] }) =>
       poolWarnings.map((warning) => ({ ...warning, node })),
     ),
@@ -64,9 +52,6 @@ export function speakerReportsOf(
       statuses.flatMap(({ node, draining = [] }) =>
         draining.map((vip) => [vip.address, { ...vip, node }]),
       ),
-    ),
-    firewallProblems: statuses.flatMap(({ node, firewallProblems = [] }) =>
-      firewallProblems.map((problem) => ({ ...problem, node })),
     ),
   };
 }

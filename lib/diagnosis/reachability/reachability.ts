@@ -62,8 +62,8 @@ function testedVerdictOf(state: Led, { parts: { speakers }, reports }: ClusterIn
   if (verdict.kind !== "unreachable") return verdict;
 
   // If the two nodes have lost each other, the fault can be on the side of the testing node.
-  const isCutOff = reports.silent.get(test?.from ?? "")?.some(({ node }) => node === leader);
-  if (isCutOff === true && verdict.reason === "NoAnswer") {
+  const { downNodes = [] } = reports.byNode.get(test?.from ?? "") ?? {};
+  if (downNodes.some(({ node }) => node === leader) && verdict.reason === "NoAnswer") {
     return { ...verdict, extent: "uncertain" };
   }
   if (state.routes.length === 0) return verdict;

@@ -105,9 +105,7 @@ function explainWithdrawal(
   state: ServiceState,
   cluster: ClusterInfo,
 ): Unreachable {
-  const { info } = state;
-  const address = addressesOf(info);
-  const { service } = named(info);
+  const { info, serving } = state;
   const pool = poolOfService(info, cluster);
   if (reason === "noEndpoints") return explainPods(state);
   if (reason === "sharedIPWithServiceSelector") {
@@ -122,17 +120,19 @@ function explainWithdrawal(
   if (pool === undefined) {
     return unreachable(
       "AddressNotInPool",
-      `No pool contains ${address}.`,
+      `No pool contains ${addressesOf(info)}.`,
       "To keep the address, add it to an IPAddressPool and fix any invalid pool. " +
         "Otherwise, wait for Herald to assign another address.",
-      `kubectl describe service ${service}`,
+      `kubectl describe service ${named(info).service}`,
     );
   }
-  const criteria = criteriaOf(state, pool, cluster);
-  const { layer2, bgp } = criteria.advertisements;
+  const layer2 = advertisementsFor(info, pool, cluster.parts.config.l2Advertisements);
+  const bgp = advertisementsFor(info, pool, cluster.parts.bgp.advertisements);
   if (layer2.length + bgp.length === 0) return explainAdvertisements(pool, info, cluster);
-  const isOnNoNode = info.localTraffic && state.serving.nodes.size === 0;
-  return isOnNoNode ? explainEndpointsWithoutNode(info) : explainNodes(criteria, info, cluster);
+  if (info.localTraffic && serving.nodes.size === 0) return explainEndpointsWithoutNode(info);
+  const settings = cluster.coverage.options;
+  const criteria = { service: info, serving, advertisements: { layer2, bgp }, settings };
+  return explainNodes(criteria, info, cluster);
 }
 
 function explainPods({ info, hasPods, selector }: ServiceState): Unreachable {
@@ -256,17 +256,4 @@ function explainNodes(
     [...obstacles].map((obstacle) => OBSTACLES[obstacle].fix).join(" "),
     `kubectl get nodes ${isOnlyLabel ? `--label-columns ${EXCLUDE_LABEL}` : "--show-labels"}`,
   );
-}
-
-/** What decides which nodes may announce the Service. */
-function criteriaOf(
-  { info, serving }: Pick<ServiceState, "info" | "serving">,
-  pool: Pool,
-  { parts: { config, bgp }, coverage }: ClusterInfo,
-): NodeCriteria {
-  const advertisements = {
-    layer2: advertisementsFor(info, pool, config.l2Advertisements),
-    bgp: advertisementsFor(info, pool, bgp.advertisements),
-  };
-  return { service: info, serving, advertisements, settings: coverage.options };
 }

@@ -77,6 +77,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
   const pool = poolNameOf(entry, view);
   const moves = view.moves.get(info.key) ?? [];
   const history = historyOf(moves, leader, object.metadata.creationTimestamp);
+  const draining = reportAbout(info.ingress, view.cluster.reports.draining);
   const state = withLostPods(stateOf(entry, view), lostPodsOf(entry, view.downNodes));
   return {
     service: info.key,
@@ -84,9 +85,7 @@ export function serviceReport(entry: ServiceEntry, view: ClusterView): ServiceRe
     ...(pool === undefined ? {} : { pool }),
     health: HEALTH[state.state],
     ...state,
-    ...(leader === undefined
-      ? {}
-      : { layer2: { ...layer2Report(leader, history), ...drainingOf(entry, view) } }),
+    ...(leader === undefined ? {} : { layer2: layer2Report(leader, history, draining) }),
     bgp: sent.map(({ node, peers }) => ({ node, peers })),
     history,
   };
@@ -165,17 +164,13 @@ export function assignmentOf(status: Service["status"]): Condition | undefined {
   return status?.conditions?.find(({ type }) => type === ADDRESS_ASSIGNED);
 }
 
-function drainingOf(
-  { info, leader }: ServiceEntry,
-  { cluster: { reports } }: ClusterView,
-): Pick<Layer2Report, "drainsThrough"> {
-  const draining = reportAbout(info.ingress, reports.draining);
-  const isCurrent = draining !== undefined && draining.node === leader?.node;
-  return isCurrent ? { drainsThrough: draining.formerLeader } : {};
-}
-
-function layer2Report(leader: LeaderStatus, history: readonly TimelineEntry[]): Layer2Report {
+function layer2Report(
+  leader: LeaderStatus,
+  history: readonly TimelineEntry[],
+  draining: { readonly node: string; readonly formerLeader: string } | undefined,
+): Layer2Report {
   const { node, since = "", reason, mac = "", interfaces } = leader;
   const why = describeLeaderReason(reason, entryFor(leader, history)?.from) ?? "";
-  return { node, since, why, mac, interfaces };
+  const drains = draining?.node === node ? { drainsThrough: draining.formerLeader } : {};
+  return { node, since, why, mac, interfaces, ...drains };
 }

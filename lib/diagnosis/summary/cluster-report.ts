@@ -9,7 +9,6 @@ import { configurationProblems } from "../checks/configuration-problems.ts";
 import { downNodeProblems } from "../checks/down-node-problems.ts";
 import { environmentProblems } from "../checks/environment-problems.ts";
 import { externalIpProblems } from "../checks/external-ip-problems.ts";
-import { firewallProblems } from "../checks/firewall-problems.ts";
 import { networkProblems } from "../checks/network-problems.ts";
 import { poolProblems } from "../checks/pool-problems.ts";
 import { programProblems } from "../checks/program-problems.ts";
@@ -63,7 +62,6 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...serviceProblems(view, services),
     ...sessionProblems(view),
     ...networkProblems(view),
-    ...firewallProblems(view),
     ...poolProblems(view, pools, services),
     ...selectorProblems(view),
     ...classProblems(view),
