@@ -141,9 +141,10 @@ export function refuseAddress(
       return refuse(
         reason,
         `${text} is used by ${names}${detail}. Request another address for this Service, or ` +
-          "for the other one if its clients don't need this address. To keep addresses for the " +
-          "Services that request them, put them in a pool with autoAssign: false. Only Services " +
-          "with different ports can share an address, with metallb.io/allow-shared-ip.",
+          "for the other one if its clients don't need this address. If the Services use " +
+          "different ports, you can set the same metallb.io/allow-shared-ip value on all of them " +
+          "instead. To keep addresses for the Services that request them, put them in a pool " +
+          "with autoAssign: false.",
       );
     case "key":
       return refuse(

@@ -337,6 +337,7 @@ describe("a node that doesn't answer", () => {
     expect(cluster.warnings).toEqual([
       expect.stringContaining("Updates of downNodes keep failing"),
     ]);
+    await cluster.clock.advance(6 * 3_600_000);
     expect(await cluster.laterRequests()).toBeLessThan(30);
   });
 
