@@ -16,6 +16,7 @@ import {
   services,
 } from "../../lib/kube/objects.ts";
 import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
+import type { CachedService } from "../../lib/kube/strip.ts";
 import { type WorkResult, WorkQueue } from "../../lib/kube/work-queue.ts";
 import { formatIpAddress, type IpAddress } from "../../lib/net/ip-address.ts";
 import { externalIpsOf } from "../../lib/placement/external-ips.ts";
@@ -70,7 +71,7 @@ export interface ServiceReconcilerOptions {
   readonly log: Logger;
   readonly recorder: Pick<EventRecorder, "event">;
   readonly allocator: Allocator;
-  readonly services: Informer<Service>;
+  readonly services: Informer<CachedService>;
   readonly namespaceLabels: (namespace: string) => Labels | undefined;
   readonly lbClass: string | undefined;
   readonly onResult: (key: string, result: WorkResult, error?: unknown) => void;
@@ -261,7 +262,7 @@ export class ServiceReconciler {
   }
 
   /** Call it for every change of the cache after `run`. */
-  onChange(change: Change<Service>): void {
+  onChange(change: Change<CachedService>): void {
     const { kind, object, previous } = change;
     const key = keyOf(object);
     if (kind === "deleted" || wasRestored(change)) this.#writes.delete(key);

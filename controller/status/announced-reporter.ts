@@ -27,9 +27,7 @@ import {
   type KubeObject,
   l2Advertisements,
   namespacedNameOf,
-  type Node,
   NOT_HEADLESS,
-  type Pod,
   pods,
   type Service,
   serviceBgpStatuses,
@@ -37,6 +35,7 @@ import {
   services,
 } from "../../lib/kube/objects.ts";
 import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
+import type { CachedNode, CachedPod, CachedService } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { externalIpUsers } from "../../lib/placement/external-ips.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
@@ -95,9 +94,9 @@ export interface AnnouncedReporterOptions {
   readonly recorder: Pick<EventRecorder, "event">;
   /** Herald's own namespace. */
   readonly namespace: string;
-  readonly services: Informer<Service>;
+  readonly services: Informer<CachedService>;
   readonly pools: Informer<CustomResource>;
-  readonly nodes: Informer<Node>;
+  readonly nodes: Informer<CachedNode>;
   readonly speakerStatuses: Informer<CustomResource>;
   /** More urgent work is waiting. */
   readonly isBusy: () => boolean;
@@ -120,7 +119,7 @@ export class AnnouncedReporter {
     (object) => leaderStatus(object).service,
   );
   readonly #routes = new ObjectsByService<CustomResource>((object) => routeStatus(object).service);
-  readonly #pods: Informer<Pod>;
+  readonly #pods: Informer<CachedPod>;
   readonly #l2Advertisements: Informer<CustomResource>;
   readonly #bgpAdvertisements: Informer<CustomResource>;
   readonly #sessions: Informer<CustomResource>;
@@ -250,7 +249,7 @@ export class AnnouncedReporter {
     };
   }
 
-  #serviceChanged(change: Change<Service>): void {
+  #serviceChanged(change: Change<CachedService>): void {
     const { kind, object, previous } = change;
     const key = keyOf(object);
     const useBefore = previous === undefined ? undefined : externalUseOf(previous);

@@ -1,8 +1,8 @@
 /**
  * The Kubernetes objects that Herald reads or writes, and their resource types.
  *
- * Each type picks its fields from the official model in `@kubernetes/client-node`. Informers drop
- * the other fields to save memory (strip.ts), so the types hide them too. The official models
+ * Each type picks its fields from the official model in `@kubernetes/client-node`. Informers keep
+ * fewer fields to save memory: see the `Cached` types in strip.ts. The official models
  * declare enumerations as `string`. Those that Herald compares are narrowed here.
  */
 import type * as k8s from "@kubernetes/client-node";

@@ -1,5 +1,5 @@
 /**
- * The part of an object that an informer keeps: the fields that `objects.ts` declares, and the
+ * The part of an object that an informer keeps: the fields of the `Cached` types below, and the
  * annotations that Herald reads. Most of an API server's response is something else: managed
  * fields, pod specifications, images of nodes.
  */
@@ -10,6 +10,8 @@ import {
   hasReplaceableAddresses,
 } from "../config/service-conditions.ts";
 import {
+  type Container,
+  type Endpoint,
   type EndpointSlice,
   type KubeObject,
   type Node,
@@ -21,6 +23,43 @@ import {
   type ServicePort,
 } from "./objects.ts";
 
+type Spec<T extends { spec?: unknown }> = NonNullable<T["spec"]>;
+type Status<T extends { status?: unknown }> = NonNullable<T["status"]>;
+
+interface CachedObject {
+  metadata: Pick<ObjectMeta, (typeof METADATA_FIELDS)[number] | "annotations">;
+}
+
+/** A Service in the controller's cache. Most fields are kept only for the type LoadBalancer. */
+export interface CachedService extends CachedObject, Pick<Service, "status"> {
+  spec: Pick<Spec<Service>, (typeof LOAD_BALANCER_FIELDS)[number] | "externalIPs" | "ports">;
+}
+
+/** A Service in a speaker's cache. Only the API server's Service has `clusterIP`. */
+export interface SpeakerService extends CachedObject, Pick<Service, "status"> {
+  spec: Pick<Spec<Service>, (typeof SPEAKER_FIELDS)[number] | "clusterIP" | "ports">;
+}
+
+/** It has only the conditions Ready and NetworkUnavailable. */
+export interface CachedNode extends CachedObject, Pick<Node, "status"> {
+  spec?: Pick<Spec<Node>, "unschedulable">;
+}
+
+/** It has only the condition Ready. */
+export interface CachedPod extends CachedObject {
+  spec?: Pick<Spec<Pod>, "nodeName" | "hostNetwork"> & {
+    containers?: Pick<Container, (typeof CONTAINER_FIELDS)[number]>[];
+  };
+  status?: Pick<Status<Pod>, (typeof POD_STATUS_FIELDS)[number]> & Pick<Status<Node>, "conditions">;
+}
+
+export interface CachedEndpointSlice extends Pick<EndpointSlice, "addressType"> {
+  metadata: Pick<ObjectMeta, (typeof IDENTITY)[number] | "labels">;
+  /** `addresses` is always empty. */
+  endpoints?: Pick<Endpoint, "addresses" | "nodeName" | "conditions" | "targetRef">[] | null;
+  ports?: { name?: string }[] | null;
+}
+
 type AnyObject = KubeObject & Record<string, unknown>;
 
 /**
@@ -29,7 +68,7 @@ type AnyObject = KubeObject & Record<string, unknown>;
  */
 export function stripFor<T extends KubeObject>(type: ResourceType<T>): (object: T) => T {
   const body = bodies[`${type.group}/${type.plural}`] ?? keepBody;
-  // Every body function keeps all fields that the kind's own type declares.
+  // Only optional fields are dropped. Declare the informer with the kind's `Cached` type.
   return (object) =>
     ({
       metadata: stripMetadata(object.metadata),
@@ -51,6 +90,14 @@ const bodies: Readonly<Record<string, (object: AnyObject) => object>> = {
 
 const IDENTITY = ["name", "namespace", "uid", "resourceVersion"] as const;
 
+const METADATA_FIELDS = [
+  ...IDENTITY,
+  "generation",
+  "creationTimestamp",
+  "deletionTimestamp",
+  "labels",
+] as const;
+
 /** What an informer needs of every object. */
 export function identityOf(metadata: ObjectMeta): ObjectMeta {
   return defined(metadata, IDENTITY);
@@ -61,13 +108,7 @@ export function identityOf(metadata: ObjectMeta): ObjectMeta {
  * read. The key of one probably misspelled annotation stays, for a warning.
  */
 export function stripMetadata(metadata: ObjectMeta): ObjectMeta {
-  const kept: ObjectMeta = defined(metadata, [
-    ...IDENTITY,
-    "generation",
-    "creationTimestamp",
-    "deletionTimestamp",
-    "labels",
-  ]);
+  const kept: ObjectMeta = defined(metadata, METADATA_FIELDS);
   if (metadata.annotations !== undefined) {
     const unknown = unknownKey(metadata.annotations);
     const annotations = {
@@ -84,20 +125,22 @@ function keepBody(object: AnyObject): object {
   return body;
 }
 
+const CONTAINER_FIELDS = ["name", "image", "args"] as const;
+
+const POD_STATUS_FIELDS = ["phase", "podIP", "podIPs", "hostIP", "hostIPs"] as const;
+
 /** Controllers and speakers only follow the pods of speakers, and read their flags. */
 function stripPod(object: KubeObject): object {
   const { spec, status } = object as Pod;
   const kept: Pick<Pod, "spec" | "status"> = {};
   if (spec !== undefined) {
     kept.spec = defined(spec, ["nodeName", "hostNetwork"]);
-    const containers = spec.containers?.map((container) =>
-      defined(container, ["name", "image", "args"]),
-    );
+    const containers = spec.containers?.map((container) => defined(container, CONTAINER_FIELDS));
     if (containers !== undefined) kept.spec.containers = containers;
   }
   if (status !== undefined) {
     kept.status = {
-      ...defined(status, ["phase", "podIP", "podIPs", "hostIP", "hostIPs"]),
+      ...defined(status, POD_STATUS_FIELDS),
       ...conditionsOf(status, ["Ready"]),
     };
   }
@@ -153,11 +196,18 @@ export function isApiService({ namespace, name }: Service["metadata"]): boolean 
   return namespace === "default" && name === "kubernetes";
 }
 
+const SPEAKER_FIELDS = [
+  "type",
+  "loadBalancerClass",
+  "externalTrafficPolicy",
+  "loadBalancerSourceRanges",
+] as const;
+
 /**
  * What a speaker needs of a Service. Every node keeps all Services, so a speaker keeps fewer fields
  * than the controller.
  */
-export function stripServiceForSpeaker({ metadata, spec, status }: Service): Service {
+export function stripServiceForSpeaker({ metadata, spec, status }: Service): SpeakerService {
   if (spec.type !== "LoadBalancer") {
     const kept = defined(spec, isApiService(metadata) ? ["type", "clusterIP", "ports"] : ["type"]);
     return { metadata: identityOf(metadata), spec: kept };
@@ -170,12 +220,7 @@ export function stripServiceForSpeaker({ metadata, spec, status }: Service): Ser
   return {
     metadata: stripMetadata(metadata),
     spec: {
-      ...defined(spec, [
-        "type",
-        "loadBalancerClass",
-        "externalTrafficPolicy",
-        "loadBalancerSourceRanges",
-      ]),
+      ...defined(spec, SPEAKER_FIELDS),
       ...portsOf(spec),
     },
     status: { loadBalancer: { ingress }, ...(conditions !== undefined && { conditions }) },

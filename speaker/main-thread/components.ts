@@ -9,20 +9,23 @@ import { EventRecorder } from "../../lib/kube/event-recorder.ts";
 import { Informer } from "../../lib/kube/informer.ts";
 import {
   type CustomResource,
-  type EndpointSlice,
   endpointSlices,
   ipAddressPools,
   type KubeObject,
   l2Advertisements,
-  type Node,
   nodes,
   NOT_HEADLESS,
   type OwnerReference,
-  type Service,
   serviceL2Statuses,
   services,
 } from "../../lib/kube/objects.ts";
-import { isApiService, stripServiceForSpeaker } from "../../lib/kube/strip.ts";
+import {
+  type CachedEndpointSlice,
+  type CachedNode,
+  type SpeakerService,
+  isApiService,
+  stripServiceForSpeaker,
+} from "../../lib/kube/strip.ts";
 import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { AddressTable } from "../../lib/placement/address-table.ts";
 import { tcpPortsOf } from "../../lib/placement/object-info.ts";
@@ -60,9 +63,9 @@ export interface Watcher {
 
 /** The informers that must be in sync before the first table is sent. */
 interface Informers {
-  readonly services: Informer<Service>;
-  readonly slices: Informer<EndpointSlice>;
-  readonly nodes: Informer<Node>;
+  readonly services: Informer<SpeakerService>;
+  readonly slices: Informer<CachedEndpointSlice>;
+  readonly nodes: Informer<CachedNode>;
   readonly pools: Informer<CustomResource>;
   readonly advertisements: Informer<CustomResource>;
 }

@@ -3,7 +3,8 @@
  * The firewall follows the leader election, and the election never waits for the firewall.
  */
 import type { Informer } from "../../../lib/kube/informer.ts";
-import type { CustomResource, Node } from "../../../lib/kube/objects.ts";
+import type { CustomResource } from "../../../lib/kube/objects.ts";
+import type { CachedNode } from "../../../lib/kube/strip.ts";
 import { familyOf, type IpFamily } from "../../../lib/net/ip-address.ts";
 import type { AddressTable } from "../../../lib/placement/address-table.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
@@ -51,7 +52,7 @@ export interface FirewallOptions {
   readonly log: Logger;
   readonly nftables: Nftables;
   readonly table: Pick<AddressTable, "rows" | "row" | "addressesOf">;
-  readonly nodes: Pick<Informer<Node>, "list" | "get">;
+  readonly nodes: Pick<Informer<CachedNode>, "list" | "get">;
   /** The ServiceL2Statuses of all nodes. */
   readonly leaders: Pick<Informer<CustomResource>, "list">;
   readonly hasKubeProxy: () => boolean;

@@ -4,18 +4,19 @@
  */
 import { type EventRecorder, referenceTo } from "../../../lib/kube/event-recorder.ts";
 import type { Informer } from "../../../lib/kube/informer.ts";
-import { type EventBody, type Service, services } from "../../../lib/kube/objects.ts";
+import { type EventBody, services } from "../../../lib/kube/objects.ts";
+import type { SpeakerService } from "../../../lib/kube/strip.ts";
 
 /** Writes events about Services ("namespace/name") on behalf of one node. */
 export class ServiceEvents {
   readonly #recorder: Pick<EventRecorder, "event">;
   readonly #node: string;
-  readonly #services: Pick<Informer<Service>, "get">;
+  readonly #services: Pick<Informer<SpeakerService>, "get">;
 
   constructor(
     recorder: Pick<EventRecorder, "event">,
     node: string,
-    services: Pick<Informer<Service>, "get">,
+    services: Pick<Informer<SpeakerService>, "get">,
   ) {
     this.#recorder = recorder;
     this.#node = node;

@@ -2,6 +2,7 @@
 import { Informer, type InformerOptions } from "../../../lib/kube/informer.ts";
 import { isMetalLb, metalLbSelectors } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
+import type { CachedPod } from "../../../lib/kube/strip.ts";
 
 const NOT_RUNNING: readonly (string | undefined)[] = ["Pending", "Succeeded", "Failed"];
 
@@ -20,7 +21,7 @@ export interface MetalLbSpeakersOptions extends Pick<
 
 export class MetalLbSpeakers {
   readonly #onNodes: MetalLbSpeakersOptions["onNodes"];
-  readonly #informers: readonly Informer<Pod>[];
+  readonly #informers: readonly Informer<CachedPod>[];
   #nodes: readonly string[] = [];
 
   constructor({ onNodes, ...options }: MetalLbSpeakersOptions) {

@@ -7,6 +7,7 @@ import type { KubeClient } from "../../../lib/kube/client.ts";
 import { Informer } from "../../../lib/kube/informer.ts";
 import { isMetalLb } from "../../../lib/kube/metallb-pods.ts";
 import { type Pod, pods } from "../../../lib/kube/objects.ts";
+import type { CachedPod } from "../../../lib/kube/strip.ts";
 import { formatIpAddress, type IpFamily, parseIpAddress } from "../../../lib/net/ip-address.ts";
 import { nonEmpty } from "../../../lib/non-empty.ts";
 import { isNotReady } from "../../../lib/placement/object-info.ts";
@@ -34,7 +35,7 @@ export interface SpeakerPodsOptions {
 /** Watches the pods of the other speakers. */
 export class SpeakerPods {
   readonly #options: SpeakerPodsOptions;
-  readonly #informer: Informer<Pod>;
+  readonly #informer: Informer<CachedPod>;
   #lastSent: string | undefined;
 
   constructor(options: SpeakerPodsOptions) {

@@ -6,7 +6,8 @@
 import type { Config } from "../../../lib/config/config.ts";
 import { type Change, type Informer } from "../../../lib/kube/informer.ts";
 import { ObjectsByService } from "../../../lib/kube/objects-by-service.ts";
-import { type EndpointSlice, keyOf, type Node, type Service } from "../../../lib/kube/objects.ts";
+import { type EndpointSlice, keyOf, type Service } from "../../../lib/kube/objects.ts";
+import type { CachedEndpointSlice, CachedNode, SpeakerService } from "../../../lib/kube/strip.ts";
 import type { AddressTable, TableChange } from "../../../lib/placement/address-table.ts";
 import {
   Coverage,
@@ -44,7 +45,7 @@ export interface TableReconcilerOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: AddressTable;
-  readonly services: Pick<Informer<Service>, "get" | "list">;
+  readonly services: Pick<Informer<SpeakerService>, "get" | "list">;
   /** See `LeaderStatuses`. */
   readonly nodeOfMetalLb: (service: string) => string | undefined;
   readonly send: (message: ToPacketThread) => void;
@@ -102,7 +103,7 @@ export class TableReconciler {
     this.#invalidateAll();
   }
 
-  serviceChanged({ kind, object, previous }: Change<Service>): void {
+  serviceChanged({ kind, object, previous }: Change<SpeakerService>): void {
     if (!isLoadBalancer(object) && !isLoadBalancer(previous)) return;
     if (kind === "updated" && isSameService(object, previous)) return;
     this.#invalidate(keyOf(object));
@@ -115,7 +116,7 @@ export class TableReconciler {
     if (!isKnown) this.#invalidate(service);
   }
 
-  endpointsChanged(change: Change<EndpointSlice>): void {
+  endpointsChanged(change: Change<CachedEndpointSlice>): void {
     const keys = this.#slices.apply(change);
     const hasEndpoint = change.kind !== "deleted" && servingOf(endpointInfo(change.object)).any;
     for (const key of keys) {
@@ -145,7 +146,7 @@ export class TableReconciler {
    * Reconciles all Services if the Node has changed in a way that affects eligibility. Other
    * changes are ignored, because Nodes are updated every few seconds.
    */
-  nodeChanged(change: Change<Node>): void {
+  nodeChanged(change: Change<CachedNode>): void {
     const { name } = change.object.metadata;
     this.#noteReadiness(name, change.kind !== "deleted" && isNotReady(change.object));
     if (change.kind === "deleted") {
