@@ -7,7 +7,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 MKDOCS := NO_MKDOCS_2_WARNING=1 dist/site-tools/bin/mkdocs build --strict
 
 .PHONY: help setup build deploy publish image package manifests plugin install-plugin site
-.PHONY: demo recording lab test test-e2e soak coverage bench clean
+.PHONY: demo demo-image demo-kind recording lab test test-e2e soak coverage bench clean
 
 help: ## list these commands
 	@grep -E '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | \
@@ -55,10 +55,19 @@ site: ## build the documentation as a web site in dist/site, and check its links
 		$(MKDOCS) --config-file scripts/mkdocs-links.yml --site-dir "$$scratch"
 
 demo: ## install Herald with Helm on kind, and show a failover; KEEP=1 keeps the cluster
-	@scripts/setup npm image kind
-	@mkdir -p dist && echo "Building the image, which takes a few minutes the first time"
-	@scripts/image >dist/image.log 2>&1 || { tail -n 20 dist/image.log; exit 1; }
+	@scripts/setup kind-check npm image
+	@$(MAKE) --no-print-directory --jobs=2 demo-image demo-kind
 	@scripts/with-docker scripts/demo $(if $(KEEP),--keep)
+
+# These two run at the same time. The first mostly waits for downloads, and the second compiles.
+demo-image:
+	@mkdir -p dist && echo "Building the image, which takes a few minutes the first time"
+	@set -o pipefail; scripts/image 2>&1 | tee dist/image.log | \
+		sed -nuE 's/^(\[1\/2\] STEP|#[0-9]+ \[build) +([0-9]+)\/([0-9]+).*/image: step \2 of \3/p' || \
+		{ tail -n 20 dist/image.log; exit 1; }
+
+demo-kind:
+	@scripts/setup kind
 
 recording: ## record a failover on the live map of `npm start`, for the README
 	@scripts/setup playground recording

@@ -33,6 +33,8 @@ need_kind() {
       "To see a failover without Docker, run 'npm start'."
 }
 
+need_kind_check() { need_kind; }
+
 setup_kind() {
   mkdir -p "$cache/kind/bin"
   if has_kind; then return; fi
