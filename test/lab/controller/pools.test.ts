@@ -1,5 +1,7 @@
 /** What needs a real API server. The rules of assignment are tested in controller/. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { signalProgram } from "../../../lab/cluster/herald-processes.ts";
 import { eventually } from "../../../lab/eventually.ts";
@@ -16,10 +18,29 @@ import {
 import { advertisement, pool } from "../../../lab/resources.ts";
 import { clear, describeOnLab } from "../describe-on-lab.ts";
 import { expectErrors } from "../logged-errors.ts";
-import { service } from "../walkthrough/manifests.ts";
+import { app, service } from "../walkthrough/manifests.ts";
 
 const CONTROLLER = { node: "node1", program: "controller" } as const;
 const TEAM = "test.herald/team";
+/** An admission policy that refuses every ServiceL2Status. */
+const HOUSE_RULE = `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: { name: house-rule }
+spec:
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [metallb.io]
+        apiVersions: ["*"]
+        operations: [CREATE]
+        resources: [servicel2statuses]
+  validations: [{ expression: "false", reason: Forbidden }]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: { name: house-rule }
+spec: { policyName: house-rule, validationActions: [Deny] }
+`;
 const RED = { matchLabels: { [TEAM]: "red" } };
 
 describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, (lab) => {
@@ -220,6 +241,50 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
     await expectCounters(lab(), [1, 0, 9, 0]);
   });
 
+  test("the log names a policy that refuses a status, once, and says when that ends", async () => {
+    const path = join(lab().logFolder, "speaker-node1.log");
+    const start = readFileSync(path, "utf8").length;
+    const logged = (text: string): string[] =>
+      readFileSync(path, "utf8")
+        .slice(start)
+        .split("\n")
+        .filter((line) => line.includes(text));
+    const lift = (): Promise<string> =>
+      lab().kubectl(["delete", "--ignore-not-found", "-f", "-"], { input: HOUSE_RULE });
+    onTestFinished(async () => void (await lift()));
+    await lab().apply(HOUSE_RULE);
+    const status = {
+      apiVersion: "metallb.io/v1beta1",
+      kind: "ServiceL2Status",
+      metadata: { name: "trial" },
+    };
+    const create = ["create", "--dry-run=server", "-n", "metallb-system", "-f", "-"];
+    await eventually(
+      () => assert.rejects(lab().kubectl(create, { input: JSON.stringify(status) }), /house-rule/),
+      { ...WITHIN, what: "the policy is enforced" },
+    );
+
+    await lab().apply(
+      `${pool("main", ["172.20.250.10/32"])}${advertisement("all")}---\n${app({ name: "web" })}`,
+    );
+    await eventually(() => assert.match(logged("updatesFailing").join(), /house-rule/), {
+      ...WITHIN,
+      what: "a warning",
+    });
+    const speaker = { node: "node1", program: "speaker" } as const;
+    assert.equal(
+      await metricOf(lab(), speaker, "herald_failing_updates", { queue: "servicel2statuses" }),
+      1,
+    );
+
+    await lift();
+    await eventually(() => assert.equal(logged("updatesRecovered").length, 1), {
+      ...WITHIN,
+      what: "the recovery",
+    });
+    assert.equal(logged("house-rule").length, 1);
+  });
+
   test("the memberlist Secret is created once, and outlives the Deployment", async () => {
     const read = async (): Promise<{
       metadata: { uid: string; ownerReferences?: unknown[] };
@@ -238,6 +303,37 @@ describeOnLab("pools", { name: "pools", nodes: 1, herald: { controllers: 1 } }, 
     );
     await expectAddress(lab(), "after-restart");
     assert.deepEqual(await read(), before);
+  });
+
+  test("the ConfigurationState outlives all controller pods, but not the Deployment", async () => {
+    const kubectl = (...args: string[]): Promise<string> =>
+      lab().kubectl([...args, "-n", "metallb-system"]);
+    const uid = (): Promise<string> =>
+      kubectl(
+        "get",
+        "configurationstate/controller",
+        "--ignore-not-found",
+        "--output=jsonpath={.metadata.uid}",
+      );
+    await lab().startHerald({ controllers: 1 });
+    const before = await eventually(async () => (await uid()) || assert.fail("no object"), {
+      ...WITHIN,
+      what: "the object",
+    });
+    // In the foreground, a pod goes only after the garbage collector has handled what it owns.
+    await kubectl(
+      "delete",
+      "pods",
+      "--selector=app.kubernetes.io/component=controller",
+      "--cascade=foreground",
+    );
+    assert.equal(await uid(), before);
+
+    await kubectl("delete", "deployment/controller");
+    await eventually(async () => assert.equal(await uid(), ""), {
+      ...WITHIN,
+      what: "its deletion",
+    });
   });
 });
 
