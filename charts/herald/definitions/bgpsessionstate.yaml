@@ -104,6 +104,7 @@ spec:
                 bgpStatus:
                   description: >-
                     State of the BGP session. Routes are advertised only in the Established state.
+                    A session that has failed shows Idle until it is established again.
                   type: string
                   enum: [Idle, Connect, OpenSent, OpenConfirm, Established]
                 bfdStatus:

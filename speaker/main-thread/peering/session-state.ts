@@ -44,7 +44,7 @@ function hasUnexpectedSource({ peer, status, nodeAddresses }: SessionFacts): boo
   return nodeAddresses.length > 0 && !nodeAddresses.includes(status.sourceAddress);
 }
 
-/** The status without `node` and `since`. In the merge patch, null deletes a field. */
+/** The status without `node`, `since`, and `bgpStatus`. In the merge patch, null deletes a field. */
 export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
   const { peer, status } = facts;
   return {
@@ -52,7 +52,6 @@ export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
     peer: describePeer(peer),
     vrf: peer.vrf ?? "",
     sourceAddress: status?.sourceAddress ?? null,
-    bgpStatus: status?.state ?? "Idle",
     bfdStatus: bfd.state,
     addressFamilies: (status?.families ?? familiesOf(peer)).map((family) => {
       const nextHop = status?.nextHops[family];
