@@ -14,7 +14,7 @@ import type { ClusterView, ServiceEntry } from "../../lib/diagnosis/view/cluster
 import { countOf, listOf } from "../../lib/diagnosis/wording.ts";
 import { serviceL2Statuses } from "../../lib/kube/objects.ts";
 import { sleep } from "../../lib/runtime/clock.ts";
-import { leaderStatus } from "../../lib/status/parse-statuses.ts";
+import { leaderStatus, type LeaderStatus } from "../../lib/status/parse-statuses.ts";
 import { type Cluster, limitOf, openCluster, readAgain } from "../cluster/open-cluster.ts";
 import { findServices, selectServices, serviceArgument } from "../cluster/service-argument.ts";
 import { limitReport } from "../cluster/show.ts";
@@ -127,8 +127,10 @@ async function testAgain(
     return state?.kind === "untested" && state.awaitsTest === true;
   };
   const testable = entries.filter(isTestable);
-  const services = new Set(testable.map(({ info }) => info.key));
-  const tested = l2Statuses.filter((object) => services.has(leaderStatus(object).service));
+  // A node in another network can have a status too, which nobody tests.
+  const leaders = new Map(testable.map(({ info, leader }) => [info.key, leader?.node]));
+  const isOfLeader = ({ service, node }: LeaderStatus): boolean => leaders.get(service) === node;
+  const tested = l2Statuses.filter((object) => isOfLeader(leaderStatus(object)));
   for (const { metadata } of tested) {
     await client.patch(
       serviceL2Statuses,
@@ -152,7 +154,7 @@ async function testAgain(
     const { items } = await client.list(serviceL2Statuses, { namespace });
     const untested = items
       .map(leaderStatus)
-      .filter(({ service, test }) => test === undefined && services.has(service));
+      .filter((status) => status.test === undefined && isOfLeader(status));
     if (untested.length < pending) {
       pending = untested.length;
       end = clock.now() + timeoutMs;
