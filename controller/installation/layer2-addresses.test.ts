@@ -110,14 +110,14 @@ test.each([
 ])("backs off after '$message', says why once, and recovers", async ({ code, message }) => {
   const scene = new Scene();
   const error = new KubeError({ code, reason: "", message });
-  scene.client.failNext({ verb: "patch", times: 100, error });
+  scene.client.failNext({ verb: "patch", times: 220, error });
   await scene.run(FIRST);
   await scene.clock.advance(HOUR_MS);
-  expect(scene.writes).toBeLessThan(100);
+  expect(scene.writes).toBeLessThan(220);
   expect(scene.errors).toEqual([expect.stringContaining(message)]);
   expect(scene.events).toHaveLength(1);
 
-  await scene.clock.advance(HOUR_MS);
+  await scene.clock.advance(24 * HOUR_MS);
   expect(scene.specs()).toEqual([{ addresses: FIRST }, { ipAddressPools: ["herald"] }]);
   expect(scene.errors).toEqual([]);
 });

@@ -8,6 +8,7 @@
  */
 import { VALID } from "../../lib/config/check-each.ts";
 import { messageOf } from "../../lib/error-message.ts";
+import { Corrections } from "../../lib/kube/backoff.ts";
 import { isConflict, isUnanswered, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { Informer } from "../../lib/kube/informer.ts";
@@ -28,7 +29,7 @@ import type { Random } from "../../lib/runtime/random.ts";
 const NAME = "herald";
 const LAST_APPLIED = "metallb.io/last-applied-spec";
 const KEY = "layer2Addresses";
-/** Changes within this time are handled once, even if another program keeps deleting an object. */
+/** Changes within this time are handled once. It grows if a program keeps deleting an object. */
 const GATHER_MS = 1_000;
 const BACKOFF = { baseBackoffMs: 1_000, maxBackoffMs: 60_000 };
 
@@ -54,6 +55,7 @@ interface Target {
 export class Layer2Addresses {
   readonly #options: Layer2AddressesOptions;
   readonly #queue: WorkQueue;
+  readonly #corrections: Corrections;
   readonly #pool: Target;
   /** The pool comes first, so that someone else's pool is never announced. */
   readonly #targets: readonly Target[];
@@ -65,6 +67,7 @@ export class Layer2Addresses {
     const { clock, random, log, addresses } = options;
     this.#options = options;
     this.#queue = new WorkQueue({ name: KEY, clock, random, log, ...BACKOFF });
+    this.#corrections = new Corrections(clock, GATHER_MS);
     this.#pool = this.#target(ipAddressPools, { addresses });
     this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];
   }
@@ -97,7 +100,10 @@ export class Layer2Addresses {
       fieldSelector: `metadata.name=${NAME}`,
       // The default would drop the annotation.
       transform: (object) => object,
-      onChange: () => this.#queue.addAfter(KEY, GATHER_MS),
+      onChange: ({ kind }) => {
+        if (kind === "deleted") this.#queue.cancel(KEY);
+        this.#queue.addAfter(KEY, kind === "deleted" ? this.#corrections.waitMs(KEY) : GATHER_MS);
+      },
     });
     return { type, spec, informer };
   }
@@ -120,8 +126,7 @@ export class Layer2Addresses {
       } catch (error) {
         const isTransient = isUnanswered(error) || isConflict(error);
         if (!isTransient) this.#reportNotApplied(target, describeRefusal(target, error));
-        // Not thrown: the queue would take a failing webhook for an outage, and not back off.
-        return "retry";
+        throw error;
       }
     }
     // `doctor` finds the errors of a pool by itself, so they need only an event.
@@ -143,6 +148,7 @@ export class Layer2Addresses {
     // An object that the cache doesn't have yet can be someone else's.
     const force = stored !== undefined;
     await client.patch(type, name, object, { type: "apply", fieldManager: KEY, force });
+    this.#corrections.made(KEY);
     log.info("layer2AddressesApplied", {
       msg: `Applied the Helm value layer2Addresses to the ${type.kind} ${NAME}`,
     });
