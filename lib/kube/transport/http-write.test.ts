@@ -79,6 +79,26 @@ test("a server without TLS, or with an untrusted certificate, is unreachable", a
   }
 });
 
+test("a certificate that isn't accepted causes fewer and fewer handshakes", async () => {
+  const { server } = await connect("https", () => {});
+  let handshakes = 0;
+  server.on("connection", () => (handshakes += 1));
+  const kubeConfig = new KubeConfig();
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  kubeConfig.loadFromClusterAndUser(
+    { name: "c", server: url, skipTLSVerify: false },
+    { name: "u", token: "secret" },
+  );
+  const clock = new FakeClock();
+  const client = createKubeClient({ kubeConfig, userAgent: "test/1", clock });
+  cleanups.push(() => client.close());
+  for (let second = 0; second < 300; second++) {
+    await expect(client.patch(namespaces, name, {})).rejects.toThrow(/self-signed certificate/);
+    await clock.advance(1_000);
+  }
+  expect(handshakes).toBeLessThan(35);
+});
+
 test("a TLS handshake that hangs times out", async () => {
   const taken = Promise.withResolvers<Socket>();
   const silent = createTcpServer((socket) => taken.resolve(socket));
