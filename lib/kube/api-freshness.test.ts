@@ -122,3 +122,24 @@ describe("ApiFreshness", () => {
     await stop();
   });
 });
+
+test("warns once about each cause of an outage", async () => {
+  const clock = new FakeClock();
+  const reasons: string[] = [];
+  let message = "connection refused";
+  const freshness = new ApiFreshness({
+    client: {
+      probe: () => Promise.reject(new KubeError({ code: 0, reason: "Unreachable", message })),
+    },
+    followed: [],
+    clock,
+    random: seededRandom(1),
+    log: { ...silentLogger, warn: (_, fields) => void reasons.push(String(fields?.["reason"])) },
+  });
+  freshness.start();
+  await clock.advance(60_000);
+  message = "certificate has expired";
+  await clock.advance(60_000);
+  await freshness.stop();
+  expect(reasons).toEqual(["KubeError: connection refused", `KubeError: ${message}`]);
+});
