@@ -387,3 +387,20 @@ test("a result that the API server refuses is written less and less often", asyn
   expect(fixture.patches - before).toBeGreaterThan(0);
   expect(fixture.patches - before).toBeLessThanOrEqual(7);
 });
+
+test("another failure replaces the known one only if it lasts", async () => {
+  const fixture = new TesterFixture();
+  const ports = new Map<number, PortState>([[80, "closed"]]);
+  fixture.ports = ports;
+  await fixture.pass(10_000);
+  const before = fixture.patches;
+  const tests = fixture.tests.length;
+  ports.set(80, "filtered");
+  while (fixture.tests.length < tests + 3) await fixture.pass(100);
+  ports.set(80, "closed");
+  await fixture.pass(60_000);
+  expect(fixture.patches).toBe(before);
+  ports.set(80, "filtered");
+  await fixture.pass(60_000);
+  expect(fixture.patches).toBe(before + 1);
+});
