@@ -26,7 +26,8 @@ interface AuditEvent {
   readonly stageTimestamp: string;
   readonly verb: string;
   readonly userAgent?: string;
-  readonly user: { readonly username: string };
+  /** A request that failed authentication, as during a stall, has no username. */
+  readonly user: { readonly username?: string };
   readonly objectRef?: Readonly<Partial<Record<"resource" | "subresource" | "name", string>>>;
   readonly responseStatus?: { readonly code?: number };
 }
@@ -85,7 +86,7 @@ function requestOf(event: AuditEvent): Request {
   const { user, userAgent = "", verb, objectRef, responseStatus, stageTimestamp } = event;
   const { resource = "other", subresource, name = "" } = objectRef ?? {};
   return {
-    account: user.username.split(":").at(-1) ?? "",
+    account: user.username?.split(":").at(-1) ?? "",
     agent: userAgent.split("/")[0] ?? "",
     verb,
     resource: subresource === undefined ? resource : `${resource}/${subresource}`,
