@@ -18,6 +18,8 @@ const BUNDLE = "trusted.crt";
  * running replica's certificate is dropped, the replica adds it again.
  */
 export const MAX_CERTIFICATES = 16;
+/** Most writes in a row that another replica may get ahead of. */
+const MAX_ATTEMPTS = 5;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export interface CertificateSecretOptions {
@@ -35,6 +37,7 @@ export interface CertificateSecretOptions {
 export async function publishCertificate(
   options: CertificateSecretOptions,
   certificatePem: string,
+  attemptsLeft = MAX_ATTEMPTS,
 ): Promise<string> {
   const { client, namespace, secretName: name } = options;
   const secret = await client.get(secrets, { namespace, name }).catch((error: unknown) => {
@@ -57,8 +60,8 @@ export async function publishCertificate(
     return bundle;
   } catch (error) {
     // Another replica wrote first.
-    if (!isConflict(error)) throw error;
-    return publishCertificate(options, certificatePem);
+    if (!isConflict(error) || attemptsLeft <= 1) throw error;
+    return publishCertificate(options, certificatePem, attemptsLeft - 1);
   }
 }
 

@@ -3,6 +3,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { KubeError } from "../../lib/kube/client.ts";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { secrets } from "../../lib/kube/objects.ts";
 import { FakeClock } from "../../lib/runtime/clock-fake.ts";
@@ -58,6 +59,29 @@ test("sends no request while nothing changes, and restores a deleted Secret", as
   client.remove(secrets, name);
   await clock.advance(2_000);
   expect(client.peek(secrets, name)).toBeDefined();
+});
+
+test("backs off while another program keeps deleting the Secret", async () => {
+  const client = new FakeKubeClient();
+  const name = { namespace: "metallb-system", name: "c" };
+  const { webhooks } = start({ client });
+  await expect.poll(() => webhooks.port, { timeout: 20_000 }).toBeDefined();
+  for (let second = 0; second < 600; second++) {
+    if (client.peek(secrets, name) !== undefined) client.remove(secrets, name);
+    await clock.advance(1_000);
+  }
+  expect(client.calls.filter(({ verb }) => verb === "create").length).toBeLessThan(40);
+});
+
+test("reports a conflict that never ends, and backs off", async () => {
+  const client = new FakeKubeClient();
+  const error = new KubeError({ code: 409, reason: "Conflict", message: "house rule" });
+  client.failNext({ verb: "create", times: 10_000, error });
+  const { webhooks, warnings } = start({ client });
+  await expect.poll(() => webhooks.port, { timeout: 20_000 }).toBeDefined();
+  await clock.advance(600_000);
+  expect(warnings).toEqual([["webhooksDelayed", expect.anything()]]);
+  expect(client.calls.filter(({ verb }) => verb === "create").length).toBeLessThan(200);
 });
 
 test("reports a missing certificate or a port in use once, and retries", async () => {

@@ -83,8 +83,6 @@ export class Webhooks {
   readonly #options: WebhooksOptions;
   #server: JsonServer | undefined;
   #certificate: IssuedCertificate | undefined;
-  /** Whether the latest check has written the registration. */
-  #hasRegistered = false;
   /** Aborted when a watch reports a change. */
   #unchanged = new AbortController();
 
@@ -109,10 +107,9 @@ export class Webhooks {
     let problem: string | undefined;
     const corrections = new Corrections(clock, MIN_PAUSE_MS);
     while (!signal.aborted) {
-      const isDue =
-        problem !== undefined || this.#unchanged.signal.aborted || !this.#hasCertificate;
+      const hasChanged = this.#unchanged.signal.aborted;
+      const isDue = problem !== undefined || hasChanged || !this.#hasCertificate;
       this.#unchanged = new AbortController();
-      this.#hasRegistered = false;
       const failure = isDue ? await this.reconcile().then(() => undefined, String) : undefined;
       // A failure that repeats is logged only once.
       if (failure !== undefined && failure !== problem) {
@@ -122,7 +119,7 @@ export class Webhooks {
         });
       }
       problem = failure;
-      const isTroubled = failure !== undefined || this.#hasRegistered;
+      const isTroubled = failure !== undefined || hasChanged;
       const pauseMs = isTroubled ? corrections.waitMs(WEBHOOK_CONFIGURATION) : MIN_PAUSE_MS;
       await sleep(clock, Math.min(pauseMs, MAX_PAUSE_MS), signal);
       corrections.made(WEBHOOK_CONFIGURATION);
@@ -199,12 +196,11 @@ export class Webhooks {
         const changes = [await register(registration)];
         if (hasConversion === true) changes.push(await registerConversion(registration));
         if (!changes.includes(true)) return;
-        this.#hasRegistered = true;
         log.info("webhooksRegistered", {
           msg: "The API server now trusts Herald's webhook certificate",
         });
       } catch (error) {
-        if (!isConflict(error)) throw error;
+        if (!isConflict(error) || attempt === MAX_REGISTRATIONS - 1) throw error;
       }
     }
   }
