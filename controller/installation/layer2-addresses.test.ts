@@ -122,6 +122,26 @@ test.each([
   expect(scene.errors).toEqual([]);
 });
 
+test.each(["deletes", "restores"])("backs off while a program %s the pool", async (action) => {
+  const scene = new Scene();
+  await scene.run(FIRST);
+  const old = scene.client.peek(ipAddressPools, NAME);
+  expect.assert(old !== undefined);
+  await scene.run(SECOND);
+  for (let second = 0, seen = 0; second < 600; second++) {
+    if (scene.writes > seen) {
+      if (action === "deletes") scene.client.remove(ipAddressPools, NAME);
+      else scene.client.put(ipAddressPools, old);
+    }
+    seen = scene.writes;
+    await scene.clock.advance(1_000);
+  }
+  expect(scene.writes).toBeLessThan(40);
+
+  await scene.clock.advance(60_000);
+  expect(scene.specs()[0]).toEqual({ addresses: SECOND });
+});
+
 test("does nothing if the term has ended before it starts", async () => {
   const { client, clock } = new Scene();
   const stopped = new Layer2Addresses({

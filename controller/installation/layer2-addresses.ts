@@ -29,7 +29,7 @@ import type { Random } from "../../lib/runtime/random.ts";
 const NAME = "herald";
 const LAST_APPLIED = "metallb.io/last-applied-spec";
 const KEY = "layer2Addresses";
-/** Changes within this time are handled once. It grows if a program keeps deleting an object. */
+/** Changes within this time are handled once. */
 const GATHER_MS = 1_000;
 const BACKOFF = { baseBackoffMs: 1_000, maxBackoffMs: 60_000 };
 
@@ -67,7 +67,7 @@ export class Layer2Addresses {
     const { clock, random, log, addresses } = options;
     this.#options = options;
     this.#queue = new WorkQueue({ name: KEY, clock, random, log, ...BACKOFF });
-    this.#corrections = new Corrections(clock, GATHER_MS);
+    this.#corrections = new Corrections(clock, 0);
     this.#pool = this.#target(ipAddressPools, { addresses });
     this.#targets = [this.#pool, this.#target(l2Advertisements, { ipAddressPools: [NAME] })];
   }
@@ -100,10 +100,7 @@ export class Layer2Addresses {
       fieldSelector: `metadata.name=${NAME}`,
       // The default would drop the annotation.
       transform: (object) => object,
-      onChange: ({ kind }) => {
-        if (kind === "deleted") this.#queue.cancel(KEY);
-        this.#queue.addAfter(KEY, kind === "deleted" ? this.#corrections.waitMs(KEY) : GATHER_MS);
-      },
+      onChange: () => this.#queue.addAfter(KEY, GATHER_MS),
     });
     return { type, spec, informer };
   }
@@ -121,6 +118,9 @@ export class Layer2Addresses {
         this.#reportNotApplied(target, describeForeign(target));
         return "done";
       }
+      // Another program can keep deleting the object, or restoring an old copy of it.
+      const ms = this.#corrections.waitMs(target.type.kind);
+      if (ms > 0) return { kind: "retryAfter", ms };
       try {
         await this.#apply(target, stored);
       } catch (error) {
@@ -148,7 +148,7 @@ export class Layer2Addresses {
     // An object that the cache doesn't have yet can be someone else's.
     const force = stored !== undefined;
     await client.patch(type, name, object, { type: "apply", fieldManager: KEY, force });
-    this.#corrections.made(KEY);
+    this.#corrections.made(type.kind);
     log.info("layer2AddressesApplied", {
       msg: `Applied the Helm value layer2Addresses to the ${type.kind} ${NAME}`,
     });
