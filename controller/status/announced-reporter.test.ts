@@ -334,6 +334,21 @@ describe("the condition metallb.io/Announced", () => {
     expect(fixture.condition).toMatch(/^False SomeConnectionsFail/);
   });
 
+  test("is written less and less often while another program keeps removing it", async () => {
+    const { client } = await begin(({ client: fresh }) =>
+      fresh.put(serviceL2Statuses, l2Status("web", "node1")),
+    );
+    for (let seconds = 0; seconds < 6 * 3_600; seconds += 30) {
+      const stored = client.peek(services, WEB);
+      if (stored?.status?.conditions?.length === 1) {
+        client.put(services, { ...stored, status: { ...stored.status, conditions: [] } });
+      }
+      await fixture.pass(30_000);
+    }
+    expect(fixture.patches).toBeGreaterThan(100);
+    expect(fixture.patches).toBeLessThan(170);
+  });
+
   test("backs off when another program removes it, and keeps that one's conditions", async () => {
     const { client } = await begin(({ client: fresh }) =>
       fresh.put(serviceL2Statuses, l2Status("web", "node1")),

@@ -13,6 +13,7 @@ import { mayBeProxied } from "../../lib/diagnosis/cluster/restarts.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import type { Reachability } from "../../lib/diagnosis/reachability/result.ts";
 import { backendsOf } from "../../lib/diagnosis/reachability/service-state.ts";
+import { Corrections } from "../../lib/kube/backoff.ts";
 import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
 import { type EventRecorder, referenceTo } from "../../lib/kube/event-recorder.ts";
 import { type Change, Informer } from "../../lib/kube/informer.ts";
@@ -128,6 +129,7 @@ export class AnnouncedReporter {
   readonly #pending = new Map<string, Pending>();
   /** Our last write of each Service. */
   readonly #written = new Map<string, { readonly text: string; readonly version: bigint }>();
+  readonly #corrections: Corrections;
   #config: Config | undefined;
   #bgp: BgpConfig | undefined;
   #cluster: ClusterInfo | undefined;
@@ -143,6 +145,7 @@ export class AnnouncedReporter {
     const { client, clock, random, log, namespace } = options;
     const common = { client, clock, random, log };
     this.#queue = new WorkQueue({ name: "announcedConditions", clock, random, log });
+    this.#corrections = new Corrections(clock, 2 * TRANSIENT_MS);
     this.#turns = new Turns(clock);
     const own = { ...common, namespace };
     this.#pods = new Informer({
@@ -300,10 +303,10 @@ export class AnnouncedReporter {
       lastNewLeaderMs:
         this.#lastNewLeaderAt === undefined ? undefined : this.#lastNewLeaderAt - since,
     });
+    const due = Math.min(since + settlesInMs, wrongSince + Math.max(settlesInMs, MAX_DELAY_MS));
     // Another program removed or changed what we wrote. Back off to avoid a write loop.
-    const waitMs = written?.text === text ? 2 * TRANSIENT_MS : settlesInMs;
-    const due = Math.min(since + waitMs, wrongSince + Math.max(waitMs, MAX_DELAY_MS));
-    if (now < due) return { kind: "retryAfter", ms: due - now };
+    const ms = written?.text === text ? this.#corrections.waitMs(key) : due - now;
+    if (ms > 0) return { kind: "retryAfter", ms };
     try {
       const { namespace, name } = namespacedNameOf(service.metadata);
       const updated = await client.patch(services, { namespace, name }, patch, {
@@ -311,6 +314,7 @@ export class AnnouncedReporter {
         type: "strategic",
       });
       this.#written.set(key, { text, version: versionOf(updated) });
+      this.#corrections.made(key);
       this.#pending.delete(key);
       const event = announcedEvent(reachability, condition);
       if (event !== undefined) recorder.event(referenceTo(services, service), event);
