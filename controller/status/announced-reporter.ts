@@ -199,16 +199,7 @@ export class AnnouncedReporter {
     options.pools.listen({
       onChange: this.#onChangeOf(({ metadata, spec }) => [metadata.labels, spec]),
     });
-    options.speakerStatuses.listen({
-      onChange: this.#onChangeOf((object) => {
-        const {
-          addressConflicts = [],
-          addressesWithoutInterface = [],
-          poolWarnings = [],
-        } = speakerStatusOf(object);
-        return [addressConflicts, addressesWithoutInterface, poolWarnings, missedNodesOf(object)];
-      }),
-    });
+    options.speakerStatuses.listen({ onChange: this.#onChangeOf(faultsIn) });
     options.services.listen({ onChange: (change) => this.#serviceChanged(change) });
   }
 
@@ -411,4 +402,14 @@ function externalUseOf({ spec: { externalIPs, ports } }: Service): string | unde
 function outcomeOfSession(session: CustomResource): unknown {
   const { state, bgpPeer, families, nextHops, lastError } = sessionStatus(session);
   return [state === "Established", bgpPeer, families, nextHops, lastError];
+}
+
+/** What a SpeakerStatus says that can change a Service's condition. */
+function faultsIn(object: CustomResource): unknown[] {
+  const {
+    addressConflicts = [],
+    addressesWithoutInterface = [],
+    poolWarnings = [],
+  } = speakerStatusOf(object);
+  return [addressConflicts, addressesWithoutInterface, poolWarnings, missedNodesOf(object)];
 }

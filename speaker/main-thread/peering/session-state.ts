@@ -44,7 +44,7 @@ function hasUnexpectedSource({ peer, status, nodeAddresses }: SessionFacts): boo
   return nodeAddresses.length > 0 && !nodeAddresses.includes(status.sourceAddress);
 }
 
-/** The status without `node`, `since`, and `bgpStatus`. In the merge patch, null deletes a field. */
+/** The status without `node`, `since`, and `bgpStatus`. In a merge patch, null deletes a field. */
 export function sessionState(facts: SessionFacts, bfd: BfdStatus): object {
   const { peer, status } = facts;
   return {

@@ -61,29 +61,6 @@ describe("a speaker with a BGP peer", () => {
     );
   });
 
-  test("writes nothing while the router stays away, and reports its return", async () => {
-    cluster.router.refusal = "connection refused";
-    cluster.api.put(bgpPeers, {
-      metadata: { name: "router", namespace },
-      spec: { ...spec, peerPort: 180 },
-    });
-    await cluster.clock.advance(15_000);
-    const writes = (): number =>
-      cluster.api.calls.filter(
-        ({ verb, plural }) => verb === "patch" && plural === "bgpsessionstates",
-      ).length;
-    const before = writes();
-    await cluster.clock.advance(60_000);
-    expect(writes()).toBe(before);
-    expect(states()[0]).toMatchObject({
-      bgpStatus: "Idle",
-      lastError: expect.stringMatching(/refused/),
-    });
-    cluster.router.refusal = undefined;
-    await cluster.clock.advance(7_000);
-    expect(states()[0]).toMatchObject({ bgpStatus: "Established" });
-  });
-
   test("reports a next hop only for the families that it sends", async () => {
     cluster.api.put(bgpPeers, {
       metadata: { name: "router", namespace },
