@@ -494,8 +494,10 @@ export class Allocator {
     family: IpFamily,
     { service, sharing }: AllocationRequest,
   ): IpAddress | undefined {
+    // The Service may request the address of its other family, but it doesn't request this one.
+    const terms = sharing && { ...sharing, isRequested: false };
     const canJoin = (address: IpAddress): boolean =>
-      this.#occupancy.conflict(address, service, sharing, "join") === undefined;
+      this.#occupancy.conflict(address, service, terms, "join") === undefined;
     const [shared] = this.#sharedIn(pool, family, sharing)
       .filter((address) => !this.avoided.has(address) && canJoin(address))
       .sort(compareIpAddresses);

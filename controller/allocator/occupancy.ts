@@ -56,7 +56,11 @@ export class Occupancy {
   ): SharingConflict | undefined {
     const occupants = this.on(address);
     if (mode === "join" && occupants.isLeftByOthers(service)) return { kind: "exclusive" };
-    return occupants.conflict(service, terms);
+    const conflict = occupants.conflict(service, terms);
+    if (conflict !== undefined || mode === "stay" || occupants.isHeldBy(service)) return conflict;
+    // Automatic assignment never mixes backends, but a Service stays if another one asks for it.
+    const mixes = terms?.isRequested === false && occupants.hasOtherBackend(terms.backend);
+    return mixes ? { kind: "backend" } : undefined;
   }
 
   /** Changes the Services on the address. */

@@ -157,8 +157,8 @@ export function refuseAddress(
       return refuse(
         reason,
         `${text} is used by ${names}, whose traffic goes to other nodes. ` +
-          "To share the address, set externalTrafficPolicy to Cluster on all Services that use " +
-          "it, or use Local and the same selector on all of them.",
+          "To share the address anyway, request it with the annotation " +
+          "metallb.io/loadBalancerIPs.",
       );
     case "port":
       return refuse(

@@ -42,7 +42,13 @@ class Model {
     const others = this.parts.filter(
       (part) => part.address === address && part.service !== service && !(isThere && part.leaving),
     );
-    return others.every((other) => !other.leaving && mayShare(other.terms, terms));
+    const mayMix = isThere || terms?.isRequested === true;
+    return others.every(
+      (other) =>
+        !other.leaving &&
+        mayShare(other.terms, terms) &&
+        (mayMix || other.terms?.backend === terms?.backend),
+    );
   }
 
   allocate(
@@ -124,7 +130,7 @@ function mayShare(a: SharingTerms | undefined, b: SharingTerms | undefined): boo
     a !== undefined &&
     b !== undefined &&
     a.key === b.key &&
-    a.backend === b.backend &&
+    (a.backend === b.backend || a.isRequested || b.isRequested) &&
     ![...a.ports].some((port) => b.ports.has(port))
   );
 }
@@ -177,7 +183,7 @@ const terms = fc.oneof(
     arbitrary: fc
       .record({
         key: fc.constantFrom("k", "k", "k", "k", "j"),
-        backend: fc.constantFrom("", "", "", "", "app=a"),
+        backend: fc.constantFrom("", "", "app=a"),
         ports: fc.constantFrom(["TCP/80"], ["TCP/80"], ["TCP/443"], ["TCP/443", "TCP/80"]),
       })
       .map(({ key, backend, ports }) => sharingTerms(key, backend, ports)),
@@ -244,7 +250,8 @@ type Operation = typeof operations extends fc.Arbitrary<infer O> ? O : never;
 function perform(step: Operation, allocator: Allocator, model: Model): void {
   switch (step.kind) {
     case "allocate": {
-      const { service, terms: sharing } = step;
+      const { service } = step;
+      const sharing = step.terms && { ...step.terms, isRequested: "address" in step };
       const requested = {
         ...("address" in step ? { address: step.address } : {}),
         ...("pool" in step ? { pool: step.pool } : {}),

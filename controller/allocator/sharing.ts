@@ -1,6 +1,7 @@
 /**
  * IP address sharing (allow-shared-ip). Services can share an address if they have the same sharing
- * key, if their traffic can go to the same nodes, and if no port is used twice.
+ * key, and if no port is used twice. Services that don't request an address must also have the same
+ * backend, because many users give all of their Services one key.
  */
 
 /** The terms on which a Service shares its addresses. A Service without terms doesn't share. */
@@ -11,6 +12,8 @@ export interface SharingTerms {
   readonly backend: string;
   /** Protocol and port, for example "TCP/80". */
   readonly ports: ReadonlySet<string>;
+  /** The Service requests an address, so it accepts the backends of the others on it. */
+  readonly isRequested: boolean;
 }
 
 /** Why a Service can't share an address. "exclusive": one side has no sharing key. */
@@ -18,8 +21,13 @@ export type SharingConflict =
   | { readonly kind: "exclusive" | "key" | "backend" }
   | { readonly kind: "port"; readonly port: string; readonly user: string };
 
-export function sharingTerms(key: string, backend: string, ports: readonly string[]): SharingTerms {
-  return { key, backend, ports: new Set(ports) };
+export function sharingTerms(
+  key: string,
+  backend: string,
+  ports: readonly string[],
+  isRequested = false,
+): SharingTerms {
+  return { key, backend, ports: new Set(ports), isRequested };
 }
 
 /** Whether the terms are equal. */
@@ -34,7 +42,28 @@ export function sameTerms(a: SharingTerms | undefined, b: SharingTerms | undefin
 
 /** Whether the terms are equal except for the ports. */
 function sameGroup(a: SharingTerms | undefined, b: SharingTerms | undefined): boolean {
-  return a?.key === b?.key && a?.backend === b?.backend;
+  return a?.key === b?.key && a?.backend === b?.backend && a?.isRequested === b?.isRequested;
+}
+
+/** Adds to a counter, and deletes it at zero. */
+function count(counters: Map<string, number>, name: string, change: 1 | -1): void {
+  const sum = (counters.get(name) ?? 0) + change;
+  if (sum > 0) counters.set(name, sum);
+  else counters.delete(name);
+}
+
+/**
+ * The value that a Service's own has to match: that of the first Service in the map. The first
+ * one itself is free until it changes its value, and then has to match the second.
+ */
+function precedent<T>(
+  services: ReadonlyMap<string, T>,
+  service: string,
+  isUnchanged: (own: T) => boolean,
+): { readonly theirs: T } | undefined {
+  const [first, second] = services;
+  if (first?.[0] !== service) return first && { theirs: first[1] };
+  return second === undefined || isUnchanged(first[1]) ? undefined : { theirs: second[1] };
 }
 
 function namespaceOf(service: string): string {
@@ -46,8 +75,12 @@ function namespaceOf(service: string): string {
  * In a conflict, the Service that took a port, key, or backend last loses.
  */
 export class Occupants {
-  /** The Services that hold the address, ordered by when they set their key and backend. */
+  /** The Services that hold the address, ordered by when they set their key. */
   readonly #holders = new Map<string, SharingTerms | undefined>();
+  /** The backends of the holders without a request, ordered by when they set them. */
+  readonly #automatic = new Map<string, string>();
+  /** By backend: the number of holders. */
+  readonly #backends = new Map<string, number>();
   /** The Services that gave the address up, but may still show it in their status. */
   readonly #leavers = new Set<string>();
   /** By port: the holder that uses it. */
@@ -90,9 +123,13 @@ export class Occupants {
   hold(service: string, terms: SharingTerms | undefined): void {
     this.#freePorts(service);
     this.#leavers.delete(service);
-    if (!this.#holders.has(service)) this.#countHolder(service, 1);
-    if (!sameGroup(this.#holders.get(service), terms)) this.#holders.delete(service);
+    const before = this.#holders.get(service);
+    this.#countHolder(service, -1);
+    if (before?.key !== terms?.key) this.#holders.delete(service);
+    if (!sameGroup(before, terms)) this.#automatic.delete(service);
     this.#holders.set(service, terms);
+    if (terms?.isRequested === false) this.#automatic.set(service, terms.backend);
+    this.#countHolder(service, 1);
     // This Service reserves its ports first. Holders with a port conflict get what is left.
     this.#reservePorts(service);
     for (const other of this.#crowded) this.#reservePorts(other);
@@ -106,17 +143,18 @@ export class Occupants {
 
   remove(service: string): void {
     this.#freePorts(service);
-    if (this.#holders.delete(service)) this.#countHolder(service, -1);
+    this.#countHolder(service, -1);
+    this.#holders.delete(service);
+    this.#automatic.delete(service);
     this.#leavers.delete(service);
     this.#crowded.delete(service);
     for (const other of this.#crowded) this.#reservePorts(other);
   }
 
   #countHolder(service: string, change: 1 | -1): void {
-    const namespace = namespaceOf(service);
-    const count = (this.#namespaces.get(namespace) ?? 0) + change;
-    if (count > 0) this.#namespaces.set(namespace, count);
-    else this.#namespaces.delete(namespace);
+    if (!this.#holders.has(service)) return;
+    count(this.#namespaces, namespaceOf(service), change);
+    count(this.#backends, this.#holders.get(service)?.backend ?? "", change);
   }
 
   #freePorts(service: string): void {
@@ -145,6 +183,11 @@ export class Occupants {
     return this.#namespaces.size > Number(this.#namespaces.has(namespaceOf(service)));
   }
 
+  /** Whether a holder has another backend, with or without a request. */
+  hasOtherBackend(backend: string): boolean {
+    return this.#backends.size > Number(this.#backends.has(backend));
+  }
+
   /** Whether another Service is leaving the address. */
   isLeftByOthers(service: string): boolean {
     return this.#leavers.size > Number(this.#leavers.has(service));
@@ -155,15 +198,14 @@ export class Occupants {
    * undefined when it can.
    */
   conflict(service: string, terms: SharingTerms | undefined): SharingConflict | undefined {
-    const [first, second] = this.#holders;
-    const isFirst = first?.[0] === service;
-    const other = isFirst ? second : first;
-    if (other === undefined) return undefined;
-    if (!isFirst || !sameGroup(first[1], terms)) {
-      const [, theirs] = other;
-      if (terms === undefined || theirs === undefined) return { kind: "exclusive" };
-      if (terms.key !== theirs.key) return { kind: "key" };
-      if (terms.backend !== theirs.backend) return { kind: "backend" };
+    const key = precedent(this.#holders, service, (own) => own?.key === terms?.key);
+    if (key !== undefined) {
+      if (terms === undefined || key.theirs === undefined) return { kind: "exclusive" };
+      if (terms.key !== key.theirs.key) return { kind: "key" };
+    }
+    if (terms?.isRequested === false) {
+      const backend = precedent(this.#automatic, service, (own) => own === terms.backend);
+      if (backend !== undefined && backend.theirs !== terms.backend) return { kind: "backend" };
     }
     for (const port of terms?.ports ?? []) {
       const user = this.#ports.get(port);

@@ -67,18 +67,18 @@ export function readServiceRequest(
     namespaceLabels,
     labels: service.metadata.labels,
   };
+  const specIp = nonEmpty(service.spec.loadBalancerIP);
+  const annotatedIps = nonEmpty(annotations.loadBalancerIps);
+  const isRequested = specIp !== undefined || annotatedIps !== undefined;
   const keep: KeepRequest = {
     service: keyOf(service),
     families,
     oneIsEnough: policy === "PreferDualStack",
     admits: (pool) => poolAdmits(pool, client),
-    ...readSharing(service, nonEmpty(annotations.allowSharedIp)),
+    ...readSharing(service, nonEmpty(annotations.allowSharedIp), isRequested),
   };
   try {
-    const addresses = readAddresses(
-      nonEmpty(service.spec.loadBalancerIP),
-      nonEmpty(annotations.loadBalancerIps),
-    );
+    const addresses = readAddresses(specIp, annotatedIps);
     const pool = nonEmpty(annotations.addressPool);
     return {
       kind: "wanted",
@@ -103,16 +103,19 @@ export function hasSharingKey({ metadata }: Service): boolean {
  * For a Service with traffic policy Local, the pods that it selects decide which nodes take its
  * traffic.
  */
-function readSharing({ spec }: Service, key: string | undefined): Pick<KeepRequest, "sharing"> {
+function readSharing(
+  { spec }: Service,
+  key: string | undefined,
+  isRequested: boolean,
+): Pick<KeepRequest, "sharing"> {
   if (key === undefined) return {};
   const isLocal = spec.externalTrafficPolicy === "Local";
   const selector = isLocal
     ? Object.entries(spec.selector ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
     : [];
   const ports = (spec.ports ?? []).map(({ protocol, port }) => `${protocol ?? "TCP"}/${port}`);
-  return {
-    sharing: sharingTerms(key, selector.length === 0 ? "" : JSON.stringify(selector), ports),
-  };
+  const backend = selector.length === 0 ? "" : JSON.stringify(selector);
+  return { sharing: sharingTerms(key, backend, ports, isRequested) };
 }
 
 /** The families of the cluster IPs, the primary one (ipFamilies[0]) first. */

@@ -63,7 +63,7 @@ describe("AddressTable", () => {
     expect(table.apply([["ns/b", undefined]])).toEqual({ upsert: [], remove: ["10.0.0.1"] });
   });
 
-  test("gives a shared address the common nodes of its Services, with their highest score", () => {
+  test("prefers the common nodes of a shared address, and keeps the others as backups", () => {
     const table = new AddressTable();
     table.apply([
       [
@@ -93,18 +93,42 @@ describe("AddressTable", () => {
       {
         address: "10.0.0.1",
         group: "10.0.0.1",
-        candidates: [{ node: "node2", score: 3, interfaces: ["eth0", "eth1"] }],
+        candidates: [
+          { node: "node1", score: 1, interfaces: ["eth0"], tier: 1 },
+          { node: "node2", score: 3, interfaces: ["eth0", "eth1"] },
+          { node: "node3", score: 0, interfaces: ["eth1"], tier: 2 },
+        ],
       },
     ]);
   });
 
-  test("falls back to the first Service's nodes when there are no common nodes", () => {
+  test("prefers the node of the oldest Service to that of all younger ones", () => {
     const table = new AddressTable();
     table.apply([
-      ["ns/b", announcement(["10.0.0.1"], ["node2"])],
-      ["ns/a", announcement(["10.0.0.1"], ["node1"])],
+      ["ns/a", { ...announcement(["10.0.0.1"], ["node1"]), seniority: "2" }],
+      ["ns/b", { ...announcement(["10.0.0.1"], ["node1"]), seniority: "3" }],
+      ["ns/c", { ...announcement(["10.0.0.1"], ["node2"]), seniority: "1" }],
     ]);
-    expect(table.row("10.0.0.1")?.candidates).toEqual([{ node: "node1", score: 0 }]);
+    expect(table.row("10.0.0.1")?.candidates).toEqual([
+      { node: "node1", score: 0, tier: 1 },
+      { node: "node2", score: 0 },
+    ]);
+  });
+
+  test.each([
+    ["node1", 443],
+    ["node2", 22],
+  ])("lets %s wait for the rules of the most selective Service that it serves", (node, port) => {
+    const on = (each: number, nodes: string[]): Announcement => ({
+      ...announcement(["10.0.0.1"], nodes),
+      sample: { protocol: "TCP", port: each, clients: [] },
+    });
+    const table = new AddressTable(node);
+    table.apply([
+      ["ns/git", on(22, ["node1", "node2"])],
+      ["ns/ingress", on(443, ["node1"])],
+    ]);
+    expect(table.row("10.0.0.1")?.sample?.port).toBe(port);
   });
 
   test("moves addresses together that Services tie to each other, also by way of a third", () => {
@@ -114,11 +138,11 @@ describe("AddressTable", () => {
       ["ns/b", announcement(["10.0.0.1", "fd00::1"], ["node2", "node3"])],
     ]);
     expect(new Set(table.rows().map((row) => row.group))).toEqual(new Set(["10.0.0.1"]));
-    expect(
-      table
-        .rows()
-        .every((row) => row.candidates.length === 1 && row.candidates[0]?.node === "node2"),
-    ).toBe(true);
+    for (const { candidates } of table.rows()) {
+      expect(candidates.filter(({ tier }) => tier === undefined)).toMatchObject([
+        { node: "node2" },
+      ]);
+    }
     const delta = table.apply([["ns/b", undefined]]);
     expect(delta.remove).toEqual(["10.0.0.1"]);
     expect(delta.upsert.map((row) => [row.address, row.group])).toEqual([

@@ -4,14 +4,9 @@
  *
  * A group has all addresses that must move together: those of a Service, those of all Services that
  * share one of them, and so on. Its name is its first address (IPv4 before IPv6). All its rows have
- * the same candidates:
- *
- * - the nodes that may announce all Services of the group, each with its highest score and the
- *   interfaces of all;
- * - otherwise, the candidates of the Service whose key comes first.
- *
- * The second case occurs if Services share an address but have their endpoints on different nodes.
- * Some of the traffic still arrives, and every node decides the same.
+ * the same candidates: the nodes that may announce any of its Services, each with its highest score
+ * and the interfaces of all. A node that can't serve all of the Services has a worse tier. It's
+ * still a backup, so that one Service doesn't go down with the pods of another.
  */
 import { compareText } from "../compare-text.ts";
 import { compareIpAddresses, parseIpAddress } from "../net/ip-address.ts";
@@ -21,6 +16,7 @@ import {
   type ClientSample,
   joinInterfaces,
 } from "./eligibility.ts";
+import { tiersOf } from "./tiers.ts";
 
 /** A VIP, and the nodes that may announce it. */
 export interface AddressRow {
@@ -36,7 +32,7 @@ export interface AddressRow {
    * that sees the same state of the cluster.
    */
   readonly candidates: readonly Candidate[];
-  /** Typical client traffic, from the first Service on the address that has a sample. */
+  /** Typical client traffic, for a Service on the address that this node serves. */
   readonly sample?: ClientSample | undefined;
   /** See `Announcement`. */
   readonly metalLbNode?: string | undefined;
@@ -62,6 +58,12 @@ export class AddressTable {
   readonly #services = new Map<string, Announcement>();
   readonly #holders = new Map<string, Set<string>>();
   readonly #rows = new Map<string, AddressRow>();
+  readonly #node: string | undefined;
+
+  /** @param node the name of this node. Only `AddressRow.sample` depends on it. */
+  constructor(node?: string) {
+    this.#node = node;
+  }
 
   /** All rows, in no particular order. */
   rows(): AddressRow[] {
@@ -179,10 +181,17 @@ export class AddressTable {
     }));
   }
 
+  /**
+   * A VIP moves to follow the Service that the fewest nodes serve. So kube-proxy's rules for that
+   * Service are the ones that a new leader has to wait for.
+   */
   #sampleOf(address: string): ClientSample | undefined {
-    return this.servicesOf(address)
-      .map((key) => this.#services.get(key)?.sample)
-      .find((sample) => sample !== undefined);
+    const all = this.servicesOf(address)
+      .flatMap((key) => this.#services.get(key) ?? [])
+      .filter(({ sample }) => sample !== undefined)
+      .sort((a, b) => a.candidates.length - b.candidates.length);
+    const served = all.find(({ candidates }) => candidates.some(({ node }) => node === this.#node));
+    return (served ?? all[0])?.sample;
   }
 }
 
@@ -196,26 +205,32 @@ function mergeCandidates(announcements: readonly Announcement[]): readonly Candi
   const [first, ...others] = announcements;
   if (first === undefined) return [];
   if (others.every((other) => other.candidates === first.candidates)) return first.candidates;
-  const common = new Map(first.candidates.map((candidate) => [candidate.node, candidate]));
-  for (const other of others) {
-    const theirs = new Map(other.candidates.map((candidate) => [candidate.node, candidate]));
-    for (const [node, candidate] of common) {
-      const their = theirs.get(node);
-      if (their === undefined) common.delete(node);
-      else common.set(node, mergeCandidate(candidate, their));
-    }
+  const byNode = new Map<string, Candidate>();
+  for (const candidate of announcements.flatMap(({ candidates }) => candidates)) {
+    const known = byNode.get(candidate.node);
+    byNode.set(candidate.node, known === undefined ? candidate : mergeCandidate(known, candidate));
   }
-  return common.size === 0 ? first.candidates : [...common.values()];
+  const sharers = announcements.map(({ seniority, candidates }) => ({
+    seniority,
+    nodes: new Set(candidates.map(({ node }) => node)),
+  }));
+  const tiers = tiersOf(byNode.keys(), sharers);
+  return [...byNode.values()]
+    .sort((a, b) => compareText(a.node, b.node))
+    .map((candidate) => {
+      const tier = tiers.get(candidate.node) ?? 0;
+      return tier === 0 ? candidate : { ...candidate, tier };
+    });
 }
 
 function mergeCandidate(a: Candidate, b: Candidate): Candidate {
   const interfaces = joinInterfaces(a.interfaces, b.interfaces);
-  return { ...a, score: Math.max(a.score, b.score), interfaces };
+  return { ...a, ...b, score: Math.max(a.score, b.score), interfaces };
 }
 
 function sameAnnouncement(a: Announcement | undefined, b: Announcement | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return sameTexts(a.addresses, b.addresses) && samePlacement(a, b);
+  return sameTexts(a.addresses, b.addresses) && a.seniority === b.seniority && samePlacement(a, b);
 }
 
 function sameRow(a: AddressRow | undefined, b: AddressRow): boolean {
@@ -248,7 +263,7 @@ function sameTexts(a: readonly string[], b: readonly string[]): boolean {
 function sameCandidates(a: readonly Candidate[], b: readonly Candidate[]): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  const keys = ["node", "score", "isLastResort", "isCordoned", "isOutdated"] as const;
+  const keys = ["node", "score", "isLastResort", "isCordoned", "isOutdated", "tier"] as const;
   return a.every(
     (candidate, index) =>
       keys.every((key) => candidate[key] === b[index]?.[key]) &&

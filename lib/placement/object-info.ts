@@ -15,13 +15,17 @@ import type { ClientSample, EndpointInfo, NodeInfo, ServiceInfo } from "./eligib
 
 /** The fields of a Service that placement depends on. */
 export function serviceInfo(service: Service): ServiceInfo {
+  const key = keyOf(service);
+  const sharesAddress = readServiceAnnotations(service.metadata).allowSharedIp !== undefined;
+  const { creationTimestamp = "" } = service.metadata;
   return {
-    key: keyOf(service),
+    key,
     type: service.spec.type ?? "ClusterIP",
     loadBalancerClass: service.spec.loadBalancerClass,
     labels: service.metadata.labels ?? {},
     localTraffic: service.spec.externalTrafficPolicy === "Local",
-    sharesAddress: readServiceAnnotations(service.metadata).allowSharedIp !== undefined,
+    sharesAddress,
+    ...(sharesAddress && { seniority: `${creationTimestamp} ${key}` }),
     pool: formerPool(service.metadata),
     preferredNode: service.metadata.annotations?.[PREFERRED_NODE],
     ingress: (service.status?.loadBalancer?.ingress ?? []).map((entry) => nonEmpty(entry.ip)),

@@ -36,6 +36,7 @@ export function compareStandings(a: Standing, b: Standing, ranking: Ranking): nu
 export function compareFitness(a: Standing, b: Standing): number {
   return (
     b.fit - a.fit ||
+    (a.tier ?? 0) - (b.tier ?? 0) ||
     trueFirst(a.isReady, b.isReady) ||
     trueLast(a.isLastResort, b.isLastResort) ||
     trueLast(a.isCordoned, b.isCordoned)

@@ -210,7 +210,7 @@ function createContext(
       advertisements: new Informer({ ...namespaced, type: l2Advertisements }),
     },
     leaders: new Informer({ ...namespaced, type: serviceL2Statuses, transform: stripLeaderStatus }),
-    table: new AddressTable(),
+    table: new AddressTable(node),
     speakerPods,
     statusOptions: { ...namespaced, node, owner, onResult: countResults(metrics) },
     workload,

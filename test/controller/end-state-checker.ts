@@ -164,7 +164,7 @@ class EndStateChecker {
       wants &&
       (request.pool === "" || request.pool === pool.name) &&
       this.#admits(pool, loser) &&
-      others.every((other) => mayShare(loser, other))
+      others.every((other) => mayJoin(loser, other, address))
     );
   }
 
@@ -391,7 +391,8 @@ class EndStateChecker {
 
   #isOpen(address: string, service: Service): boolean {
     return this.#services.every(
-      (other) => other === service || !shownBy(other).includes(address) || mayShare(service, other),
+      (other) =>
+        other === service || !shownBy(other).includes(address) || mayJoin(service, other, address),
     );
   }
 
@@ -484,8 +485,8 @@ function comesBefore(a: Service, b: Service): boolean {
 /** Whether these two Services can share an IP. */
 export function mayShare(a: Service, b: Service): boolean {
   const key = ({ metadata }: Service): string => asked(metadata, "allow-shared-ip");
-  const backend = ({ spec }: Service): string =>
-    spec.externalTrafficPolicy === "Local" ? (spec.selector?.["app"] ?? "") : "";
+  const requests = ({ spec, metadata }: Service): boolean =>
+    spec.loadBalancerIP !== undefined || asked(metadata, "loadBalancerIPs") !== "";
   const ports = ({ spec }: Service): string[] =>
     (spec.ports ?? []).map(({ protocol, port }) => `${protocol} ${port}`);
   return (
@@ -493,9 +494,21 @@ export function mayShare(a: Service, b: Service): boolean {
     isOurs(b) &&
     key(a) !== "" &&
     key(a) === key(b) &&
-    backend(a) === backend(b) &&
+    (backendOf(a) === backendOf(b) || requests(a) || requests(b)) &&
     !ports(a).some((port) => ports(b).includes(port))
   );
+}
+
+/** Whether the Service can get an IP that the other one has. Only a request mixes backends. */
+function mayJoin(service: Service, other: Service, address: string): boolean {
+  const request = ipRequestOf(service);
+  const isRequested = typeof request !== "string" && request.addresses.includes(address);
+  const mayMix = isRequested || shownBy(service).includes(address);
+  return mayShare(service, other) && (mayMix || backendOf(service) === backendOf(other));
+}
+
+function backendOf({ spec }: Service): string {
+  return spec.externalTrafficPolicy === "Local" ? (spec.selector?.["app"] ?? "") : "";
 }
 
 function shownBy({ status }: Service): string[] {

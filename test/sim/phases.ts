@@ -321,8 +321,9 @@ function changeRows(cluster: Cluster, random: Random, withinMs: number): void {
     const draw = random.next();
     const candidates = cluster.nodes
       .filter(() => random.next() < 0.6)
-      .map(({ name }) => ({
+      .map(({ id, name }) => ({
         node: name,
+        tier: draw > 0.7 ? id % 3 : 0,
         score: random.next() < 0.2 ? 1 : 0,
         isLastResort: random.next() < 0.2,
         isCordoned: random.next() < 0.2,

@@ -65,6 +65,11 @@ const ORDER: readonly Rule[] = [
     off: [VIEW, "own: 1e12", "own: 1e6"],
   },
   {
+    name: "A shared VIP prefers the nodes that serve its Services",
+    scenario: "follows the node that serves all of its Services",
+    off: [VIEW, "{ ...candidate, fit,", "{ ...candidate, tier: 0, fit,"],
+  },
+  {
     name: "A successor stays for 3 s",
     scenario: "see different preferences",
     off: [MACHINE, "? now + HANDOVER_MS", "? undefined"],

@@ -71,7 +71,7 @@ const LENGTH_FIELD: Readonly<Record<IpFamily, string>> = {
 };
 const MIN_LENGTH: Readonly<Record<IpFamily, number>> = { IPv4: 1, IPv6: 0 };
 const MAX_LOCAL_PREF = 0xffff_ffff;
-const MAX_AS_PATH_PREPEND = 10;
+export const MAX_AS_PATH_PREPEND = 10;
 /**
  * Maximum number of communities per route, as in MetalLB. More don't fit into the attribute's usual
  * size.

@@ -1,46 +1,113 @@
 import { expect, test } from "vitest";
 import { parseBgp } from "../../../lib/config/bgp/parse-bgp.ts";
 import { parseConfig } from "../../../lib/config/parse-config.ts";
+import { routesTo, type ServedService } from "../../../lib/placement/bgp-routes.ts";
+import type { Route } from "../../../lib/placement/route.ts";
 import { FakeClock } from "../../../lib/runtime/clock-fake.ts";
 import { silentLogger } from "../../../lib/runtime/log.ts";
 import { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
-import type { ServedService } from "../table/bgp-view.ts";
 import { RouteTiming } from "./route-timing.ts";
 
+const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["10.0.0.0/24"] } }];
+
+/** The speaker of node1, with one BGPAdvertisement. */
+class Speaker {
+  readonly clock = new FakeClock();
+  /** The ports for which kube-proxy has no rule yet. */
+  readonly missingRules = new Set<number>();
+  changes = 0;
+  readonly #advertisement: object;
+  readonly #timing: RouteTiming;
+
+  constructor(advertisement: object = {}) {
+    this.#advertisement = advertisement;
+    const forwarding = new ForwardingWait({
+      isForwarded: ({ port }) => !this.missingRules.has(port),
+    });
+    forwarding.apiService = { address: "10.96.0.1", port: 6443 };
+    const onChange = (): void => void (this.changes += 1);
+    this.#timing = new RouteTiming({ clock: this.clock, log: silentLogger, forwarding, onChange });
+  }
+
+  routes(...services: ServedService[]): Route[] {
+    const advertisements = [{ metadata: { name: "all" }, spec: this.#advertisement }];
+    const announcements = this.#timing.choose(services, {
+      config: parseConfig({ pools, l2Advertisements: [] }).config,
+      bgp: parseBgp({ pools, advertisements }, "any").config,
+      node: { name: "node1", labels: {}, networkUnavailable: false },
+      options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
+    });
+    return [...routesTo("router", announcements).values()];
+  }
+}
+
+/** A Service on 10.0.0.1, with three pods on each of these nodes. A lower port is older. */
+function service(port: number, policy: "Local" | "Cluster", ...nodes: string[]): ServedService {
+  return {
+    info: {
+      key: `default/port-${port}`,
+      type: "LoadBalancer",
+      loadBalancerClass: undefined,
+      labels: {},
+      localTraffic: policy === "Local",
+      sharesAddress: true,
+      seniority: String(port),
+      preferredNode: undefined,
+      ingress: ["10.0.0.1"],
+      sample: { protocol: "TCP", port, clients: [] },
+    },
+    serving: { any: true, nodes: new Map(nodes.map((node) => [node, 3])), ending: new Map() },
+  };
+}
+
+const GIT = service(22, "Cluster", "node3");
+const PREFERRED = { localPref: 0, asPathPrepend: 0 };
+const BACKUP = { localPref: 9, asPathPrepend: 11 };
+
 test("doesn't count terminating pods while others on this node are ready", async () => {
-  const clock = new FakeClock();
-  let changes = 0;
-  const timing = new RouteTiming({
-    clock,
-    log: silentLogger,
-    forwarding: new ForwardingWait({ isForwarded: () => true }),
-    onChange: () => (changes += 1),
-  });
-  const pools = [{ metadata: { name: "pool" }, spec: { addresses: ["10.0.0.0/24"] } }];
-  const context = {
-    config: parseConfig({ pools, l2Advertisements: [] }).config,
-    bgp: parseBgp(
-      { pools, advertisements: [{ metadata: { name: "all" }, spec: { weightByPods: true } }] },
-      "any",
-    ).config,
-    node: { name: "node1", labels: {}, networkUnavailable: false },
-    options: { node: "node1", ignoreExcludeLb: false, loadBalancerClass: undefined },
-  };
-  const info = {
-    key: "default/web",
-    type: "LoadBalancer",
-    loadBalancerClass: undefined,
-    labels: {},
-    localTraffic: true,
-    sharesAddress: false,
-    preferredNode: undefined,
-    ingress: ["10.0.0.1"],
-  };
-  const service: ServedService = {
-    info,
-    serving: { any: true, nodes: new Map([["node1", 3]]), ending: new Map([["node1", 1]]) },
-  };
-  expect(timing.choose([service], context).map(({ route }) => route.pods)).toEqual([3]);
-  await clock.advance(60_000);
-  expect(changes).toBe(0);
+  const speaker = new Speaker({ weightByPods: true });
+  const { info, serving } = service(80, "Local", "node1");
+  const rolling = { info, serving: { ...serving, ending: new Map([["node1", 1]]) } };
+  expect(speaker.routes(rolling)).toMatchObject([{ pods: 3 }]);
+  await speaker.clock.advance(60_000);
+  expect(speaker.changes).toBe(0);
+});
+
+test.each([
+  ["serves all Services", [GIT, service(80, "Local", "node1")], PREFERRED],
+  ["lacks a pod of a Local one", [GIT, service(80, "Local", "node2")], BACKUP],
+  ["lacks such a pod, as all nodes do", [GIT, service(80, "Local")], PREFERRED],
+  ["serves the older", [service(25, "Local", "node1"), service(80, "Local", "node2")], PREFERRED],
+  ["serves the younger", [service(25, "Local", "node2"), service(80, "Local", "node1")], BACKUP],
+  [
+    "serves neither",
+    [GIT, service(25, "Local", "node2"), service(80, "Local", "node3")],
+    { localPref: 8, asPathPrepend: 12 },
+  ],
+])("ranks the route to a shared IP from a node that %s", (_, services, attributes) => {
+  expect(new Speaker().routes(...services)).toMatchObject([attributes]);
+});
+
+test("a backup route loses to a low local preference too", () => {
+  const routes = new Speaker({ localPref: 5 }).routes(GIT, service(80, "Local", "node2"));
+  expect(routes).toMatchObject([{ localPref: 4 }]);
+});
+
+test("an aggregate stays as it is, because other VIPs depend on it", () => {
+  const routes = new Speaker({ aggregationLength: 24 }).routes(GIT, service(80, "Local", "node2"));
+  expect(routes).toMatchObject([{ length: 24, ...PREFERRED }]);
+});
+
+test("a backup route stays one until kube-proxy forwards to the new pod", async () => {
+  const speaker = new Speaker();
+  expect(speaker.routes(GIT, service(80, "Local", "node2"))).toMatchObject([BACKUP]);
+  speaker.missingRules.add(80);
+  const rolling = service(80, "Local", "node1", "node2");
+  expect(speaker.routes(GIT, rolling)).toMatchObject([BACKUP]);
+  await speaker.clock.advance(500);
+  expect(speaker.routes(GIT, rolling)).toMatchObject([BACKUP]);
+  speaker.missingRules.clear();
+  await speaker.clock.advance(100);
+  expect(speaker.changes).toBe(1);
+  expect(speaker.routes(GIT, rolling)).toMatchObject([PREFERRED]);
 });

@@ -7,12 +7,13 @@ import {
   announcementsOf,
   type BgpAnnouncement,
   type BgpContext,
+  type ServedService,
+  withBackupRoutes,
 } from "../../../lib/placement/bgp-routes.ts";
 import type { Clock, Timer } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ForwardingWait } from "../../both-threads/forwarding-wait.ts";
 import { earliest, type Instant, isDue } from "../../state-machine/machine.ts";
-import type { ServedService } from "../table/bgp-view.ts";
 
 /**
  * How long a route to a terminating pod stays after another node has a ready pod. kube-proxy on the
@@ -31,8 +32,11 @@ export interface RouteTimingOptions {
 
 export class RouteTiming {
   readonly #options: RouteTimingOptions;
-  /** Addresses that this node announces, or will announce when it forwards their traffic. */
-  #taken: ReadonlySet<string> = new Set();
+  /**
+   * What this node announces, or will announce when it forwards the traffic. The key is a Service
+   * with one of its addresses.
+   */
+  #taken: ReadonlyMap<string, { readonly ip: string; readonly isWaiting: boolean }> = new Map();
   /** For each Service with a pod on this node: since when another node has had a ready pod. */
   #othersSince: ReadonlyMap<string, Instant> = new Map();
   /** When the next route to a terminating pod has stayed long enough. */
@@ -45,21 +49,33 @@ export class RouteTiming {
 
   /** What this node should announce now. */
   choose(services: readonly ServedService[], context: BgpContext): BgpAnnouncement[] {
-    const { clock, forwarding } = this.#options;
-    const now = clock.now();
-    const announcements = this.#keepEnding(services, context.node.name, now).flatMap(
-      ({ info, serving }) => announcementsOf(info, serving, context),
-    );
-    const taken = new Set<string>();
-    for (const { ip, sample } of announcements) {
-      const isNew = !this.#taken.has(ip) && !taken.has(ip);
-      if (isNew && sample !== undefined) forwarding.begin(ip, sample, now);
-      taken.add(ip);
-    }
-    for (const ip of this.#taken) if (!taken.has(ip)) forwarding.end(ip);
-    this.#taken = taken;
+    const now = this.#options.clock.now();
+    const served = this.#keepEnding(services, context.node.name, now);
+    const planned = served.flatMap(({ info, serving }) => announcementsOf(info, serving, context));
+    const announcements = this.#whenForwarded(planned, now);
     this.#setTimer();
-    return announcements.filter(({ ip }) => !forwarding.isWaiting(ip));
+    return withBackupRoutes(announcements, served, context);
+  }
+
+  /**
+   * Leaves out the Services whose traffic this node doesn't forward yet. Other Services on the same
+   * IP keep their route meanwhile.
+   */
+  #whenForwarded(planned: readonly BgpAnnouncement[], now: Instant): BgpAnnouncement[] {
+    const { forwarding } = this.#options;
+    const before = this.#taken;
+    const byKey = new Map(planned.map((each) => [keyOf(each), each]));
+    for (const [key, { ip }] of before) if (!byKey.has(key)) forwarding.end(ip);
+    for (const [key, { ip, sample }] of byKey) {
+      if (!before.has(key) && sample !== undefined) forwarding.begin(ip, sample, now);
+    }
+    this.#taken = new Map(
+      [...byKey].map(([key, { ip }]) => {
+        const mayWait = before.get(key)?.isWaiting ?? true;
+        return [key, { ip, isWaiting: mayWait && forwarding.isWaiting(ip) }];
+      }),
+    );
+    return planned.filter((each) => this.#taken.get(keyOf(each))?.isWaiting === false);
   }
 
   /**
@@ -108,4 +124,8 @@ export class RouteTiming {
     if (hasEnded || over.length > 0) onChange();
     this.#setTimer();
   }
+}
+
+function keyOf({ service, ip }: BgpAnnouncement): string {
+  return `${service} ${ip}`;
 }

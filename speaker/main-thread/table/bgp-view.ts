@@ -1,13 +1,6 @@
 /** What the table's reconciler offers to BGP. */
 
-import type { BgpContext } from "../../../lib/placement/bgp-routes.ts";
-import type { ServiceInfo, Serving } from "../../../lib/placement/eligibility.ts";
-
-/** A Service, and where its pods are. */
-export interface ServedService {
-  readonly info: ServiceInfo;
-  readonly serving: Serving;
-}
+import type { BgpContext, ServedService } from "../../../lib/placement/bgp-routes.ts";
 
 /** What the speaker knows of the cluster. */
 export interface BgpView extends Omit<BgpContext, "bgp"> {

@@ -9,6 +9,7 @@ import { ObjectsByService } from "../../../lib/kube/objects-by-service.ts";
 import { type EndpointSlice, keyOf, type Service } from "../../../lib/kube/objects.ts";
 import type { CachedEndpointSlice, CachedNode, SpeakerService } from "../../../lib/kube/strip.ts";
 import type { AddressTable, TableChange } from "../../../lib/placement/address-table.ts";
+import type { ServedService } from "../../../lib/placement/bgp-routes.ts";
 import {
   Coverage,
   type Eligibility,
@@ -31,7 +32,7 @@ import {
 import type { Clock } from "../../../lib/runtime/clock.ts";
 import type { Logger } from "../../../lib/runtime/log.ts";
 import type { ToPacketThread } from "../../both-threads/thread-protocol.ts";
-import type { BgpView, ServedService } from "./bgp-view.ts";
+import type { BgpView } from "./bgp-view.ts";
 
 /**
  * The first change of the table is sent at once, and the changes within this time after it are sent

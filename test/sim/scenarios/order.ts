@@ -341,6 +341,42 @@ const rollingUpdate: Scenario = {
   },
 };
 
+/** Gives the VIP these nodes as its tiers, best first, as the Services on a shared IP do. */
+function setTiers(stage: Stage, ...nodes: NodeId[]): void {
+  stage.setCandidates(nodes.map((id, tier) => ({ node: nodeName(id), score: 0, tier })));
+}
+
+const followsTier: Scenario = {
+  name: "a shared VIP follows the node that serves all of its Services, without a gap",
+  run(seed, machine) {
+    const { stage, leader, second, third } = oneVip(seed, machine);
+    stage.run(NEW_VIP_MS);
+    stage.cluster.node(second).dataPlaneDelayMs = 1_000;
+    setTiers(stage, second, third, leader);
+    assert.equal(stage.outageMs(4_000), 0);
+    assert.equal(stage.aLeader(), second);
+  },
+};
+
+const nextTier = (["with", "without"] as const).map((api): Scenario => ({
+  name: `a shared VIP fails over to its next tier as fast as any VIP, ${api} the API server`,
+  run(seed, machine) {
+    for (const step of [1, 2]) {
+      const { stage, leader } = oneVip(seed, machine);
+      const next = (leader + step) % 3;
+      const last = (leader + 3 - step) % 3;
+      setTiers(stage, leader, next, last);
+      stage.run(1_000);
+      if (api === "without") faults.loseApi(stage.cluster, [0, 1, 2], 60_000, "away");
+      const begin = stage.cluster.now;
+      faults.powerOffForGood(stage.cluster, leader);
+      assert.ok(stage.outageMs(10_000) <= 1_350);
+      const moves = stage.movesSince(begin).map(({ to }) => to);
+      assert.deepEqual(moves, [next]);
+    }
+  },
+}));
+
 const largeStall: Scenario = {
   name: "in a cluster of 20, a VIP is served within 10 s if the first 12 nodes don't know it",
   seeds: [1],
@@ -396,5 +432,7 @@ export const orderScenarios: readonly Scenario[] = [
   cordon,
   mixedDraining,
   rollingUpdate,
+  followsTier,
+  ...nextTier,
   largeStall,
 ];

@@ -1,0 +1,61 @@
+/** Services whose traffic goes to different nodes share an IP only on request. */
+import { expect, test } from "vitest";
+import type { Service } from "../../lib/kube/objects.ts";
+import { World } from "./world-fake.ts";
+
+const [FIRST, SECOND] = ["10.0.0.1", "10.0.0.2"];
+const KEY = { "metallb.io/allow-shared-ip": "true" };
+const REQUEST = { ...KEY, "metallb.io/loadBalancerIPs": FIRST };
+/** Longer than the grace period (milliseconds). */
+const SETTLED_MS = 60_000;
+
+function cluster(port: number): Service["spec"] {
+  return { ports: [{ port }] };
+}
+
+function local(port: number): Service["spec"] {
+  return { ports: [{ port }], externalTrafficPolicy: "Local", selector: { app: `app-${port}` } };
+}
+
+async function start(): Promise<World> {
+  const world = new World();
+  world.pool("p", [`${FIRST}-${SECOND}`]);
+  await world.lead();
+  return world;
+}
+
+test("Services that request an IP share it, whatever their policies and selectors", async () => {
+  const world = await start();
+  world.service("git", { annotations: REQUEST, spec: cluster(22) });
+  world.service("mail", { annotations: REQUEST, spec: local(25) });
+  world.service("web", { annotations: REQUEST, spec: local(80) });
+  await world.settle(SETTLED_MS);
+  expect(["git", "mail", "web"].map((name) => world.ip(name))).toEqual([FIRST, FIRST, FIRST]);
+});
+
+test("automatic assignment doesn't join an IP on which any Service has other nodes", async () => {
+  const world = await start();
+  world.service("git", { annotations: REQUEST, spec: cluster(22) });
+  world.service("web", { annotations: REQUEST, spec: local(80) });
+  await world.settle();
+  world.service("dns", { annotations: KEY, spec: cluster(53) });
+  await world.settle(SETTLED_MS);
+  expect(world.ip("dns")).toBe(SECOND);
+});
+
+test.each([
+  ["a younger", 2],
+  ["an older", 0],
+])("a Service keeps its IP when %s one requests it, also after a restart", async (_, created) => {
+  const world = new World();
+  world.pool("p", [`${FIRST}-${SECOND}`]);
+  const controller = await world.lead();
+  world.service("git", { annotations: KEY, spec: cluster(22), created: 1 });
+  await world.settle();
+  world.service("web", { annotations: REQUEST, spec: local(80), created });
+  await world.settle(SETTLED_MS);
+  await controller.stop();
+  await world.lead();
+  await world.settle(SETTLED_MS);
+  expect([world.ip("git"), world.ip("web")]).toEqual([FIRST, FIRST]);
+});

@@ -1,0 +1,35 @@
+/**
+ * Ranks the nodes for an IP that Services share. With `externalTrafficPolicy: Local`, only a node
+ * with one of its pods serves a Service, so the Services on one IP can need different nodes.
+ */
+
+import { compareText } from "../compare-text.ts";
+
+/** One of the Services on an IP. */
+export interface Sharer {
+  /** Sorts older Services first. See `ServiceInfo`. */
+  readonly seniority?: string | undefined;
+  /** The nodes that serve the Service. */
+  readonly nodes: { has(node: string): boolean };
+}
+
+/**
+ * The tier of each node: 0 for the best nodes, 1 for the next best, and so on. Nodes that serve the
+ * oldest Service come first. Among them, those that serve the next oldest do, and so on.
+ *
+ * So a node that serves all Services wins, whatever their age. Without such a node, a newcomer
+ * can't draw the IP away from the Services that were there before.
+ */
+export function tiersOf(nodes: Iterable<string>, sharers: readonly Sharer[]): Map<string, number> {
+  const byAge = sharers.toSorted((a, b) => compareText(a.seniority ?? "", b.seniority ?? ""));
+  let tiers = [[...new Set(nodes)]];
+  for (const { nodes: serving } of byAge) {
+    tiers = tiers
+      .flatMap((tier) => [
+        tier.filter((node) => serving.has(node)),
+        tier.filter((node) => !serving.has(node)),
+      ])
+      .filter((tier) => tier.length > 0);
+  }
+  return new Map(tiers.flatMap((tier, index) => tier.map((node) => [node, index] as const)));
+}
