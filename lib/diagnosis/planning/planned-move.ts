@@ -96,6 +96,12 @@ function whyNotFirst(
   pins: readonly Pin[],
 ): string {
   const [own, other] = [node, first].map((name) => candidates.find((each) => each.node === name));
+  if ((own?.tier ?? 0) > (other?.tier ?? 0)) {
+    return (
+      `it has a pod that ${node} lacks, of a Service with the policy Local that shares the IP. ` +
+      `Run such a pod on ${node} first, or choose another node.`
+    );
+  }
   if (own?.isLastResort === true && other?.isLastResort !== true) {
     return (
       `${node} is a control plane node that leads only as a last resort. ` +

@@ -92,8 +92,13 @@ function whyUnpinnedStays(node: string, row: AddressRow | undefined, view: Clust
   const { ready } = view.cluster.parts.speakers;
   if (!ready.has(node)) return `The speaker of ${node} isn't ready. Try again when it is.`;
   const targets = targetsOf(view);
-  if (!row?.candidates.some((each) => each.node !== node && targets.has(each.node))) {
+  const { candidates = [] } = row ?? {};
+  const others = candidates.filter((each) => each.node !== node && targets.has(each.node));
+  if (others.length === 0) {
     return "No other eligible node is ready and uncordoned. Check 'kubectl herald status'.";
+  }
+  if (others.every(({ tier = 0 }) => tier > 0)) {
+    return "It follows the pods of a Service with the policy Local. Move those pods first.";
   }
   return `An L2Advertisement prefers ${node}. Choose a node with 'kubectl herald move --pin'.`;
 }
@@ -114,6 +119,7 @@ function alternativesTo(leader: string, candidates: readonly Candidate[]): strin
   const isOnLastResort = own?.isLastResort === true;
   return candidates
     .filter(({ node, score }) => node !== leader && score >= (own?.score ?? 0))
+    .filter(({ tier = 0 }) => tier <= (own?.tier ?? 0))
     .filter(({ isLastResort }) => isLastResort !== true || isOnLastResort)
     .map(({ node }) => node);
 }

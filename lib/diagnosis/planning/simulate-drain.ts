@@ -35,24 +35,27 @@ export function simulateDrain(snapshot: Snapshot, node: string): Move[] {
   const late: Move[] = [];
   for (const [group, entries] of led) {
     const row = rowAfter(drained, entries);
-    const leaves =
-      row === undefined || !row.candidates.some((candidate) => candidate.node === node);
     const to =
       row === undefined
         ? undefined
         : electedNode({ group, candidates: row.candidates }, now.cluster, node);
     const successor = row?.candidates.find((candidate) => candidate.node === to);
     const own = row?.candidates.find((candidate) => candidate.node === node);
+    const leaves = own === undefined || (own.tier ?? 0) > (successor?.tier ?? Infinity);
+    const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
     const isSuccessorWorse =
       successor === undefined ||
+      before?.tier !== undefined ||
       successor.isCordoned === true ||
       (successor.isLastResort === true && own?.isLastResort !== true);
     const atCordon = connectionDraining && !isSuccessorWorse;
-    const message = atCordon
-      ? `${to} takes over when ${node} is cordoned.`
-      : messageFor({ node, to, leaves, hasRow: row !== undefined });
     const moves = leaves || atCordon ? early : late;
     for (const entry of entries) {
+      const hasRow = drained.table.announcementOf(entry.info.key) !== undefined;
+      const message =
+        atCordon && hasRow
+          ? `${to} takes over when ${node} is cordoned.`
+          : messageFor({ node, to, leaves, hasRow });
       moves.push({ ...subjectOf(entry), from: node, ...(to === undefined ? {} : { to }), message });
     }
   }

@@ -19,10 +19,12 @@ export function backupOf(service: string, view: ClusterView): BackupReport | und
   const row = view.table.firstRowOf(service);
   if (leader === undefined) return undefined;
   if (row === undefined) return { others: [] };
+  // On a shared IP, a backup of the VIP doesn't have to serve this Service.
+  const { candidates = row.candidates } = view.table.announcementOf(service) ?? {};
+  const able = ableCandidates({ candidates }, view.cluster).map(({ node }) => node);
   const next = electedNode(row, view.cluster, leader);
-  const able = ableCandidates(row, view.cluster).map(({ node }) => node);
   return {
-    ...(next === undefined ? {} : { next }),
+    ...(next !== undefined && able.includes(next) && { next }),
     others: able.filter((node) => node !== leader),
   };
 }

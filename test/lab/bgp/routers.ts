@@ -34,7 +34,8 @@ export function fileOfGuide(title: string): string {
 
 /** The ECMP next hops of the route to an address in a host's kernel, sorted. */
 export async function nextHops(lab: Lab, host: string, address: string): Promise<string[]> {
-  const { stdout } = await lab.exec(host, ["ip", "-json", "route", "show", address]);
+  const family = address.includes(":") ? "-6" : "-4";
+  const { stdout } = await lab.exec(host, ["ip", family, "-json", "route", "show", address]);
   const [route] = JSON.parse(stdout || "[]") as {
     gateway?: string;
     nexthops?: { gateway: string }[];

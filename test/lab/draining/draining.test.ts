@@ -12,7 +12,12 @@ import { labFolder } from "../../../lab/cluster/state.ts";
 import { eventually } from "../../../lab/eventually.ts";
 import { CLIENT, type Lab, whyNoLab } from "../../../lab/lab.ts";
 import { metricsOf } from "../../../lab/observers/metrics.ts";
-import { l2StatusesOf, untilCaptured, WITHIN } from "../../../lab/observers/observe.ts";
+import {
+  l2StatusesOf,
+  untilAnswerFrom,
+  untilCaptured,
+  WITHIN,
+} from "../../../lab/observers/observe.ts";
 import { searchPath } from "../../../lab/programs.ts";
 import { advertisement, nodeNamed, pool } from "../../../lab/resources.ts";
 import { drainingRules, pingRules } from "../../../speaker/main-thread/firewall/rules.ts";
@@ -168,6 +173,26 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     onTestFinished(async () => void (await lab().kubectl(["uncordon", "node1"])));
     await lab().kubectl(["cordon", "node1"]);
     await untilLeaves("node1");
+    await conversations.expectToContinue();
+  });
+
+  test("keeps connections when a VIP follows the Local pod of a Service that shares it", async () => {
+    const shared = "172.20.250.3";
+    const annotations = { "metallb.io/allow-shared-ip": "k", "metallb.io/loadBalancerIPs": shared };
+    const ingress = { name: "ingress", replicas: 1, annotations };
+    onTestFinished(async () => {
+      await lab().kubectl(["delete", "service/git", "service/ingress", "deployment/ingress"]);
+    });
+    const manifests = [
+      deployment({ ...ingress, nodeName: "node2" }),
+      service({ ...ingress, externalTrafficPolicy: "Local" }).replace("port: 80,", "port: 443,"),
+      service({ name: "git", backend: "web", annotations }),
+    ];
+    await lab().apply(manifests.join("---\n"));
+    await until("the ingress to answer", () => lab().curl(CLIENT, `http://${shared}:443/`));
+    const conversations = await talk([shared]);
+    await lab().apply(deployment({ ...ingress, nodeName: "node3" }));
+    await untilAnswerFrom(lab(), shared, "node3");
     await conversations.expectToContinue();
   });
 
