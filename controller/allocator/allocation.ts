@@ -63,7 +63,7 @@ export interface Holding {
   readonly sharing: SharingTerms | undefined;
 }
 
-/** What is known about the addresses that a Service shows. */
+/** What is known about the addresses in a Service's status. */
 export interface AdoptOptions {
   readonly sharing?: SharingTerms | undefined;
   /** The pool that Herald assigned the addresses from, if it did. */

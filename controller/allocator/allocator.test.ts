@@ -48,7 +48,7 @@ function request(
 
 function outcome(allocator: Allocator, requested: AllocationRequest): string {
   const result = allocator.allocate(requested);
-  allocator.settle(requested.service);
+  allocator.free(requested.service);
   return result.kind === "assigned"
     ? result.addresses.map(formatIpAddress).join(",")
     : result.reason;
@@ -167,11 +167,11 @@ describe("requests", () => {
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.1"] }))).toBe("AddressInUse");
     allocator.allocate(request("a", { addresses: ["10.0.0.1"] }));
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.5"] }))).toBe("AddressInUse");
-    expect(allocator.settle("a", [parseIpAddress("10.0.0.5")])).toEqual([]);
+    expect(allocator.free("a", [parseIpAddress("10.0.0.5")])).toEqual([]);
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.5"] }))).toBe("AddressInUse");
-    expect(allocator.settle("a").map(formatIpAddress)).toEqual(["10.0.0.5"]);
+    expect(allocator.free("a").map(formatIpAddress)).toEqual(["10.0.0.5"]);
     expect(outcome(allocator, request("b", { addresses: ["10.0.0.5"] }))).toBe("10.0.0.5");
-    expect(allocator.settle("a")).toEqual([]);
+    expect(allocator.free("a")).toEqual([]);
   });
 });
 
@@ -477,7 +477,7 @@ describe("against a model that walks every address", () => {
                     oneIsEnough: false,
                     admits: () => true,
                   });
-                  allocator.settle(service);
+                  allocator.free(service);
                 }
                 model.setPools(next.model);
                 break;

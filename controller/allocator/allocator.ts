@@ -6,9 +6,9 @@
  * (docs/contributing/address-assignment.md). In a pool, ranges are tried in the order of the spec,
  * and the lowest address comes first.
  *
- * An address that a Service gave up isn't free at once, because the Service's status may still show
- * it. The address is "leaving" until `settle` reports that the status doesn't show it any more.
- * Without this rule, two Services could show one address.
+ * An address that a Service gave up isn't free at once, because it may still be in the Service's
+ * status. The address is "leaving" until `free` is called with a status that lacks it. Without this
+ * rule, two Services could have one address.
  */
 import type { Pool } from "../../lib/config/config.ts";
 import {
@@ -48,7 +48,7 @@ const FAMILIES: readonly IpFamily[] = ["IPv4", "IPv6"];
 export class Allocator {
   #pools = new PoolSet(new Map());
   readonly #holdings = new Map<string, Holding>();
-  /** By Service: addresses that it gave up, but may still show in its status. */
+  /** By Service: addresses that it gave up, but that may still be in its status. */
   readonly #leaving = new Map<string, readonly IpAddress[]>();
   readonly #uses = new AddressUses();
   readonly #occupancy = this.#uses.occupancy;
@@ -102,19 +102,19 @@ export class Allocator {
     return this.#holdings.get(service)?.addresses ?? [];
   }
 
-  /** The addresses that the Service gave up and may still show. */
+  /** The addresses that the Service gave up, and that may still be in its status. */
   #left(service: string): readonly IpAddress[] {
     return this.#leaving.get(service) ?? [];
   }
 
-  /** Whether another Service is leaving the address and may still show it. */
+  /** Whether another Service is leaving the address, which may still be in its status. */
   isLeftByOthers(address: IpAddress, service: string): boolean {
     return this.#occupancy.on(address).isLeftByOthers(service);
   }
 
-  /** Whether the Service shows an address that it may not share with another namespace. */
-  isIntruding({ service, sharing }: KeepRequest, shown: readonly IpAddress[]): boolean {
-    return shown.some((address) => {
+  /** Whether the status has an address that the Service may not share with another namespace. */
+  isIntruding({ service, sharing }: KeepRequest, inStatus: readonly IpAddress[]): boolean {
+    return inStatus.some((address) => {
       const occupants = this.#occupancy.on(address);
       const mayStay = occupants.isHeldBy(service) && this.#canStay(address, service, sharing);
       return !mayStay && occupants.isHeldByOtherNamespace(service);
@@ -135,17 +135,17 @@ export class Allocator {
   }
 
   /**
-   * Gives a Service that holds nothing the addresses that its status shows. The status is the only
+   * Gives a Service that holds nothing the addresses in its status. The status is the only
    * record of what was assigned before a restart. Addresses that Herald didn't assign must all be
    * in one pool. An address with a sharing conflict is skipped, unless `mayConflict` is set.
    */
   adopt(
     service: string,
-    shown: readonly IpAddress[],
+    inStatus: readonly IpAddress[],
     { sharing, pool: former, mayConflict = false }: AdoptOptions = {},
   ): void {
     const adopted: IpAddress[] = [];
-    for (const address of shown) {
+    for (const address of inStatus) {
       const pool = this.poolOf(address);
       if (adopted.some((other) => other.family === address.family)) continue;
       const isOfSamePool =
@@ -156,16 +156,16 @@ export class Allocator {
     this.#hold(service, adopted, sharing, former);
   }
 
-  /** Notes the addresses that a Service requests, so that others don't get them by chance. */
-  noteRequest(service: string, addresses: readonly IpAddress[]): void {
+  /** Records the addresses that a Service requests, so that others don't get them by chance. */
+  recordRequest(service: string, addresses: readonly IpAddress[]): void {
     const missing = addresses.filter((address) => !includesAddress(this.#held(service), address));
     for (const former of this.#uses.requested.replace(service, missing)) {
       this.#pools.rangeOf(former)?.reconsider(former.value);
     }
   }
 
-  /** Notes the external IPs of a Service ("namespace/name"), or the addresses of a Node. */
-  noteOtherUse(user: string, addresses: readonly IpAddress[]): void {
+  /** Records the external IPs of a Service ("namespace/name"), or the addresses of a Node. */
+  recordOtherUse(user: string, addresses: readonly IpAddress[]): void {
     for (const former of this.#uses.others.replace(user, addresses)) {
       this.#pools.rangeOf(former)?.reconsider(former.value);
     }
@@ -176,7 +176,7 @@ export class Allocator {
     return this.#uses.otherUserOf(address, service);
   }
 
-  /** Whether the Service requests an address that it doesn't hold, according to `noteRequest`. */
+  /** Whether the Service requests an address that it doesn't hold, according to `recordRequest`. */
   hasOpenRequest(service: string): boolean {
     return this.#uses.requested.isWaiting(service);
   }
@@ -231,42 +231,42 @@ export class Allocator {
     return request.oneIsEnough || kept.length === request.families.length ? kept : [];
   }
 
-  /** The Service gives up its addresses. `settle` frees them. */
+  /** The Service gives up its addresses. They stay reserved until `free`. */
   leave(service: string): void {
     this.#hold(service, [], undefined);
   }
 
   /**
-   * Treats the addresses that the Service shows, but doesn't hold, as given up. Before `settle`, no
+   * Treats the addresses in the status that the Service doesn't hold as given up. Before `free`, no
    * other Service gets such an address, even from a new pool. A Service that holds one keeps it.
    */
-  guard(service: string, shown: readonly IpAddress[]): void {
+  reserve(service: string, inStatus: readonly IpAddress[]): void {
     const known = [...this.#held(service), ...this.#left(service)];
-    const more = shown.filter((address) => !includesAddress(known, address));
+    const more = inStatus.filter((address) => !includesAddress(known, address));
     for (const address of more) {
       this.#occupancy.change(address, (occupants) => occupants.leave(service));
     }
     this.#setLeaving(service, [...this.#left(service), ...more]);
   }
 
-  /** Frees and returns the addresses that the Service gave up and no longer shows. */
-  settle(service: string, shown: readonly IpAddress[] = []): readonly IpAddress[] {
+  /** Frees and returns the addresses that the Service gave up, unless they are in its status. */
+  free(service: string, inStatus: readonly IpAddress[] = []): readonly IpAddress[] {
     const leaving = this.#left(service);
-    const left = leaving.filter((address) => !includesAddress(shown, address));
+    const left = leaving.filter((address) => !includesAddress(inStatus, address));
     for (const address of left) {
       this.#occupancy.change(address, (occupants) => occupants.remove(service));
     }
-    const stillShown = leaving.filter((address) => includesAddress(shown, address));
-    this.#setLeaving(service, stillShown);
+    const stillInStatus = leaving.filter((address) => includesAddress(inStatus, address));
+    this.#setLeaving(service, stillInStatus);
     return left;
   }
 
   /** The Service was deleted: frees all its addresses at once and returns them. */
   release(service: string): readonly IpAddress[] {
-    this.noteRequest(service, []);
-    this.noteOtherUse(service, []);
+    this.recordRequest(service, []);
+    this.recordOtherUse(service, []);
     this.leave(service);
-    return this.settle(service);
+    return this.free(service);
   }
 
   /**

@@ -57,7 +57,7 @@ export class PoolRange {
     return this.#next <= this.#last ? { family, value: this.#next } : undefined;
   }
 
-  /** Notes that an address isn't in use any more. */
+  /** Records that an address isn't in use any more. */
   free(value: bigint): void {
     invariant(this.inUse > 0n, "a pool frees only addresses that it counts as in use");
     this.inUse -= 1n;

@@ -113,7 +113,7 @@ class Model {
     );
   }
 
-  settle(service: string): void {
+  free(service: string): void {
     this.parts = this.parts.filter((part) => part.service !== service || !part.leaving);
   }
 
@@ -228,13 +228,13 @@ const operations = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.record({
-      kind: fc.constant("guard" as const),
+      kind: fc.constant("reserve" as const),
       service: services,
       address: addresses,
     }),
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("leave" as const), service: services }) },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("settle" as const), service: services }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constant("free" as const), service: services }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("release" as const), service: services }) },
   {
     weight: 1,
@@ -296,8 +296,8 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
         model.hold(step.service, step.address, step.terms);
       }
       return;
-    case "guard":
-      allocator.guard(step.service, [parseIpAddress(step.address)]);
+    case "reserve":
+      allocator.reserve(step.service, [parseIpAddress(step.address)]);
       if (
         !model.parts.some(
           ({ service, address }) => service === step.service && address === step.address,
@@ -314,13 +314,13 @@ function perform(step: Operation, allocator: Allocator, model: Model): void {
     case "leave":
       allocator.leave(step.service);
       return model.leave(step.service);
-    case "settle":
-      allocator.settle(step.service);
-      return model.settle(step.service);
+    case "free":
+      allocator.free(step.service);
+      return model.free(step.service);
     case "release":
       allocator.release(step.service);
       model.leave(step.service);
-      return model.settle(step.service);
+      return model.free(step.service);
     case "pools": {
       const next = poolsOf(step.layout);
       allocator.setPools(next.real);

@@ -81,7 +81,7 @@ export class Occupants {
   readonly #automatic = new Map<string, string>();
   /** By backend: the number of holders. */
   readonly #backends = new Map<string, number>();
-  /** The Services that gave the address up, but may still show it in their status. */
+  /** The Services that gave the address up, but may still have it in their status. */
   readonly #leavers = new Set<string>();
   /** By port: the holder that uses it. */
   readonly #ports = new Map<string, string>();
@@ -135,7 +135,7 @@ export class Occupants {
     for (const other of this.#crowded) this.#reservePorts(other);
   }
 
-  /** The Service gives the address up, but may still show it. */
+  /** The Service gives the address up, but may still have it in its status. */
   leave(service: string): void {
     this.remove(service);
     this.#leavers.add(service);

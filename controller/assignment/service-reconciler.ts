@@ -28,7 +28,7 @@ import { type Contest, CONTESTS } from "../../lib/status/contested-services.ts";
 import { warningOf } from "../../lib/status/network-faults.ts";
 import type { Allocator } from "../allocator/allocator.ts";
 import { sameTerms } from "../allocator/sharing.ts";
-import { claimOf, CLAIMS } from "../reconcile/assignment-condition.ts";
+import { originOf, ORIGINS } from "../reconcile/assignment-condition.ts";
 import { planService, type ServicePlan, type WaitingRequest } from "../reconcile/service-plan.ts";
 import { hasSharingKey, readServiceRequest } from "../reconcile/service-request.ts";
 import {
@@ -154,32 +154,32 @@ export class ServiceReconciler {
   }
 
   /**
-   * Gives Services that hold nothing the addresses that their status shows. If two Services show
-   * the same address and can't share it, the one with the weaker claim loses, or else the newer
-   * one. Call it before any address is assigned.
+   * Gives Services that hold nothing the addresses in their status. If two Services have the same
+   * address and can't share it, the one with the less trusted origin loses, or else the newer one.
+   * Call it before any address is assigned.
    */
   adoptAll(): void {
     this.#hadPools ||= this.#options.allocator.pools.size > 0;
     const byAge = this.#options.services.list().sort(compareByAge);
-    const byClaim = Map.groupBy(byAge, claimOf);
-    for (const service of CLAIMS.flatMap((claim) => byClaim.get(claim) ?? [])) {
+    const byOrigin = Map.groupBy(byAge, originOf);
+    for (const service of ORIGINS.flatMap((origin) => byOrigin.get(origin) ?? [])) {
       this.#adopt(service);
-      this.#note(service);
+      this.#updateAllocator(service);
     }
   }
 
   /**
-   * Tells the allocator what the Service requests, uses, and shows. This can't wait for the
-   * Service's turn, because others get addresses in the meantime.
+   * Tells the allocator what the Service requests, uses, and has in its status. This can't wait
+   * for the Service's turn, because others get addresses in the meantime.
    */
-  #note(service: Service): void {
+  #updateAllocator(service: Service): void {
     const { allocator, lbClass } = this.#options;
     const key = keyOf(service);
     const parsed = readServiceRequest(service, lbClass, {});
-    allocator.noteRequest(key, parsed.kind === "wanted" ? parsed.request.addresses : []);
-    allocator.noteOtherUse(key, externalIpsOf(service));
+    allocator.recordRequest(key, parsed.kind === "wanted" ? parsed.request.addresses : []);
+    allocator.recordOtherUse(key, externalIpsOf(service));
     if (parsed.kind !== "foreign" && !this.#isOutdated(key, service)) {
-      allocator.guard(key, statusAddresses(service));
+      allocator.reserve(key, statusAddresses(service));
     }
   }
 
@@ -199,22 +199,22 @@ export class ServiceReconciler {
   #adopt(service: Service): void {
     const { allocator, lbClass } = this.#options;
     const key = keyOf(service);
-    const shown = statusAddresses(service);
+    const inStatus = statusAddresses(service);
     const parsed = readServiceRequest(service, lbClass, {});
     if (parsed.kind === "foreign") {
       // Herald may have assigned these addresses before its own class changed. They stay reserved,
       // in case the class changes back.
-      const unused = shown.filter((address) => allocator.occupantsOf(address, 1).length === 0);
-      allocator.guard(key, unused);
+      const unused = inStatus.filter((address) => allocator.occupantsOf(address, 1).length === 0);
+      allocator.reserve(key, unused);
       return;
     }
-    // An outdated Service may show an address that another one has now.
+    // An outdated Service may have an address in its status that another one has now.
     const pool = this.#isOutdated(key, service) ? undefined : formerPool(service.metadata);
     if ("request" in parsed && allocator.holding(key) === undefined) {
       const mayConflict = pool !== undefined && this.#mayHaveShared(service);
-      allocator.adopt(key, shown, { sharing: parsed.request.sharing, pool, mayConflict });
+      allocator.adopt(key, inStatus, { sharing: parsed.request.sharing, pool, mayConflict });
     }
-    allocator.guard(key, shown);
+    allocator.reserve(key, inStatus);
   }
 
   /**
@@ -222,8 +222,8 @@ export class ServiceReconciler {
    * Only then does a conflict get a grace period. Otherwise, another program has copied an address.
    */
   #mayHaveShared(service: Service): boolean {
-    const claim = claimOf(service);
-    if (claim !== "assigned") return claim === "kept";
+    const origin = originOf(service);
+    if (origin !== "assigned") return origin === "kept";
     const { allocator, services: cache } = this.#options;
     const others = statusAddresses(service).flatMap((address) => allocator.occupantsOf(address, 1));
     // If the cache lacks a holder, the restore of etcd that brought this Service back has deleted
@@ -272,7 +272,7 @@ export class ServiceReconciler {
       this.extendGracePeriods();
     }
     if (kind !== "deleted") {
-      this.#note(object);
+      this.#updateAllocator(object);
       if (!this.#changedAt.has(key)) this.#changedAt.set(key, this.#options.clock.now());
       this.#queue.add(key);
       return;
@@ -291,7 +291,7 @@ export class ServiceReconciler {
   }
 
   /**
-   * Whether the Service shows an address that it may not share with another namespace. Such a
+   * Whether the status has an address that may not be shared with another namespace. Such a
    * Service can receive the other namespace's traffic, so nothing that its owner does may delay the
    * removal of the address.
    */
@@ -319,7 +319,7 @@ export class ServiceReconciler {
     const plan = this.#turns.run(() => this.#plan(service, labels, now));
     if (plan.patch === undefined) {
       this.#changedAt.delete(key);
-      this.#settle(key, service);
+      this.#free(key, service);
       return this.#nextCheck(key, now);
     }
     const writes = this.#writes.get(key);
@@ -335,7 +335,7 @@ export class ServiceReconciler {
     const updated = await client.patch(services, name, patch, { subresource: "status" });
     const period = afterWrite(this.#writes.get(key)?.period, now);
     this.#writes.set(key, { version: versionOf(updated), period });
-    this.#settle(key, updated);
+    this.#free(key, updated);
     this.#reportUpdate(service, plan);
     return this.#nextCheck(key, now);
   }
@@ -438,15 +438,15 @@ export class ServiceReconciler {
     this.#options.log[period.contestedSince === undefined ? "warn" : "debug"]("statusContested", {
       msg: warning.message,
       key: keyOf(service),
-      shown: statusAddresses(service).map(formatIpAddress),
+      inStatus: statusAddresses(service).map(formatIpAddress),
     });
     this.#record(service, warning);
     this.#options.onContested(keyOf(service), reason);
   }
 
-  /** Frees the addresses that the Service gave up and that its stored status no longer shows. */
-  #settle(key: string, service: Service): void {
-    this.#afterFreeing(this.#options.allocator.settle(key, statusAddresses(service)));
+  /** Frees the addresses that the Service gave up, unless they are in its stored status. */
+  #free(key: string, service: Service): void {
+    this.#afterFreeing(this.#options.allocator.free(key, statusAddresses(service)));
   }
 
   #afterFreeing(freed: readonly IpAddress[]): void {
@@ -454,7 +454,7 @@ export class ServiceReconciler {
     for (const address of freed) {
       const pool = allocator.poolOf(address);
       if (pool !== undefined) onPoolUse(pool);
-      // After an exchange, the new holder can show the address now.
+      // After an exchange, the new holder can put the address into its status now.
       for (const holder of allocator.occupantsOf(address, 1)) this.#queue.add(holder);
     }
     if (freed.length > 0) void this.#serveWaiting();

@@ -9,14 +9,14 @@ import { clipMessage, conditionOf, type NewCondition } from "./conditions.ts";
 import { statusAddresses } from "./service-status.ts";
 
 /**
- * A Service's claims to the addresses in its status, the strongest first.
+ * Where the addresses in a Service's status come from, the most trusted origin first.
  *
  * - `assigned`: Herald gave the addresses to the Service.
  * - `kept`: Herald gave them to the Service, but has refused a later change of the Service.
- * - `shown`: another program wrote them, such as MetalLB or a backup tool.
+ * - `foreign`: another program wrote them, such as MetalLB or a backup tool.
  */
-export const CLAIMS = ["assigned", "kept", "shown"] as const;
-export type Claim = (typeof CLAIMS)[number];
+export const ORIGINS = ["assigned", "kept", "foreign"] as const;
+export type Origin = (typeof ORIGINS)[number];
 
 /** @param problem why the Service has no address, or not the one that it requests */
 export function assignmentCondition(
@@ -38,14 +38,14 @@ export function assignmentCondition(
 /**
  * Compares the condition with the one that Herald would write for the addresses in the status. The
  * message is the record, because a condition has no field for addresses, and tenants can write
- * annotations. If the wording changes in an upgrade, all claims are `shown`, which matters only for
- * an address that two Services show.
+ * annotations. If the wording changes in an upgrade, all origins are `foreign`, which matters only
+ * for an address that is in the status of two Services.
  */
-export function claimOf(service: Service): Claim {
+export function originOf(service: Service): Origin {
   const message = conditionOf(service.status?.conditions, ADDRESS_ASSIGNED)?.message ?? "";
   const expected = opening(statusAddresses(service));
   if (message.startsWith(expected)) return "assigned";
-  return message.startsWith(`${KEEPS} ${expected}`) ? "kept" : "shown";
+  return message.startsWith(`${KEEPS} ${expected}`) ? "kept" : "foreign";
 }
 
 const KEEPS = "The Service keeps";

@@ -3,7 +3,7 @@
  * the decision at once, before anything is written.
  *
  * Planning a second time gives the same plan, for example after a failed patch. The events follow
- * from the difference between what the Service shows and what it should show.
+ * from the difference between the Service's actual and desired status.
  */
 import {
   readServiceAnnotations,
@@ -39,7 +39,7 @@ export interface PlanContext {
 }
 
 export interface ServicePlan {
-  /** Absent when the Service shows what it should. */
+  /** Absent when the status is as desired. */
   readonly patch?: ServiceStatusPatch;
   /** To be recorded after the patch. */
   readonly events: readonly EventBody[];
@@ -88,11 +88,11 @@ export function planService(service: Service, context: PlanContext): ServicePlan
     allocator.leave(key);
     // The status of a Service of another class belongs to another load balancer.
     if (parsed.kind === "foreign") return { events: [] };
-    allocator.guard(key, statusAddresses(service));
+    allocator.reserve(key, statusAddresses(service));
     const patch = statusPatch(service, { addresses: [] }, context.now);
     return patch === undefined ? { events: [] } : { patch, events: [] };
   }
-  allocator.guard(key, statusAddresses(service));
+  allocator.reserve(key, statusAddresses(service));
   switch (parsed.kind) {
     case "impossible":
       allocator.leave(key);
@@ -196,7 +196,7 @@ function planKeeping(
 /** What is known of a request, whether it can be read or not. */
 type KnownRequest = KeepRequest & Partial<AllocationRequest>;
 
-/** Compares what the Service holds now with what it shows. */
+/** Compares what the Service holds now with its status. */
 function conclude(
   service: Service,
   context: PlanContext,
@@ -206,10 +206,10 @@ function conclude(
   const { allocator } = context;
   const key = keyOf(service);
   const held = allocator.holding(key);
-  const shown = statusAddresses(service);
-  // After an exchange, the other Service may still show the address.
+  const inStatus = statusAddresses(service);
+  // After an exchange, the other Service may still have the address in its status.
   const addresses = (held?.addresses ?? []).filter(
-    (address) => includesAddress(shown, address) || !allocator.isLeftByOthers(address, key),
+    (address) => includesAddress(inStatus, address) || !allocator.isLeftByOthers(address, key),
   );
   const hint = unknownAnnotation(service.metadata);
   const condition = withHint(assignmentCondition(held, problem), hint);
@@ -219,8 +219,8 @@ function conclude(
     context.now,
   );
   if (patch === undefined) return { events: [] };
-  const lost = shown.filter((address) => !includesAddress(held?.addresses ?? [], address));
-  const gained = addresses.filter((address) => !includesAddress(shown, address));
+  const lost = inStatus.filter((address) => !includesAddress(held?.addresses ?? [], address));
+  const gained = addresses.filter((address) => !includesAddress(inStatus, address));
   const events = [
     ...lossEvents(lost, allocator, request),
     ...gainEvents(gained, addresses),

@@ -91,3 +91,32 @@ describe("a drain", () => {
     ).toEqual([]);
   });
 });
+
+describe("a drain of the node that leads a shared IP", () => {
+  const annotations = { "metallb.io/allow-shared-ip": "key" };
+  const drainWithPodsOn = (...nodes: string[]): string[] => {
+    const snapshot = snapshotWith({
+      services: [
+        service("git", "10.0.0.1", { annotations }),
+        service("web", "10.0.0.1", { annotations, externalTrafficPolicy: "Local" }),
+      ],
+      endpointSlices: [endpoints("git", "node2"), endpoints("web", ...nodes)],
+      l2Statuses: [l2Status("git", "node1"), l2Status("web", "node1")],
+    });
+    return textOf(simulateDrain(snapshot, "node1"));
+  };
+
+  test("moves it with the pods of the Local Service", () => {
+    expect(drainWithPodsOn("node1", "node3")).toEqual([
+      expect.stringMatching(/^git: node1 -> node3: node3 takes over when /),
+      "web: node1 -> node3: node3 takes over when its pods leave node1.",
+    ]);
+  });
+
+  test("warns only of the Service whose pods are all on the node", () => {
+    expect(drainWithPodsOn("node1")).toEqual([
+      expect.stringMatching(/^git: .* takes over when node1 stops/),
+      expect.stringMatching(/^web: .* All its ready pods are on node1/),
+    ]);
+  });
+});
