@@ -64,7 +64,7 @@ export function planMove(view: ClusterView, key: string, to: string, pins = fals
   const together = [...new Set(addresses.flatMap((address) => table.servicesOf(address)))].sort();
   const owned = from === to ? undefined : whyOwned(from, addresses, view);
   if (owned !== undefined) return refused(owned);
-  if (!row.candidates.some((candidate) => candidate.node === to)) {
+  if (!row.candidates.some((each) => each.node === to && each.tier === undefined)) {
     return refused(
       `${to} can't announce ${listOf(addresses)}: ${obstaclesOf(node, together, view)}.`,
     );
@@ -96,12 +96,6 @@ function whyNotFirst(
   pins: readonly Pin[],
 ): string {
   const [own, other] = [node, first].map((name) => candidates.find((each) => each.node === name));
-  if ((own?.tier ?? 0) > (other?.tier ?? 0)) {
-    return (
-      `it has a pod that ${node} lacks, of a Service with the policy Local that shares the IP. ` +
-      `Run such a pod on ${node} first, or choose another node.`
-    );
-  }
   if (own?.isLastResort === true && other?.isLastResort !== true) {
     return (
       `${node} is a control plane node that leads only as a last resort. ` +

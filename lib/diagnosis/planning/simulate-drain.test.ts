@@ -32,7 +32,7 @@ describe("a drain", () => {
   test("moves a Local Service with its pods, to a node that has some", () => {
     const services = [service("web", "10.0.0.1", { externalTrafficPolicy: "Local" })];
     expect(textOf(simulateDrain(snapshotWith({ services }), "node1"))).toEqual([
-      "web: node1 -> node2: node2 takes over when its pods leave node1.",
+      "web: node1 -> node2: node2 takes over when the pods leave node1.",
     ]);
   });
 
@@ -109,7 +109,7 @@ describe("a drain of the node that leads a shared IP", () => {
   test("moves it with the pods of the Local Service", () => {
     expect(drainWithPodsOn("node1", "node3")).toEqual([
       expect.stringMatching(/^git: node1 -> node3: node3 takes over when /),
-      "web: node1 -> node3: node3 takes over when its pods leave node1.",
+      "web: node1 -> node3: node3 takes over when the pods leave node1.",
     ]);
   });
 

@@ -41,7 +41,8 @@ export function simulateDrain(snapshot: Snapshot, node: string): Move[] {
         : electedNode({ group, candidates: row.candidates }, now.cluster, node);
     const successor = row?.candidates.find((candidate) => candidate.node === to);
     const own = row?.candidates.find((candidate) => candidate.node === node);
-    const leaves = own === undefined || (own.tier ?? 0) > (successor?.tier ?? Infinity);
+    const isOutranked = successor !== undefined && (successor.tier ?? 0) < (own?.tier ?? 0);
+    const leaves = own === undefined || isOutranked;
     const before = now.table.row(group)?.candidates.find((candidate) => candidate.node === to);
     const isSuccessorWorse =
       successor === undefined ||
@@ -78,7 +79,7 @@ function messageFor({ node, to, leaves, hasRow }: DrainEffect): string {
       "After the drain, the address is unreachable until a new pod is ready on another node."
     );
   }
-  const when = leaves ? `its pods leave ${node}` : `${node} stops`;
+  const when = leaves ? `the pods leave ${node}` : `${node} stops`;
   return to === undefined
     ? `No other node can take over, so the address is unreachable as soon as ${when}.`
     : `${to} takes over when ${when}.`;

@@ -176,7 +176,7 @@ describeOnLab("connection draining", OPTIONS, (lab) => {
     await conversations.expectToContinue();
   });
 
-  test("keeps connections when a VIP follows the Local pod of a Service that shares it", async () => {
+  test("keeps connections when a shared VIP follows the pod of a Local Service", async () => {
     const shared = "172.20.250.3";
     const annotations = { "metallb.io/allow-shared-ip": "k", "metallb.io/loadBalancerIPs": shared };
     const ingress = { name: "ingress", replicas: 1, annotations };
