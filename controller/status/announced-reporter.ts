@@ -8,7 +8,7 @@ import { type BgpConfig, parseBgp } from "../../lib/config/bgp/parse-bgp.ts";
 import type { Config } from "../../lib/config/config.ts";
 import { parseConfig } from "../../lib/config/parse-config.ts";
 import { ANNOUNCED } from "../../lib/config/service-conditions.ts";
-import { ClusterInfo } from "../../lib/diagnosis/cluster/cluster-info.ts";
+import { ClusterInfo, localSharersOf } from "../../lib/diagnosis/cluster/cluster-info.ts";
 import { mayBeProxied } from "../../lib/diagnosis/cluster/restarts.ts";
 import { reachabilityOf } from "../../lib/diagnosis/reachability/reachability.ts";
 import type { Reachability } from "../../lib/diagnosis/reachability/result.ts";
@@ -39,7 +39,12 @@ import { versionOf, wasRestored } from "../../lib/kube/resource-version.ts";
 import type { CachedNode, CachedPod, CachedService } from "../../lib/kube/strip.ts";
 import { WorkQueue, type WorkResult } from "../../lib/kube/work-queue.ts";
 import { externalIpUsers } from "../../lib/placement/external-ips.ts";
-import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../lib/placement/object-info.ts";
+import {
+  isNotReady,
+  nodeInfo,
+  serviceInfo,
+  serviceKeyOfSlice,
+} from "../../lib/placement/object-info.ts";
 import { type Clock, rfc3339Seconds, sleep } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
@@ -172,7 +177,7 @@ export class AnnouncedReporter {
     this.#announcers = new Informer({
       ...own,
       type: serviceBgpStatuses,
-      onChange: (change) => this.#enqueue(this.#routes.apply(change)),
+      onChange: (change) => this.#routesChanged(this.#routes.apply(change)),
     });
     this.#informers = [
       this.#pods,
@@ -227,6 +232,14 @@ export class AnnouncedReporter {
     for (const key of keys) {
       if (this.#options.services.get(key)?.spec.type === "LoadBalancer") this.#queue.add(key);
     }
+  }
+
+  /** The routes of a Service with the policy Local can outrank those of others on its IP. */
+  #routesChanged(keys: readonly string[]): void {
+    this.#enqueue(keys);
+    const infos = keys.flatMap((key) => this.#options.services.get(key) ?? []).map(serviceInfo);
+    const mayOutrank = infos.some((info) => info.localTraffic && info.sharesAddress);
+    if (mayOutrank || infos.length < keys.length) this.#queue.addAfter(CLUSTER, GATHER_MS);
   }
 
   #leaderChanged(change: Change<CustomResource>): void {
@@ -381,6 +394,7 @@ export class AnnouncedReporter {
       sessions: this.#sessions.list().map(sessionStatus),
       speakerStatuses,
       externalIpUsers: externalIpUsers(this.#options.services.list()),
+      localSharers: localSharersOf(this.#options.services.list(), this.#announcers.list()),
       speakers: speakersOf(this.#pods.list()),
     });
     this.#missedBy = missedByReports(speakerStatuses, this.#cluster.parts.speakers.ready);

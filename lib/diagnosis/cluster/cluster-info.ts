@@ -2,11 +2,13 @@
 
 import type { BgpConfig } from "../../config/bgp/parse-bgp.ts";
 import type { Config } from "../../config/config.ts";
-import type { CustomResource } from "../../kube/objects.ts";
-import { Coverage, type NodeInfo } from "../../placement/eligibility.ts";
+import { type CustomResource, keyOf, type Service } from "../../kube/objects.ts";
+import { localSharersByIp } from "../../placement/bgp-routes.ts";
+import { Coverage, type NodeInfo, type ServiceInfo } from "../../placement/eligibility.ts";
 import type { ExternalIpUser } from "../../placement/external-ips.ts";
+import { serviceInfo } from "../../placement/object-info.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
-import type { SessionStatus } from "../../status/parse-statuses.ts";
+import { type RouteStatus, routeStatus, type SessionStatus } from "../../status/parse-statuses.ts";
 import { type SpeakerReports, speakerReportsOf } from "./speaker-reports.ts";
 
 export interface ClusterParts {
@@ -23,6 +25,23 @@ export interface ClusterParts {
   readonly speakerStatuses: readonly CustomResource[];
   /** By IP. */
   readonly externalIpUsers: ReadonlyMap<string, readonly ExternalIpUser[]>;
+  /** See `localSharersOf`. */
+  readonly localSharers: ReadonlyMap<string, readonly Sharer[]>;
+}
+
+interface Sharer {
+  readonly info: ServiceInfo;
+  readonly routes: readonly RouteStatus[];
+}
+
+/** By IP: the Services with the policy Local that may share it, and their ServiceBGPStatuses. */
+export function localSharersOf(
+  services: readonly Service[],
+  bgpStatuses: readonly CustomResource[],
+): ClusterParts["localSharers"] {
+  const routes = Map.groupBy(bgpStatuses.map(routeStatus), ({ service }) => service);
+  const infos = services.filter((service) => routes.has(keyOf(service))).map(serviceInfo);
+  return localSharersByIp(infos.map((info) => ({ info, routes: routes.get(info.key) ?? [] })));
 }
 
 /** Build it once, and again after a change of one of its parts. */

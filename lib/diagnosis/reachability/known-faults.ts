@@ -6,13 +6,17 @@ import { listOf } from "../wording.ts";
 import { describePorts } from "./connection-result.ts";
 import { type Unreachable, unreachable } from "./result.ts";
 import { named, type ServiceState, showPorts } from "./service-state.ts";
+import { explainSharedAddress } from "./shared-address.ts";
 
 /** Why connections to a Service fail, although a node announces it. */
 export function explainKnownFault(
   state: ServiceState,
   cluster: ClusterInfo,
 ): Unreachable | undefined {
-  const fault = explainExternalIp(state, cluster) ?? explainMissingPorts(state);
+  const fault =
+    explainSharedAddress(state, cluster) ??
+    explainExternalIp(state, cluster) ??
+    explainMissingPorts(state);
   if (fault !== undefined || state.leader === undefined) return fault;
   return explainBroadcast(state, cluster) ?? explainConflict(state, cluster);
 }

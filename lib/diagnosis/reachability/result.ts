@@ -16,6 +16,7 @@ export type UnreachableReason =
   | "ExternalIpConflict"
   | "NoPods"
   | "NoTargetPort"
+  | "NoPodOnLeader"
   | "NoReadyEndpoint"
   | "NoAdvertisement"
   | "SharedAddressWithSelectors"

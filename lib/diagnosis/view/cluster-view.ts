@@ -24,7 +24,7 @@ import {
   type RouteStatus,
   sessionStatus,
 } from "../../status/parse-statuses.ts";
-import { ClusterInfo, type ClusterParts } from "../cluster/cluster-info.ts";
+import { ClusterInfo, type ClusterParts, localSharersOf } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
 import { isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
@@ -101,6 +101,7 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     speakers,
     speakerStatuses: snapshot.speakerStatuses,
     externalIpUsers: externalIpUsers(snapshot.services),
+    localSharers: localSharersOf(snapshot.services, snapshot.bgpStatuses),
   });
   const services = entriesOf(snapshot, cluster, leaders);
   const table = tableOf(services, cluster);
