@@ -149,16 +149,16 @@ export class MarkRemover {
     const { allowed, spared } = podsToMark(node.name, { ...workloads, announcers, lost });
     const needed = new Set(spared.map(keyOfPod));
     const isSilent = processId === undefined && down.has(node.name);
-    const claims = (isSilent ? spared : [...allowed, ...spared]).toSorted(
+    const endpoints = (isSilent ? spared : [...allowed, ...spared]).toSorted(
       (a, b) => Number(a.isReady) - Number(b.isReady),
     );
     // A ready endpoint can have a mark, too, if its slice hasn't followed yet.
-    const errors = await forEachPod(fairShare(claims), async (claim) => {
-      const pod = await readPod(client, claim);
-      if (pod !== undefined && isReady(pod) && !claim.isReady) ready.push(pod);
+    const errors = await forEachPod(fairShare(endpoints), async (endpoint) => {
+      const pod = await readPod(client, endpoint);
+      if (pod !== undefined && isReady(pod) && !endpoint.isReady) ready.push(pod);
       if (pod === undefined || markOf(pod) === undefined) return;
       const isFalseAlarm = markOf(pod) === proven || unreachable.has(node.name);
-      const mustEnd = (isFalseAlarm || needed.has(keyOfPod(claim))) && wouldBeReady(pod);
+      const mustEnd = (isFalseAlarm || needed.has(keyOfPod(endpoint))) && wouldBeReady(pod);
       if (mustEnd && (await unmarkPod(client, pod, rfc3339Seconds(clock.wallMs())))) {
         ready.push(pod);
         count.unmarked += 1;

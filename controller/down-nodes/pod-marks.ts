@@ -52,19 +52,19 @@ export function markMessage(node: string, processId: string | undefined): string
 
 /**
  * The pod that an EndpointSlice names. Undefined if it's gone, terminates, or isn't what the slice
- * claims.
+ * says.
  *
  * @throws KubeError
  */
 export async function readPod(
   client: KubeClient,
-  claim: Omit<PodOnNode, "isReady">,
+  endpoint: Omit<PodOnNode, "isReady">,
 ): Promise<Pod | undefined> {
   try {
-    const pod = await client.get(pods, namespacedNameOf(claim), { subresource: "status" });
+    const pod = await client.get(pods, namespacedNameOf(endpoint), { subresource: "status" });
     const { uid, deletionTimestamp } = pod.metadata;
-    const isAsClaimed = uid === claim.uid && pod.spec?.nodeName === claim.node;
-    return isAsClaimed && deletionTimestamp === undefined ? pod : undefined;
+    const isSame = uid === endpoint.uid && pod.spec?.nodeName === endpoint.node;
+    return isSame && deletionTimestamp === undefined ? pod : undefined;
   } catch (error) {
     if (isNotFound(error)) return undefined;
     throw error;
@@ -133,11 +133,13 @@ export async function isPolicyEnforced(client: KubeClient, pod: ObjectName): Pro
  * errors.
  */
 export async function forEachPod(
-  claims: readonly PodOnNode[],
-  visit: (claim: PodOnNode) => Promise<void>,
+  endpoints: readonly PodOnNode[],
+  visit: (endpoint: PodOnNode) => Promise<void>,
 ): Promise<unknown[]> {
   const limiter = new RequestLimiter(CONCURRENCY);
-  const results = await Promise.allSettled(claims.map((claim) => limiter.run(() => visit(claim))));
+  const results = await Promise.allSettled(
+    endpoints.map((endpoint) => limiter.run(() => visit(endpoint))),
+  );
   return results.flatMap((each): unknown[] => (each.status === "rejected" ? [each.reason] : []));
 }
 

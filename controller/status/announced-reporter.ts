@@ -301,7 +301,10 @@ export class AnnouncedReporter {
     const text = JSON.stringify(condition ?? null);
     const now = clock.now();
     // A new cause doesn't restart the time for which the VIP has had no leader.
-    const { since, wrongSince } = this.#note(key, isLeaderless(reachability) ? "leaderless" : text);
+    const { since, wrongSince } = this.#trackPending(
+      key,
+      isLeaderless(reachability) ? "leaderless" : text,
+    );
     const settlesInMs = settleMs(reachability, service, {
       isProxied: this.#isProxied(key),
       lastNewLeaderMs:
@@ -336,7 +339,7 @@ export class AnnouncedReporter {
   }
 
   /** Notes that the Service is in this state, which its condition doesn't show. */
-  #note(key: string, text: string): Pending {
+  #trackPending(key: string, text: string): Pending {
     const now = this.#options.clock.now();
     const before = this.#pending.get(key);
     const pending =
