@@ -55,7 +55,7 @@ const LAYERS: Record<string, string[][]> = {
     ["placement/", "kube/", "kube/transport/", "kube/fake/"],
     ["config/bgp/", "kube/client.ts", "kube/metallb-pods.ts"],
     ["config/"],
-    ["net/", "runtime/", "kube/objects.ts"],
+    ["net/", "runtime/", "kube/herald-pod.ts", "kube/objects.ts"],
     [""],
   ],
 };
@@ -86,6 +86,7 @@ const IO: Ban = {
     "koffi",
     "**/{runtime,server,kube,linux}/**",
     "!**/kube/objects.ts",
+    "!**/kube/herald-pod.ts",
     "!**/kube/metallb-pods.ts",
   ],
   message: "This directory is pure. Pass time, randomness, and data in as arguments.",

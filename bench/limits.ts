@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cgroup, whyNoCgroups } from "../lab/cluster/cgroups.ts";
 import type { HeraldOptions } from "../lab/cluster/herald-workloads.ts";
+import { HERALD_SELECTOR } from "../lab/cluster/herald-workloads.ts";
 import { HERALD_NAMESPACE } from "../lab/kubelet/pods.ts";
 import { Lab, poll } from "../lab/lab.ts";
 import { Fleet } from "../test/lab/fleet/fleet.ts";
@@ -59,7 +60,12 @@ async function underCpuLimit(fleet: Fleet): Promise<void> {
   await fleet.untilServicesReady();
   await step("endpoints change", () => changeEndpoints(fleet));
   await step("a speaker is replaced", async () => {
-    const pod = ["--namespace", HERALD_NAMESPACE, "--field-selector=spec.nodeName=node1"];
+    const pod = [
+      "--namespace",
+      HERALD_NAMESPACE,
+      "--field-selector=spec.nodeName=node1",
+      `--selector=${HERALD_SELECTOR}`,
+    ];
     const before = fleet.pidOf(PROGRAMS.speaker);
     await lab.kubectl(["delete", "pods", ...pod]);
     await poll(() => (fleet.pidOf(PROGRAMS.speaker) ?? before) !== before, {

@@ -8,6 +8,7 @@ import {
   CRD_FOLDER,
   checkHeraldBuilt,
   heraldNamespace,
+  HERALD_SELECTOR,
   heraldWorkloads,
   writeExcludedInterfaces,
 } from "./cluster/herald-workloads.ts";
@@ -321,6 +322,7 @@ export class Lab {
           "pods",
           "-n",
           HERALD_NAMESPACE,
+          `--selector=${HERALD_SELECTOR}`,
           "-o",
           "jsonpath={range .items[*]}{.metadata.labels.app\\.kubernetes\\.io/component} " +
             `{.status.conditions[?(@.type=="Ready")].status}{"\\n"}{end}`,
@@ -366,11 +368,11 @@ export class Lab {
       HERALD_NAMESPACE,
       "--ignore-not-found",
     ]);
-    await poll(
-      async () =>
-        (await this.kubectl(["get", "pods", "-n", HERALD_NAMESPACE, "-o", "name"])).trim() === "",
-      { timeoutMs: 90_000, what: "Herald's pods to be gone" },
-    );
+    const pods = ["pods", "-n", HERALD_NAMESPACE, `--selector=${HERALD_SELECTOR}`];
+    await poll(async () => (await this.kubectl(["get", ...pods, "-o", "name"])).trim() === "", {
+      timeoutMs: 90_000,
+      what: "Herald's pods to be gone",
+    });
   }
 
   powerOff(node: string): Promise<void> {

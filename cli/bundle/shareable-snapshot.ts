@@ -20,6 +20,8 @@ import { fieldsOf, textOf } from "../../lib/status/parse-statuses.ts";
 const REMOVED = "(removed)";
 /** The containers of Herald's pods that run Herald. */
 const OWN_CONTAINERS = new Set(["controller", "speaker"]);
+/** Names of the chart's workloads, and of their ReplicaSets and pods, even deleted ones. */
+const OWN_WORKLOADS = /herald.*-(controller|speaker)(-|$)/;
 
 export function shareableSnapshot(snapshot: Snapshot): Snapshot {
   const services = snapshot.services
@@ -45,7 +47,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
     bgpSessions: clean(snapshot.bgpSessions),
     speakerStatuses: clean(snapshot.speakerStatuses),
     configurationStates: clean(snapshot.configurationStates),
-    pods: [...podsOf(snapshot.pods, "controller"), ...podsOf(snapshot.pods, "speaker")].map(podOf),
+    pods: podsOf(snapshot.pods).map(podOf),
     namespaces: clean(snapshot.namespaces),
   };
 }
@@ -56,9 +58,7 @@ export function shareableSnapshot(snapshot: Snapshot): Snapshot {
  */
 export function shareableEvents(events: readonly CoreEvent[], snapshot: Snapshot): CoreEvent[] {
   const keys = new Set(snapshot.services.map(keyOf));
-  return events
-    .filter((event) => concerns(event, snapshot.namespace, keys))
-    .map(withStrippedMetadata);
+  return events.filter((event) => concerns(event, snapshot, keys)).map(withStrippedMetadata);
 }
 
 function withStrippedMetadata<T extends KubeObject>(object: T): T {
@@ -134,15 +134,17 @@ function stateOf(value: unknown): object {
   );
 }
 
-/** Whether the event is about a Service with an address or about Herald, or comes from Herald. */
+/**
+ * Whether the event is about a Service with an address or about Herald, or comes from Herald. Other
+ * applications can share Herald's namespace, and their events can quote their output.
+ */
 function concerns(
-  { involvedObject: { kind, namespace = "", name }, source }: CoreEvent,
-  own: string,
+  { involvedObject: { kind, namespace = "", name = "" }, source }: CoreEvent,
+  own: Snapshot,
   services: ReadonlySet<string>,
 ): boolean {
-  return (
-    namespace === own ||
-    (kind === "Service" && services.has(`${namespace}/${name}`)) ||
-    textOf(fieldsOf(source)["component"]).startsWith("metallb-")
-  );
+  if (kind === "Service" && services.has(`${namespace}/${name}`)) return true;
+  const isOwnName = OWN_WORKLOADS.test(name) || own.pods.some((pod) => pod.metadata.name === name);
+  if (namespace === own.namespace && isOwnName) return true;
+  return kind !== "Pod" && textOf(fieldsOf(source)["component"]).startsWith("metallb-");
 }

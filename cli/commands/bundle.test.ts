@@ -8,6 +8,8 @@ import {
   service,
   session,
   snapshotWith,
+  STRANGER_SECRET,
+  strangerPod,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
 import type { Snapshot } from "../../lib/diagnosis/cluster/snapshot.ts";
 import { explainCluster } from "../../lib/diagnosis/summary/cluster-report.ts";
@@ -43,10 +45,11 @@ function planted<T extends KubeObject>(object: T): T {
 /** A cluster with a secret everywhere. */
 function cluster(): Snapshot {
   const container = { env: [{ name: "TOKEN", value: SECRET }], command: ["run", SECRET] };
-  const speaker = pod("speaker", "node1", ["--ignore-exclude-lb"]);
+  const speaker = pod("speaker", "node1");
   const pods = [
     pod("controller", "node1"),
     pod("speaker", "node2"),
+    strangerPod("node1"),
     {
       ...speaker,
       spec: {
@@ -133,6 +136,23 @@ describe("kubectl herald bundle", () => {
     expect(shareableEvents(events, shareableSnapshot(cluster()))).toEqual(events.slice(0, 1));
   });
 
+  test.each([
+    ["Pod", "speaker-node1", true],
+    ["Pod", "metallb-herald-speaker-gone1", true],
+    ["DaemonSet", "herald-speaker", true],
+    ["Pod", "ingress-nginx-controller-node1", false],
+    ["ReplicaSet", "ingress-nginx-controller-5d8f", false],
+  ])("contains the events about the %s %s in Herald's namespace: %s", (kind, name, isShared) => {
+    const event = {
+      metadata: { namespace: "metallb-system", name },
+      involvedObject: { kind, namespace: "metallb-system", name },
+      type: "Warning" as const,
+      reason: "Any",
+      message: "",
+    };
+    expect(shareableEvents([event], shareableSnapshot(cluster()))).toEqual(isShared ? [event] : []);
+  });
+
   test("writes an archive with objects, logs, and versions, and lists its contents", async () => {
     const archives = new Map<string, ReadonlyMap<string, string>>();
     const kubectl = (args: readonly string[]): string => {
@@ -156,6 +176,8 @@ describe("kubectl herald bundle", () => {
     expect(text("status.txt")).toMatch(/1 of 1 Service is reachable/);
     for (const [path, content] of files) {
       expect(content).not.toContain(SECRET);
+      expect(content).not.toContain(STRANGER_SECRET);
+      expect(path + content).not.toContain("ingress-nginx");
       expect(out).toContain(path.split("/").slice(1).join("/"));
     }
   });

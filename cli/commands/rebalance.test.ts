@@ -4,6 +4,7 @@ import {
   l2Status,
   node,
   pod,
+  runsWith,
   resource,
   service,
 } from "../../lib/diagnosis/cluster/snapshot-fake.ts";
@@ -141,8 +142,8 @@ test.each<[string, string, Partial<Snapshot>, number, RegExp]>([
 });
 
 test("moves nothing that would fail back at once", async () => {
-  const pods = ["node1", "node2"].map((name) => pod("speaker", name, ["--failback=rank"]));
-  expect(await herald("rebalance --yes", { ...UNEVEN, pods })).toMatchObject({
+  const speakerStatuses = [runsWith("node1", { failback: "rank" })];
+  expect(await herald("rebalance --yes", { ...UNEVEN, speakerStatuses })).toMatchObject({
     out: "",
     err: expect.stringContaining(
       "Nothing was changed. With the current settings, every address fails back",

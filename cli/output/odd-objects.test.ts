@@ -103,7 +103,7 @@ const CLUSTER: Snapshot = snapshotWith({
   ],
   pods: [
     pod("controller", "node1"),
-    ...["node1", "node2", "node3"].map((name) => pod("speaker", name, ["--failback=sticky"])),
+    ...["node1", "node2", "node3"].map((name) => pod("speaker", name)),
   ],
 });
 

@@ -54,7 +54,7 @@ class ReporterFixture {
   readonly #shared: readonly Pick<Informer<Service>, "start" | "stop">[];
   readonly #reporter: AnnouncedReporter;
 
-  constructor() {
+  constructor(lbClass?: string) {
     const { client, clock } = this;
     const common = { client, clock, log, random: seededRandom(1) };
     const shared = {
@@ -68,6 +68,7 @@ class ReporterFixture {
       ...common,
       ...shared,
       namespace,
+      lbClass,
       recorder: {
         event: (_service, { type, reason, message }) => {
           this.events.push(`${type} ${reason}: ${message}`);
@@ -118,8 +119,9 @@ class ReporterFixture {
 let fixture = new ReporterFixture();
 const begin = async (
   prepare: (fresh: ReporterFixture) => void = () => {},
+  lbClass?: string,
 ): Promise<ReporterFixture> => {
-  fixture = new ReporterFixture();
+  fixture = new ReporterFixture(lbClass);
   prepare(fixture);
   await fixture.start();
   return fixture;
@@ -230,9 +232,8 @@ describe("the condition metallb.io/Announced", () => {
       for (const name of ["node1", "node2", "node3"]) {
         client.remove(pods, { namespace, name: `speaker-${name}` });
       }
-      client.put(pods, pod("controller", "node1", ["--lb-class=own"]));
       client.put(services, service("web", "10.0.0.1", { loadBalancerClass: "own" }));
-    });
+    }, "own");
     await fixture.pass(2 * TRANSIENT_MS);
     expect(fixture.condition).toMatch(/^False NoSpeaker: /);
   });

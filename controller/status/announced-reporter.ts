@@ -100,6 +100,8 @@ export interface AnnouncedReporterOptions {
   readonly recorder: Pick<EventRecorder, "event">;
   /** Herald's own namespace. */
   readonly namespace: string;
+  /** The controller's own loadBalancerClass. */
+  readonly lbClass?: string | undefined;
   readonly services: Informer<CachedService>;
   readonly pools: Informer<CustomResource>;
   readonly nodes: Informer<CachedNode>;
@@ -398,7 +400,7 @@ export class AnnouncedReporter {
       speakerStatuses,
       externalIpUsers: externalIpUsers(this.#options.services.list()),
       localSharers: localSharersOf(this.#options.services.list(), this.#announcers.list()),
-      speakers: speakersOf(this.#pods.list()),
+      speakers: speakersOf(this.#pods.list(), speakerStatuses, this.#options.lbClass),
     });
     this.#missedBy = missedByReports(speakerStatuses, this.#cluster.parts.speakers.ready);
     for (const service of this.#options.services.list()) {
@@ -427,6 +429,8 @@ function faultsIn(object: CustomResource): unknown[] {
     addressConflicts = [],
     addressesWithoutInterface = [],
     poolWarnings = [],
+    settings,
   } = speakerStatusOf(object);
-  return [addressConflicts, addressesWithoutInterface, poolWarnings, missedNodesOf(object)];
+  const missed = missedNodesOf(object);
+  return [addressConflicts, addressesWithoutInterface, poolWarnings, settings, missed];
 }

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { load } from "js-yaml";
+import { COMPONENT_LABEL, NAME_LABEL } from "../../lib/kube/herald-pod.ts";
 import {
-  COMPONENT_LABEL,
   HERALD_NAMESPACE,
   HOSTNAME_LABEL,
   OVERRIDES_ANNOTATION,
@@ -37,6 +37,11 @@ export interface HeraldOptions {
   /** More environment for both. */
   readonly env?: Readonly<Record<string, string>>;
 }
+
+/** Another application in Herald's namespace, and an argument of its pod. */
+export const STRANGER = { name: "ingress-nginx", secret: "license-key-of-a-stranger" } as const;
+/** Selects Herald's own pods. */
+export const HERALD_SELECTOR = `${NAME_LABEL}=herald`;
 
 /** Port of the membership protocol. */
 export const MEMBERSHIP_PORT = 7947;
@@ -97,7 +102,26 @@ export function heraldWorkloads(options: HeraldOptions): unknown[] {
     replicas: options.controllers ?? 2,
   });
   const speaker = workload("DaemonSet", "speaker", options.speakerArgs ?? [], options, {});
-  return [...dryRunPolicy(), controller, ...(options.speakers === false ? [] : [speaker])];
+  const speakers = options.speakers === false ? [] : [speaker];
+  return [...dryRunPolicy(), stranger(), controller, ...speakers];
+}
+
+/** Many clusters run ingress-nginx in Herald's namespace. Its pods have a controller's label. */
+function stranger(): unknown {
+  const labels = { [NAME_LABEL]: STRANGER.name, [COMPONENT_LABEL]: "controller" };
+  const container = {
+    name: "controller",
+    image: `${STRANGER.name}:lab`,
+    args: [`--maxmind-license-key=${STRANGER.secret}`],
+    ports: [{ containerPort: 10254 }],
+  };
+  const spec = { nodeSelector: { [HOSTNAME_LABEL]: "node1" }, containers: [container] };
+  return {
+    apiVersion: "apps/v1",
+    kind: "DaemonSet",
+    metadata: { name: `${STRANGER.name}-controller`, namespace: HERALD_NAMESPACE },
+    spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+  };
 }
 
 /**
@@ -131,7 +155,7 @@ function workload(
   spec: object,
 ): unknown {
   const isSpeaker = component === "speaker";
-  const labels = { "app.kubernetes.io/name": "herald", [COMPONENT_LABEL]: component };
+  const labels = { [NAME_LABEL]: "herald", [COMPONENT_LABEL]: component };
   const takesPart = isSpeaker && options.membership !== false;
   const env: unknown[] = Object.entries(options.env ?? {}).map(([name, value]) => ({
     name,

@@ -1,3 +1,4 @@
+import { componentOf as heraldComponentOf } from "../../lib/kube/herald-pod.ts";
 import type { Resources } from "../cluster/cgroups.ts";
 import { ipsOf, type Host } from "../cluster/hosts.ts";
 import type { ApiObject } from "./api.ts";
@@ -92,7 +93,6 @@ export const PROGRAM_ANNOTATION = "lab.herald/program";
 /** Annotation of a pod: JSON, a `ProgramOverride` by node name. */
 export const OVERRIDES_ANNOTATION = "lab.herald/overrides";
 export const HOSTNAME_LABEL = "kubernetes.io/hostname";
-export const COMPONENT_LABEL = "app.kubernetes.io/component";
 export const HERALD_NAMESPACE = "metallb-system";
 
 /** Ports of a pod without any, because many images don't list theirs. */
@@ -100,11 +100,7 @@ const DEFAULT_PORTS = [{ containerPort: 80 }, { containerPort: 8080 }] as const;
 
 /** `controller` or `speaker` when the pod is one of Herald's. */
 export function componentOf(pod: Pod): "controller" | "speaker" | undefined {
-  const component = pod.metadata.labels?.[COMPONENT_LABEL];
-  return pod.metadata.namespace === HERALD_NAMESPACE &&
-    (component === "controller" || component === "speaker")
-    ? component
-    : undefined;
+  return pod.metadata.namespace === HERALD_NAMESPACE ? heraldComponentOf(pod) : undefined;
 }
 
 /** The program that this pod runs. Undefined for a pod that the backend server simulates. */
@@ -188,7 +184,8 @@ export function chooseNode(
     return {
       name: node.metadata.name,
       siblings: here.filter((other) => owner !== undefined && ownerOf(other) === owner).length,
-      pods: here.length,
+      pods: here.filter((other) => other.metadata.ownerReferences?.[0]?.kind !== "DaemonSet")
+        .length,
     };
   });
   counted.sort((a, b) => a.siblings - b.siblings || a.pods - b.pods || (a.name < b.name ? -1 : 1));

@@ -33,6 +33,8 @@ export interface ConfigurationStateOptions {
   readonly fieldManager: "poolReconciler" | "configReconciler";
   /** The program's Pod or its ReplicaSet, so that an uninstallation deletes the object. */
   readonly owner: () => Promise<OwnerReference | undefined>;
+  /** The program's flags for `status.settings`, with undefined for those that aren't set. */
+  readonly settings?: Readonly<Record<string, string | undefined>>;
 }
 
 interface Summary {
@@ -50,6 +52,7 @@ export class ConfigurationStateWriter {
   #summary: Summary | undefined;
   /** Time of the last change between valid and invalid. */
   #sinceWallMs = 0;
+  #hasWrittenSettings = false;
 
   constructor(options: ConfigurationStateOptions) {
     this.#options = options;
@@ -78,6 +81,7 @@ export class ConfigurationStateWriter {
       this.#queue.run(async () => {
         this.#corrections.made(KEY);
         if (!this.#isWritten()) await this.#write();
+        await this.#writeSettings();
         return "done";
       }),
     );
@@ -152,5 +156,33 @@ export class ConfigurationStateWriter {
       },
       { ...apply, subresource: "status" },
     );
+    // The object may be a new one.
+    this.#hasWrittenSettings = false;
+  }
+
+  /**
+   * MetalLB's CRD lacks this field. It would reject an apply, but only drops the field from a merge
+   * patch, so the patch isn't repeated.
+   *
+   * @throws KubeError
+   */
+  async #writeSettings(): Promise<void> {
+    if (this.#summary === undefined || this.#hasWrittenSettings) return;
+    const { client, namespace, name, settings = {} } = this.#options;
+    const stored = this.#informer.get(`${namespace}/${name}`)?.status as
+      | Pick<ConfigurationStateOptions, "settings">
+      | undefined;
+    const entries = Object.entries(settings);
+
+    if (entries.some(([key, value]) => stored?.settings?.[key] !== value)) {
+      const fields = Object.fromEntries(entries.map(([key, value]) => [key, value ?? null]));
+      await client.patch(
+        configurationStates,
+        { namespace, name },
+        { status: { settings: fields } },
+        { type: "merge", subresource: "status" },
+      );
+    }
+    this.#hasWrittenSettings = true;
   }
 }

@@ -1,4 +1,5 @@
 /** Tells MetalLB's pods from Herald's. During a switch, both are in the same namespace. */
+import { componentOf } from "./herald-pod.ts";
 import type { Pod } from "./objects.ts";
 
 /** For example quay.io/metallb/speaker, or bitnami/metallb-speaker. */
@@ -24,7 +25,7 @@ export function isMetalLb(pod: Pod): boolean {
   const { app, "app.kubernetes.io/name": name } = pod.metadata.labels ?? {};
   const hasLabel = [app, name].includes("metallb");
   const hasImage = (pod.spec?.containers ?? []).some(({ image = "" }) => METALLB_IMAGE.test(image));
-  return (hasLabel || hasImage) && !isHerald(pod);
+  return (hasLabel || hasImage) && componentOf(pod) === undefined;
 }
 
 /** Whether the pod is a speaker of MetalLB. */
@@ -40,11 +41,4 @@ export function isMetalLbController(pod: Pod): boolean {
 function isComponent(pod: Pod, wanted: string): boolean {
   const { component, "app.kubernetes.io/component": inChart } = pod.metadata.labels ?? {};
   return isMetalLb(pod) && [component, inChart].includes(wanted);
-}
-
-/** With the chart's value `nameOverride`, Herald's own pods can have MetalLB's labels. */
-function isHerald({ spec }: Pod): boolean {
-  return (spec?.containers ?? []).some(({ args = [] }) =>
-    args.some((word) => /(controller|speaker)\.mjs$/.test(word)),
-  );
 }

@@ -129,7 +129,7 @@ const CONTAINER_FIELDS = ["name", "image", "args"] as const;
 
 const POD_STATUS_FIELDS = ["phase", "podIP", "podIPs", "hostIP", "hostIPs"] as const;
 
-/** Controllers and speakers only follow the pods of speakers, and read their flags. */
+/** Controllers and speakers follow only Herald's and MetalLB's pods, and must tell them apart. */
 function stripPod(object: KubeObject): object {
   const { spec, status } = object as Pod;
   const kept: Pick<Pod, "spec" | "status"> = {};

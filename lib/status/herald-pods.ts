@@ -1,36 +1,38 @@
-/**
- * Which speakers run, and the flags that change which node may announce an address. Both follow
- * from the speakers' pods.
- */
-import { isMetalLb } from "../kube/metallb-pods.ts";
-import type { Pod } from "../kube/objects.ts";
-import { nonEmpty } from "../non-empty.ts";
+/** Which of Herald's pods run, and the settings that they report. */
+import { compareText } from "../compare-text.ts";
+import { type Component, COMPONENT_LABEL, componentOf, NAME_LABEL } from "../kube/herald-pod.ts";
+import type { CustomResource, Pod } from "../kube/objects.ts";
 import type { EligibilityOptions } from "../placement/eligibility.ts";
-
-const COMPONENT_LABEL = "app.kubernetes.io/component";
+import { type SpeakerSettings, speakerStatusOf } from "./speaker-status.ts";
 
 export interface Speakers {
   /** Names of the nodes whose speaker is ready. */
   readonly ready: ReadonlySet<string>;
   /** Names of the nodes that have a speaker pod in any state. */
   readonly all: ReadonlySet<string>;
+  /** The name label of Herald's pods, which the chart's value `nameOverride` can change. */
+  readonly appName: string;
   readonly settings: Omit<EligibilityOptions, "node">;
-  /** `rank`: a VIP always goes to its highest-ranked node, even if it has a leader. */
-  readonly failback: "sticky" | "rank";
+  readonly failback: SpeakerSettings["failback"];
   /** Leaders answer ping for their VIPs. */
   readonly answerPing: boolean;
 }
 
-/** Herald's pods of one kind. MetalLB's pods have the same label, and are left out. */
-export function podsOf(pods: readonly Pod[], component: "speaker" | "controller"): readonly Pod[] {
-  return pods.filter(
-    (pod) => pod.metadata.labels?.[COMPONENT_LABEL] === component && !isMetalLb(pod),
-  );
+/** Herald's pods of one kind, or else of both. */
+export function podsOf(pods: readonly Pod[], component?: Component): readonly Pod[] {
+  return pods.filter((pod) => {
+    const actual = componentOf(pod);
+    return actual !== undefined && actual === (component ?? actual);
+  });
 }
 
 /** A command that lists Herald's pods of one kind. */
-export function listPods(namespace: string, component: "speaker" | "controller"): string {
-  return `kubectl get pods --namespace ${namespace} --selector ${COMPONENT_LABEL}=${component}`;
+export function listPods(
+  { namespace, speakers }: { readonly namespace: string; readonly speakers: Speakers },
+  component: Component,
+): string {
+  const selector = `${NAME_LABEL}=${speakers.appName},${COMPONENT_LABEL}=${component}`;
+  return `kubectl get pods --namespace ${namespace} --selector ${selector}`;
 }
 
 /** Whether the pod is running and ready, and isn't terminating. */
@@ -44,36 +46,43 @@ export function isReady({ metadata, status }: Pod): boolean {
   );
 }
 
-export function speakersOf(pods: readonly Pod[]): Speakers {
-  const speakers = podsOf(pods, "speaker");
-  // The controllers' flags are read too. They have the same loadBalancerClass, and are the only
-  // source if Kubernetes rejects the speakers' pods.
-  const args = [...speakers, ...podsOf(pods, "controller")]
-    .flatMap(({ spec }) => spec?.containers ?? [])
-    .flatMap((container) => container.args ?? []);
-  const flag = (name: string): string | undefined => flagValue(args, name);
-  const isOn = (name: string): boolean => /^(1|t|true)$/i.test(flag(name) ?? "");
-  const nodesOf = (some: readonly Pod[]): ReadonlySet<string> =>
-    new Set(some.flatMap(({ spec }) => spec?.nodeName ?? []));
+/** Names of the nodes whose speaker is ready. */
+export function readySpeakersOf(pods: readonly Pod[]): ReadonlySet<string> {
+  return nodesOf(podsOf(pods, "speaker").filter(isReady));
+}
+
+/**
+ * The speakers, with the settings from their SpeakerStatuses. During an upgrade, the settings can
+ * differ, and those of one ready speaker count.
+ *
+ * @param classOfController stands in for the speakers' loadBalancerClass until one reports its own
+ */
+export function speakersOf(
+  pods: readonly Pod[],
+  statuses: readonly CustomResource[],
+  classOfController: string | undefined,
+): Speakers {
+  const ready = readySpeakersOf(pods);
+  const rankOf = ({ metadata }: CustomResource): number => (ready.has(metadata.name) ? 0 : 1);
+  const [reported] = statuses
+    .toSorted((a, b) => rankOf(a) - rankOf(b) || compareText(a.metadata.name, b.metadata.name))
+    .flatMap((status) => speakerStatusOf(status).settings ?? []);
+
   return {
-    ready: nodesOf(speakers.filter(isReady)),
-    all: nodesOf(speakers),
-    failback: flag("failback") === "rank" ? "rank" : "sticky",
-    answerPing: isOn("answer-ping"),
+    ready,
+    all: nodesOf(podsOf(pods, "speaker")),
+    appName: podsOf(pods)[0]?.metadata.labels?.[NAME_LABEL] ?? "herald",
+    failback: reported?.failback ?? "sticky",
+    answerPing: reported?.answerPing ?? false,
     settings: {
-      loadBalancerClass: nonEmpty(flag("lb-class")),
-      ignoreExcludeLb: isOn("ignore-exclude-lb"),
-      connectionDraining: isOn("connection-draining"),
+      loadBalancerClass: reported === undefined ? classOfController : reported.loadBalancerClass,
+      // While no speaker runs, nothing shows that the label would keep one from announcing.
+      ignoreExcludeLb: reported?.ignoreExcludeLb ?? ready.size === 0,
+      connectionDraining: reported?.connectionDraining ?? false,
     },
   };
 }
 
-/** The value of a Go-style flag: "true" if it has none, undefined if the flag is absent. */
-export function flagValue(args: readonly string[], name: string): string | undefined {
-  const pattern = new RegExp(`^--?${name}(?:=(.*))?$`, "s");
-  for (const argument of args) {
-    const match = pattern.exec(argument);
-    if (match !== null) return match[1] ?? "true";
-  }
-  return undefined;
+function nodesOf(pods: readonly Pod[]): ReadonlySet<string> {
+  return new Set(pods.flatMap(({ spec }) => spec?.nodeName ?? []));
 }

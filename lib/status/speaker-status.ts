@@ -15,6 +15,7 @@ export const PROCESS_PATH = "/process";
 export interface SpeakerStatus {
   /** Absent if the speaker serves no metrics. */
   readonly process?: SpeakerProcess;
+  readonly settings?: SpeakerSettings;
   /** The nodes that are down now, according to this speaker's failure detector. */
   readonly downNodes?: readonly DownNode[];
   /** Nodes whose speaker runs, but exchanges no messages with this one. */
@@ -38,6 +39,17 @@ export interface SpeakerProcess {
   readonly id: string;
   readonly port: number;
   readonly scheme: "HTTP" | "HTTPS";
+}
+
+/** The flags of a speaker that the diagnosis and the plugin depend on. */
+export interface SpeakerSettings {
+  /** Absent if the speaker handles the Services without a class. */
+  readonly loadBalancerClass?: string | undefined;
+  readonly ignoreExcludeLb: boolean;
+  /** `rank`: a VIP always goes to its highest-ranked node, even if it has a leader. */
+  readonly failback: "sticky" | "rank";
+  readonly connectionDraining: boolean;
+  readonly answerPing: boolean;
 }
 
 export interface DownNode {

@@ -75,7 +75,7 @@ describe("the pages that are written by hand", () => {
   test("list every fault that kubectl herald finds", () => {
     const model = globSync("lib/diagnosis/**/*.ts", {
       cwd: root,
-      exclude: (name) => name.endsWith(".test.ts"),
+      exclude: (name) => /(\.test|-fake)\.ts$/.test(name),
     })
       .map((file) => readFileSync(join(root, file), "utf8"))
       .join("\n");

@@ -30,6 +30,7 @@ import type { IpFamily } from "../../lib/net/ip-address.ts";
 import { AddressTable } from "../../lib/placement/address-table.ts";
 import { tcpPortsOf } from "../../lib/placement/object-info.ts";
 import { countResults, registerFreshness } from "../../lib/server/metrics.ts";
+import type { SpeakerSettings } from "../../lib/status/speaker-status.ts";
 import { ConnectionTester } from "./connection-test/connection-tester.ts";
 import { Firewall } from "./firewall/firewall.ts";
 import { registerDrainingMetrics } from "./firewall/metrics.ts";
@@ -240,6 +241,7 @@ function createReporters(context: Context): Reporters {
     owner: () => context.workload() ?? statusOptions.owner(),
   });
   const reports = new SpeakerStatusWriter("reports", statusOptions);
+  reports.update({ settings: settingsOf(context.options) });
   const leaderStatuses = new LeaderStatuses(node, statuses, clock);
   return {
     configurationState,
@@ -496,4 +498,9 @@ function createElectionWatchers(
   });
   registerFreshness(metrics.registry, () => freshness.fresh);
   return [speakerPods, nodeAddress, gateways, freshness].filter((watcher) => watcher !== undefined);
+}
+
+function settingsOf(options: SpeakerOptions): SpeakerSettings {
+  const { loadBalancerClass, ignoreExcludeLb, failback, connectionDraining, answerPing } = options;
+  return { loadBalancerClass, ignoreExcludeLb, failback, connectionDraining, answerPing };
 }

@@ -5,7 +5,7 @@ import type { Clock } from "../../lib/runtime/clock.ts";
 import type { Logger } from "../../lib/runtime/log.ts";
 import type { Random } from "../../lib/runtime/random.ts";
 import type { SharedMetrics } from "../../lib/server/metrics.ts";
-import type { SpeakerProcess } from "../../lib/status/speaker-status.ts";
+import type { SpeakerProcess, SpeakerSettings } from "../../lib/status/speaker-status.ts";
 import type { ForwardingWait } from "../both-threads/forwarding-wait.ts";
 import type { FromPacketThread } from "../both-threads/thread-protocol.ts";
 import type { DefaultGateway } from "../linux/network/routes.ts";
@@ -27,6 +27,8 @@ export interface SpeakerOptions {
   readonly process?: SpeakerProcess;
   readonly loadBalancerClass: string | undefined;
   readonly ignoreExcludeLb: boolean;
+  /** Only for the SpeakerStatus. The election is in the packet thread. */
+  readonly failback: SpeakerSettings["failback"];
   readonly connectionDraining: boolean;
   readonly answerPing: boolean;
   /** Only used with `connectionDraining` or `answerPing`. */

@@ -61,6 +61,19 @@ spec:
                   description: >-
                     Messages of all failed conditions, one per line. Empty if there are no errors.
                   type: string
+                settings:
+                  description: >-
+                    Herald's addition, only for the controller. The settings that it runs with.
+                  type: object
+                  properties:
+                    loadBalancerClass:
+                      description: Value of --lb-class.
+                      type: string
+                      maxLength: 317
+                    chartWarnings:
+                      description: Value of --chart-warnings.
+                      type: string
+                      maxLength: 32768
                 contestedServices:
                   description: >-
                     Herald's addition, only for the controller. Services whose status another

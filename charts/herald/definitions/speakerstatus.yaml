@@ -63,6 +63,28 @@ spec:
                       description: Protocol of that port.
                       type: string
                       enum: [HTTP, HTTPS]
+                settings:
+                  description: The settings that the speaker runs with.
+                  type: object
+                  required: [ignoreExcludeLb, failback, connectionDraining, answerPing]
+                  properties:
+                    loadBalancerClass:
+                      description: Value of --lb-class. Absent if the flag isn't set.
+                      type: string
+                      maxLength: 317
+                    ignoreExcludeLb:
+                      description: Value of --ignore-exclude-lb.
+                      type: boolean
+                    failback:
+                      description: Value of --failback.
+                      type: string
+                      enum: [sticky, rank]
+                    connectionDraining:
+                      description: Value of --connection-draining.
+                      type: boolean
+                    answerPing:
+                      description: Value of --answer-ping.
+                      type: boolean
                 downNodes:
                   description: >-
                     The nodes whose speaker and kernel have stopped answering this speaker. Herald

@@ -1,14 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { Pod } from "../../kube/objects.ts";
-import { pod, snapshotWith } from "../cluster/snapshot-fake.ts";
+import { pod, resource, snapshotWith } from "../cluster/snapshot-fake.ts";
 import { explainCluster } from "../summary/cluster-report.ts";
 import { problemsOf } from "../summary/report-fake.ts";
 
-test("the chart's warnings are one finding for all controllers", () => {
-  const args = ["--chart-warnings=No effect:\n  a\n  b (use c)\n\nThe limit is low."];
-  const { pods } = snapshotWith({});
-  const controllers = ["node2", "node3"].map((name) => pod("controller", name, args));
-  const { problems } = explainCluster(snapshotWith({ pods: [...pods, ...controllers] }));
+test("the chart's warnings are one finding", () => {
+  const settings = { chartWarnings: "No effect:\n  a\n  b (use c)\n\nThe limit is low." };
+  const configurationStates = [resource("controller", {}, { settings })];
+  const { problems } = explainCluster(snapshotWith({ configurationStates }));
   expect(problems).toMatchObject([
     {
       severity: "warning",
@@ -18,9 +17,16 @@ test("the chart's warnings are one finding for all controllers", () => {
   ]);
 });
 
+test("another application's controller doesn't stand in for Herald's", () => {
+  const pods = snapshotWith().pods.filter(({ metadata }) => metadata.name !== "controller-node1");
+  expect(explainCluster(snapshotWith({ pods })).problems).toMatchObject([
+    { reason: "NoController", command: expect.stringContaining("app.kubernetes.io/name=herald,") },
+  ]);
+});
+
 describe("pods of Herald that can't start", () => {
   const stuck = (component: "speaker" | "controller", on: string, reason: string): Pod => {
-    const fake = pod(component, on, [], "Pending");
+    const fake = pod(component, on, "Pending");
     return {
       ...fake,
       status: {
@@ -49,7 +55,7 @@ describe("pods of Herald that can't start", () => {
   test("say why Kubernetes finds no node", () => {
     const message =
       "0/3 nodes are available: 3 node(s) didn't have free ports for the requested pod ports.";
-    const { spec: _, ...unplaced } = pod("speaker", "", [], "Pending");
+    const { spec: _, ...unplaced } = pod("speaker", "", "Pending");
     const pods = [
       pod("controller", "node1"),
       {

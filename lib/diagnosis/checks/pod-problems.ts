@@ -1,4 +1,5 @@
 /** Herald's pods that can't start. There is one finding for all pods with the same cause. */
+import { componentOf } from "../../kube/herald-pod.ts";
 import type { Pod } from "../../kube/objects.ts";
 import { isReady, podsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
@@ -47,7 +48,7 @@ export function faultOf(pod: Pod): Fault | undefined {
       return {
         pod,
         reason: "Crashing",
-        cause: pod.metadata.labels?.["app.kubernetes.io/component"] ?? "",
+        cause: componentOf(pod) ?? "",
       };
     }
   }

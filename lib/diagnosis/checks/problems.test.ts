@@ -6,6 +6,7 @@ import {
   node,
   pod,
   resource,
+  runsWith,
   service,
   session,
   snapshotWith,
@@ -117,7 +118,7 @@ describe("problems", () => {
           pod("controller", "node1"),
           pod("speaker", "node1"),
           pod("speaker", "node2"),
-          pod("speaker", "node3", [], "Pending"),
+          pod("speaker", "node3", "Pending"),
         ],
       },
       ["warning NoSpeaker Node/node3"],
@@ -135,7 +136,7 @@ describe("problems", () => {
           pod("controller", "node1"),
           pod("speaker", "node1"),
           pod("speaker", "node2"),
-          pod("speaker", "node3", [], "Failed"),
+          pod("speaker", "node3", "Failed"),
         ],
       },
       ["warning NodeNotReady Node/node3"],
@@ -376,18 +377,20 @@ describe("problems", () => {
       service("internal", undefined, { type: "ClusterIP" }),
     ];
     expect(explainCluster(snapshotWith({ services })).services).toEqual([]);
-    const pods = [
-      pod("controller", "node1"),
-      ...["node1", "node2", "node3"].map((name) => pod("speaker", name, ["--lb-class=other"])),
-    ];
+    const speakerStatuses = [runsWith("node1", { loadBalancerClass: "other" })];
     expect(
-      explainCluster(snapshotWith({ services, pods })).services.map(({ state }) => state),
+      explainCluster(snapshotWith({ services, speakerStatuses })).services.map(
+        ({ state }) => state,
+      ),
     ).toEqual(["reachable"]);
     // Without speakers, the controllers show the class.
     expect(
       problemsOf({
         services,
-        pods: [pod("controller", "node1", ["--lb-class=other"])],
+        pods: [pod("controller", "node1")],
+        configurationStates: [
+          resource("controller", {}, { settings: { loadBalancerClass: "other" } }),
+        ],
         l2Statuses: [],
       }),
     ).toEqual(["error NoSpeaker Nodes/node1, node2, and node3", "error NoSpeaker Service/web"]);

@@ -1,6 +1,6 @@
 /** Controllers and speakers that don't run where they should. */
-
-import { flagValue, isReady, listPods, podsOf } from "../../status/herald-pods.ts";
+import { controllerSettingsOf } from "../../status/controller-settings.ts";
+import { isReady, listPods, podsOf } from "../../status/herald-pods.ts";
 import type { Problem } from "../problem.ts";
 import type { NodeReport } from "../reports/node-report.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
@@ -25,11 +25,8 @@ export function programProblems(view: ClusterView, nodes: readonly NodeReport[])
  * The chart gives its warnings to the controller, for users who never see the chart's
  * NOTES.txt.
  */
-function chartProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {
-  const args = podsOf(pods, "controller")
-    .flatMap(({ spec }) => spec?.containers ?? [])
-    .flatMap((container) => container.args ?? []);
-  const warnings = flagValue(args, "chart-warnings")?.split("\n\n") ?? [];
+function chartProblems({ snapshot: { namespace, configurationStates } }: ClusterView): Problem[] {
+  const warnings = controllerSettingsOf(configurationStates).chartWarnings?.split("\n\n") ?? [];
   if (warnings.length === 0) return [];
   const sentences = warnings.map((warning) =>
     warning.replace(":\n  ", ": ").replaceAll("\n  ", ", ").replace(/\.?$/, "."),
@@ -45,11 +42,11 @@ function chartProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[
   ];
 }
 
-function controllerProblems({ snapshot: { namespace, pods } }: ClusterView): Problem[] {
+function controllerProblems({ snapshot: { namespace, pods }, cluster }: ClusterView): Problem[] {
   const controllers = podsOf(pods, "controller");
   // `podProblems` reports the controllers that have a known fault.
   if (controllers.some((pod) => isReady(pod) || faultOf(pod) !== undefined)) return [];
-  return [withoutController(namespace, `${listPods(namespace, "controller")} --output wide`)];
+  return [withoutController(namespace, `${listPods(cluster.parts, "controller")} --output wide`)];
 }
 
 function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Problem[] {
@@ -75,7 +72,7 @@ function speakerProblems(view: ClusterView, nodes: readonly NodeReport[]): Probl
   const broken = missing.filter((node) => node.ready && !isLeftOut(node));
   const leftOut = missing.filter((node) => node.ready && isLeftOut(node));
   const down = missing.filter((node) => !node.ready);
-  const command = `${listPods(namespace, "speaker")} --output wide`;
+  const command = `${listPods(view.cluster.parts, "speaker")} --output wide`;
   const advice =
     speakers.length === 0
       ? adviceWithoutPods(namespace)

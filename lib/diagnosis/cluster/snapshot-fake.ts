@@ -4,11 +4,19 @@
  */
 import { ADDRESS_ASSIGNED } from "../../config/service-conditions.ts";
 import type { CustomResource, EndpointSlice, Node, Pod, Service } from "../../kube/objects.ts";
-import type { SpeakerStatus } from "../../status/speaker-status.ts";
+import type { SpeakerSettings, SpeakerStatus } from "../../status/speaker-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const NAMESPACE = "metallb-system";
 export const NOW = "2026-01-01T12:00:00Z";
+/** An argument of another application's pods, which no output may contain. */
+export const STRANGER_SECRET = "license-key-of-a-stranger";
+
+const CRASHING = {
+  phase: "Running",
+  conditions: [{ type: "Ready", status: "False" }],
+  containerStatuses: [{ name: "controller", state: { waiting: { reason: "CrashLoopBackOff" } } }],
+};
 
 /** A healthy cluster, with these lists instead of its own. */
 export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
@@ -40,6 +48,8 @@ export function snapshotWith(changes: Partial<Snapshot> = {}): Snapshot {
       pod("speaker", "node1"),
       pod("speaker", "node2"),
       pod("speaker", "node3"),
+      strangerPod("node2"),
+      { ...strangerPod("node3"), status: CRASHING },
     ],
     namespaces: [{ metadata: { name: NAMESPACE } }],
     ...changes,
@@ -124,20 +134,32 @@ export function node(
 }
 
 /** A pod of Herald. */
-export function pod(
-  component: "speaker" | "controller",
-  nodeName: string,
-  args: string[] = [],
-  phase = "Running",
-): Pod {
+export function pod(component: "speaker" | "controller", nodeName: string, phase = "Running"): Pod {
   return {
     metadata: {
       namespace: NAMESPACE,
       name: `${component}-${nodeName}`,
-      labels: { "app.kubernetes.io/component": component },
+      labels: { "app.kubernetes.io/name": "herald", "app.kubernetes.io/component": component },
     },
-    spec: { nodeName, containers: [{ name: component, args }] },
+    spec: { nodeName, containers: [{ name: component }] },
     status: { phase },
+  };
+}
+
+/** A pod of another application in Herald's namespace, with the label of a controller. */
+export function strangerPod(nodeName: string): Pod {
+  const args = [`--maxmind-license-key=${STRANGER_SECRET}`];
+  return {
+    metadata: {
+      namespace: NAMESPACE,
+      name: `ingress-nginx-controller-${nodeName}`,
+      labels: {
+        "app.kubernetes.io/name": "ingress-nginx",
+        "app.kubernetes.io/component": "controller",
+      },
+    },
+    spec: { nodeName, containers: [{ name: "controller", image: "ingress-nginx:v1", args }] },
+    status: { phase: "Running" },
   };
 }
 
@@ -219,4 +241,10 @@ export function reportsDown(reporter: string, ...down: string[]): CustomResource
 
 export function speakerStatus(reporter: string, status: SpeakerStatus): CustomResource {
   return resource(reporter, {}, status);
+}
+
+/** The SpeakerStatus of a speaker whose other settings are the defaults. */
+export function runsWith(reporter: string, settings: Partial<SpeakerSettings>): CustomResource {
+  const defaults = { ignoreExcludeLb: false, connectionDraining: false, answerPing: false };
+  return speakerStatus(reporter, { settings: { failback: "sticky", ...defaults, ...settings } });
 }

@@ -45,7 +45,7 @@ export interface SnapshotLists {
   readonly bgpSessions: readonly CustomResource[];
   readonly speakerStatuses: readonly CustomResource[];
   readonly configurationStates: readonly CustomResource[];
-  /** Herald's own pods. */
+  /** All pods in Herald's namespace. `podsOf` selects Herald's own. */
   readonly pods: readonly Pod[];
   /** Only Herald's own Namespace. */
   readonly namespaces: readonly Namespace[];

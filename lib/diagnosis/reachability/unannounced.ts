@@ -32,7 +32,7 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
   const { info, serving } = state;
   const {
     coverage,
-    parts: { namespace, nodes, bgp, speakers },
+    parts: { nodes, bgp, speakers },
   } = cluster;
   const address = addressesOf(info);
   const eligibility = eligibilityOf(info, serving, coverage);
@@ -56,7 +56,7 @@ export function explainUnannounced(state: ServiceState, cluster: ClusterInfo): R
       "NoSpeaker",
       `Only ${listOf(able)} can announce ${address}, but no speaker is ready there.`,
       "Check the speaker pods.",
-      `${listPods(namespace, "speaker")} --output wide`,
+      `${listPods(cluster.parts, "speaker")} --output wide`,
     );
   }
   if (eligibility.kind === "withdraw") {

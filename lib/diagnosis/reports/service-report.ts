@@ -155,7 +155,7 @@ function explainPending(service: Service, { cluster }: ClusterView): Explanation
     reason: "NotAssignedYet",
     message: "Herald hasn't processed this Service yet.",
     nextStep: "If this takes more than 10 seconds, check the controller pods.",
-    command: listPods(cluster.parts.namespace, "controller"),
+    command: listPods(cluster.parts, "controller"),
   };
 }
 

@@ -41,10 +41,7 @@ test.each<[string, Partial<Snapshot>, string[]]>([
       speakerStatuses: [reportsDown("node1", "node3"), reportsDown("node2", "node3")],
       endpointSlices: [endpoints("a", "node1", "node3"), unreadyEndpoints("b", "node3")],
       l2Statuses: [partial],
-      pods: [
-        pod("controller", "node3", [], "Unknown"),
-        ...NODES.map((name) => pod("speaker", name)),
-      ],
+      pods: [pod("controller", "node3", "Unknown"), ...NODES.map((name) => pod("speaker", name))],
     },
     ["error NodeDown node3 metallb-system a b"],
   ],

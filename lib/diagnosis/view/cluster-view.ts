@@ -8,6 +8,7 @@ import { AddressTable, type TableChange } from "../../placement/address-table.ts
 import { eligibilityOf } from "../../placement/eligibility.ts";
 import { externalIpUsers } from "../../placement/external-ips.ts";
 import { isNotReady, nodeInfo, serviceKeyOfSlice } from "../../placement/object-info.ts";
+import { controllerSettingsOf } from "../../status/controller-settings.ts";
 import {
   type DownNodes,
   downNodesOf,
@@ -134,7 +135,8 @@ function livenessOf(
   snapshot: Snapshot,
 ): Pick<ClusterParts, "speakers" | "notReady"> &
   Pick<ClusterView, "downNodes" | "unreachableNodes"> {
-  const speakers = speakersOf(snapshot.pods);
+  const { loadBalancerClass } = controllerSettingsOf(snapshot.configurationStates);
+  const speakers = speakersOf(snapshot.pods, snapshot.speakerStatuses, loadBalancerClass);
   const refuted = refutedReportsOf(snapshot.configurationStates);
   const reports = reportsOf(snapshot.speakerStatuses, refuted);
   const voted = downNodesOf(reports, speakers.ready);

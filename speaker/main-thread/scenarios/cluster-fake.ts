@@ -184,7 +184,10 @@ export class Cluster {
       };
       this.api.put(pods, {
         metadata: { name: `speaker-${name}`, namespace, labels, ownerReferences: [DAEMON_SET] },
-        spec: { nodeName: name, containers: [{ name: "speaker", args: ["speaker.mjs"] }] },
+        spec: {
+          nodeName: name,
+          containers: [{ name: "speaker", args: ["/opt/herald/speaker.mjs"] }],
+        },
         status: { podIP: `172.20.0.1${name.slice(-1)}` },
       });
     }
@@ -207,6 +210,7 @@ export class Cluster {
         podName: `speaker-${node}`,
         loadBalancerClass: undefined,
         ignoreExcludeLb: false,
+        failback: "sticky",
         connectionDraining: false,
         answerPing: false,
         nftables: new FakeNftables(),

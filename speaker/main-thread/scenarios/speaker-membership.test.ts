@@ -31,6 +31,12 @@ async function metricLines(node: string, name: string): Promise<string[]> {
   return (text ?? "").split("\n").filter((line) => line.startsWith(name));
 }
 
+const SETTINGS = {
+  ignoreExcludeLb: false,
+  failback: "sticky",
+  connectionDraining: false,
+  answerPing: false,
+};
 const CHART_LABELS = {
   "app.kubernetes.io/name": "metallb",
   "app.kubernetes.io/component": "speaker",
@@ -221,9 +227,9 @@ describe("Speaker with membership", () => {
     const since = new Date(clock.wallMs() - 940).toISOString();
     threads.get("node1")?.tell({ ...death, node: "node2", isObserved: true });
     threads.get("node1")?.tell({ ...death, node: "node3", isObserved: false });
-    expect(await reported()).toEqual({ downNodes: [{ node: "node2", since }] });
+    expect(await reported()).toEqual({ settings: SETTINGS, downNodes: [{ node: "node2", since }] });
     threads.get("node1")?.tell({ kind: "member", node: "node2", state: "away", before: "down" });
-    expect(await reported()).toEqual({ downNodes: [] });
+    expect(await reported()).toEqual({ settings: SETTINGS, downNodes: [] });
     threads.get("node1")?.tell({ ...death, node: "node3", isObserved: true, neverHeard: true });
     expect(await reported()).toMatchObject({ downNodes: [{ node: "node3", neverHeard: true }] });
   });
@@ -246,7 +252,10 @@ describe("Speaker with membership", () => {
     for (const address of moving) thread?.tell({ kind: "leads", address, interfaces, ...failover });
     const reported = (): unknown => api.peek(speakerStatuses, { namespace, name: "node1" })?.status;
     await clock.advance(1);
-    expect(reported()).toEqual({ downNodes: [expect.objectContaining({ node: "node2" })] });
+    expect(reported()).toEqual({
+      settings: SETTINGS,
+      downNodes: [expect.objectContaining({ node: "node2" })],
+    });
 
     await clock.advance(5_000);
     const services = moving.map((address) => `default/s${addresses.indexOf(address)}`);

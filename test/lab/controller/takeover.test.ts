@@ -143,7 +143,7 @@ function settledController(lab: Lab): Promise<LeadingController> {
         "-n",
         "metallb-system",
         "-l",
-        "app.kubernetes.io/component=controller",
+        "app.kubernetes.io/name=herald,app.kubernetes.io/component=controller",
         "-o",
         'jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}',
       ]);

@@ -358,7 +358,7 @@ describeOnLab(
 
     test("reports Services left unannounced after Herald's loadBalancerClass changed", async () => {
       await lab().stopHerald();
-      const args = ["--lb-class=example.com/herald"];
+      const args = ["--lb-class", "example.com/herald"];
       await lab().startHerald({ controllers: 1, controllerArgs: args, speakerArgs: args });
       // A second try finds another Service.
       const [finding, name, command] = await eventually(
@@ -384,6 +384,14 @@ describeOnLab(
         },
         { ...WITHIN, what: "the same reason on the Service" },
       );
+      for (const [kind, object] of [
+        ["configurationstate", "controller"],
+        ["speakerstatus", "node1"],
+      ] as const) {
+        await expect
+          .poll(() => lab().get(kind, HERALD_NAMESPACE, object), { timeout: WITHIN.timeoutMs })
+          .toMatchObject({ status: { settings: { loadBalancerClass: "example.com/herald" } } });
+      }
       await runAsPrinted(lab(), command);
       await gone(lab(), finding);
       await expectAddress(lab(), name, address);

@@ -195,7 +195,7 @@ async function expectReported(lab: Lab, victim: string): Promise<void> {
         "get",
         "pods",
         "--namespace=metallb-system",
-        "--selector=app.kubernetes.io/component=controller",
+        "--selector=app.kubernetes.io/name=herald,app.kubernetes.io/component=controller",
         `--field-selector=spec.nodeName!=${victim}`,
         "-o=jsonpath={.items[0].spec.nodeName}",
       ]);
