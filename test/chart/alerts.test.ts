@@ -249,6 +249,14 @@ describe.skipIf(missing !== undefined)(`the alerts${because}`, () => {
     expectAlerts(Object.fromEntries(others), { HeraldAddressWithoutLeader: [] });
   });
 
+  test("HeraldConnectionTestFailed leaves out a Service that is also announced over BGP", () => {
+    const series = {
+      [`herald_connection_test_success_ratio{${OF.speaker2},service="a/web"}`]: "0x20",
+      [`metallb_speaker_announced{${OF.speaker1},protocol="bgp",service="a/web"}`]: "1x20",
+    };
+    expectAlerts(series, { HeraldConnectionTestFailed: [] });
+  });
+
   test("link to a heading of the troubleshooting page", () => {
     for (const {
       annotations: { summary, runbook_url: runbook },

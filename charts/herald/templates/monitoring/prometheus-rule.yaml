@@ -16,6 +16,9 @@
 {{- /* If a live speaker isn't scraped, its VIPs are unknown. */}}
 {{- $alive := printf "by (namespace) (herald_members{%s,state=\"alive\"})" $job }}
 
+{{- /* A BGP router can drop the test, or send it back, although its clients are served. */}}
+{{- $overBgp := printf "metallb_speaker_announced{%s,protocol=\"bgp\"}" $job }}
+
 {{- /* values: the settings of the alert. see: its heading in docs/troubleshooting.md. */}}
 {{- $alerts := list
   (dict "alert" "MetalLBStaleConfig" "summary" "Herald's configuration is invalid" "values" .staleConfig "for" "1m" "see" "a-change-has-no-effect"
@@ -37,7 +40,7 @@
     "expr" (printf "%s - (%s or 0 * %s) > 0 and max %s < count %s" $expected $announced $expected $alive $alive)
     "message" "Some VIPs are unreachable, because no node has announced them for more than a minute. Affected VIPs: {{ $value }}")
   (dict "alert" "HeraldConnectionTestFailed" "summary" "A Service fails its connection test" "values" .connectionTestFailed "for" "5m" "see" "connections-dont-reach-the-pods"
-    "expr" (printf "min by (namespace, service) (herald_connection_test_success_ratio{%s}) < 1" $job)
+    "expr" (printf "min by (namespace, service) (herald_connection_test_success_ratio{%s}) < 1 unless on (namespace, service) %s" $job $overBgp)
     "message" "Test connections from another node to Service {{ $labels.service }} have failed for more than 5 minutes")
   (dict "alert" "HeraldSpeakersUnreachable" "summary" "Speakers can't reach each other" "values" .speakersUnreachable "for" "1m" "see" "speakers-cant-reach-each-other"
     "expr" (printf "herald_speakers_unreachable{%s} > 0" $job)
