@@ -12,3 +12,7 @@ export interface Problem extends Explanation {
 export function isAbout(key: string, { subject: { kind, namespace, name } }: Problem): boolean {
   return kind === "Service" && `${namespace}/${name}` === key;
 }
+
+export function isError({ severity }: Problem): boolean {
+  return severity === "error";
+}

@@ -27,6 +27,7 @@ export function metalLbSpeakersProblem(
     severity: "warning",
     subject: { kind: "DaemonSet", namespace, name },
     reason: "MetalLBSpeakersRun",
+    command: `kubectl get pods --namespace ${namespace} --output wide`,
   } as const;
   // On the way back to MetalLB, Herald's speakers are the ones to delete.
   if (pods.filter(isMetalLbController).some(isActive)) {
@@ -36,7 +37,6 @@ export function metalLbSpeakersProblem(
       nextStep:
         `Keep the DaemonSet ${name} as long as MetalLB's controller runs. ` +
         "To switch in either direction, follow docs/guides/migrate-from-metallb.md.",
-      command: `kubectl get pods --namespace ${namespace} --output wide`,
     };
   }
   const ours = podsOf(pods, "speaker").filter(isReady);
@@ -47,7 +47,6 @@ export function metalLbSpeakersProblem(
       ...common,
       message: "MetalLB's speakers are still needed, because not all of Herald's are ready.",
       nextStep: `Keep the DaemonSet ${name} until Herald's speakers are ready.`,
-      command: `kubectl get pods --namespace ${namespace} --output wide`,
     };
   }
   return {

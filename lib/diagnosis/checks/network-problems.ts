@@ -1,8 +1,3 @@
-/**
- * Problems that speakers and controllers report: closed ports, and other programs or machines that
- * use a Service's address.
- */
-
 /** What speakers report about their nodes, and other programs that write the status of Services. */
 import {
   CONTESTED_MS,

@@ -45,11 +45,7 @@ export function faultOf(pod: Pod): Fault | undefined {
     if (reason === undefined) continue;
     if (IMAGE_REASONS.includes(reason)) return { pod, reason: "ImageMissing", cause: image };
     if (reason === "CrashLoopBackOff") {
-      return {
-        pod,
-        reason: "Crashing",
-        cause: componentOf(pod) ?? "",
-      };
+      return { pod, reason: "Crashing", cause: componentOf(pod) ?? "" };
     }
   }
   return undefined;

@@ -17,16 +17,11 @@ const DISTRIBUTIONS = {
     "and restart RKE2.",
 } as const;
 
-export function serviceLbProblems({ environment, services, cluster }: ClusterView): Problem[] {
-  const own = cluster.parts.speakers.settings.loadBalancerClass;
-  // With a loadBalancerClass, Herald and ServiceLB have different Services, and can both run.
-  const isHeralds = (key: string): boolean => {
-    const entry = services.get(key);
-    return entry !== undefined && entry.info.loadBalancerClass === own;
-  };
+export function serviceLbProblems({ environment, services }: ClusterView): Problem[] {
   return Object.entries(DISTRIBUTIONS).flatMap(([distribution, nextStep]): Problem[] => {
+    // With a loadBalancerClass, Herald and ServiceLB have different Services, and can both run.
     const contested = (environment?.systemDaemonSets ?? []).filter((each) =>
-      isHeralds(serviceOf(each, distribution)),
+      services.has(serviceOf(each, distribution)),
     );
     const [first] = contested;
     if (first === undefined) return [];

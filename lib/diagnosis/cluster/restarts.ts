@@ -9,6 +9,11 @@ import type { ClusterParts } from "./cluster-info.ts";
 
 type Nodes = Pick<ClusterParts, "speakers" | "notReady">;
 
+/** A failed node can't take its statuses back. One that is up without a speaker still forwards. */
+export function isDown(node: string, { speakers, notReady }: Nodes): boolean {
+  return notReady.has(node) && !speakers.ready.has(node);
+}
+
 /** The node is up without a ready speaker, and another speaker can be its proxy responder. */
 export function mayBeProxied(node: string, { speakers, notReady }: Nodes): boolean {
   return !speakers.ready.has(node) && !notReady.has(node) && speakers.ready.size > 0;

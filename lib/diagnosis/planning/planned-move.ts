@@ -10,7 +10,7 @@ import {
   withoutPin,
 } from "../../placement/eligibility.ts";
 import { EXCLUDE_LABEL } from "../../placement/exclusion-label.ts";
-import { describeObstacle } from "../reachability/node-obstacles.ts";
+import { describeObstacles } from "../reachability/node-obstacles.ts";
 import { reachabilityOf } from "../reachability/reachability.ts";
 import { poolOfService } from "../reachability/service-state.ts";
 import type { ClusterView, ServiceEntry } from "../view/cluster-view.ts";
@@ -138,13 +138,13 @@ function obstaclesOf(
     if (entry === undefined || pool === undefined) return [];
     const { config } = cluster.parts;
     const layer2 = advertisementsFor(entry.info, pool, config.l2Advertisements);
-    const text = describeObstacle(node, {
+    const text = describeObstacles([node], {
       service: entry.info,
       serving: entry.serving,
       advertisements: { layer2, bgp: [] },
       settings: cluster.coverage.options,
     });
-    return text ?? [];
+    return text === "" ? [] : text;
   });
   return [...new Set(texts)].join("; ");
 }

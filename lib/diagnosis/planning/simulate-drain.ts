@@ -2,7 +2,6 @@
  * Predicts what happens to the addresses when you drain a node and then stop it. A drain removes
  * the pods of applications, but not the speaker. So most addresses move only when the node stops.
  */
-import type { AddressRow } from "../../placement/address-table.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { type ClusterView, type ServiceEntry, viewOf } from "../view/cluster-view.ts";
 import { electedNode } from "./succession.ts";
@@ -34,7 +33,8 @@ export function simulateDrain(snapshot: Snapshot, node: string): Move[] {
   const early: Move[] = [];
   const late: Move[] = [];
   for (const [group, entries] of led) {
-    const row = rowAfter(drained, entries);
+    // All rows of a group have the same candidates.
+    const [row] = entries.flatMap(({ info }) => drained.table.firstRowOf(info.key) ?? []);
     const to =
       row === undefined
         ? undefined
@@ -99,17 +99,6 @@ function groupsOf(
     ({ info: { key, ingress } }) => table.firstRowOf(key)?.group ?? ingress[0] ?? key,
   );
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
-}
-
-/**
- * A row of the group after the drain. Any row will do, because all have the same candidates.
- * Undefined if no Service of the group can be announced.
- */
-function rowAfter(
-  { table }: ClusterView,
-  entries: readonly ServiceEntry[],
-): AddressRow | undefined {
-  return entries.flatMap(({ info: { key } }) => table.firstRowOf(key) ?? [])[0];
 }
 
 /**

@@ -69,13 +69,7 @@ export const OBSTACLES: Readonly<
   },
 };
 
-/** Part of a sentence about the node's obstacle. Undefined if it may announce the Service. */
-export function describeObstacle(node: NodeInfo, criteria: NodeCriteria): string | undefined {
-  const obstacle = obstacleOf(node, criteria);
-  return obstacle === undefined ? undefined : OBSTACLES[obstacle].describe(node.name, true);
-}
-
-/** One part of a sentence for each obstacle, such as "node1 has the label ...". */
+/** One part of a sentence for each obstacle, such as "node1 has the label ...". Empty for none. */
 export function describeObstacles(nodes: readonly NodeInfo[], criteria: NodeCriteria): string {
   const groups = Map.groupBy(nodes, (node) => obstacleOf(node, criteria));
   return [...groups]

@@ -4,6 +4,7 @@
  */
 import type { ServiceInfo } from "../../placement/eligibility.ts";
 import type { ClusterInfo } from "../cluster/cluster-info.ts";
+import { isDown } from "../cluster/restarts.ts";
 import type { Explanation } from "../explanation.ts";
 import { describeRoutes, sentRoutes } from "./bgp.ts";
 import { type Led, verdictOf } from "./connection-result.ts";
@@ -23,20 +24,14 @@ export function reachabilityOf(
   cluster: ClusterInfo,
 ): Reachability | undefined {
   const { info } = state;
-  const {
-    notReady,
-    speakers: { settings, ready },
-  } = cluster.parts;
+  const { settings } = cluster.parts.speakers;
   if (info.type !== "LoadBalancer" || info.ingress.length === 0) return undefined;
   if (info.loadBalancerClass !== settings.loadBalancerClass) {
     return wasServed(info, cluster)
       ? { kind: "unreachable", ...explainClass(info, cluster) }
       : undefined;
   }
-  // The status objects of a failed node stay until another node takes over, so they are ignored. A
-  // node that is up without a speaker still forwards traffic, so its objects count.
-  const isAlive = ({ node }: { readonly node: string }): boolean =>
-    ready.has(node) || !notReady.has(node);
+  const isAlive = ({ node }: { readonly node: string }): boolean => !isDown(node, cluster.parts);
   const leader = state.leader !== undefined && isAlive(state.leader) ? state.leader : undefined;
   const planned = state.routes.filter(isAlive);
   const routes = sentRoutes(planned, info.ingress, cluster);

@@ -1,8 +1,9 @@
 /** What a node does for Herald, and whether it may do more. */
+import { nonEmpty } from "../../non-empty.ts";
 import type { Serving } from "../../placement/eligibility.ts";
 import { isNotReady, nodeInfo } from "../../placement/object-info.ts";
 import type { Speakers } from "../../status/herald-pods.ts";
-import { describeObstacle } from "../reachability/node-obstacles.ts";
+import { describeObstacles } from "../reachability/node-obstacles.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 export interface NodeReport {
@@ -27,6 +28,14 @@ export function nodeReports(view: ClusterView): NodeReport[] {
   const { parts } = view.cluster;
   const { speakers, config, bgp } = parts;
   const advertisements = { layer2: config.l2Advertisements, bgp: bgp.advertisements };
+  const hasAdvertisements = advertisements.layer2.length + advertisements.bgp.length > 0;
+  const settings = view.cluster.coverage.options;
+  const criteria = {
+    service: { localTraffic: false },
+    serving: ANYWHERE,
+    advertisements,
+    settings,
+  };
   const entries = [...services.values()];
   const led = Map.groupBy(entries, ({ leader }) => leader?.node);
   const routes = Map.groupBy(
@@ -37,15 +46,7 @@ export function nodeReports(view: ClusterView): NodeReport[] {
     const info = nodeInfo(node);
     const { name } = info;
     const speaker = speakerStateOf(name, speakers);
-    const blocked =
-      advertisements.layer2.length + advertisements.bgp.length === 0
-        ? undefined
-        : describeObstacle(info, {
-            service: { localTraffic: false },
-            serving: ANYWHERE,
-            advertisements,
-            settings: view.cluster.coverage.options,
-          });
+    const blocked = hasAdvertisements ? nonEmpty(describeObstacles([info], criteria)) : undefined;
     const since = downNodes.get(name);
     const whyNoSpeaker = since === undefined ? "no speaker is ready there" : "the node is down";
     const obstacle = speaker === "ready" ? blocked : whyNoSpeaker;

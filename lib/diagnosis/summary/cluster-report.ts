@@ -17,7 +17,7 @@ import { serviceLbProblems } from "../checks/service-lb-problems.ts";
 import { serviceProblems } from "../checks/service-problems.ts";
 import { sessionProblems } from "../checks/session-problems.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { Problem } from "../problem.ts";
+import { isError, type Problem } from "../problem.ts";
 import { type NodeReport, nodeReports } from "../reports/node-report.ts";
 import { poolReport, type PoolReport } from "../reports/pool-report.ts";
 import { serviceReport, type ServiceReport } from "../reports/service-report.ts";
@@ -69,7 +69,6 @@ export function reportOf(view: ClusterView): ClusterReport {
     ...externalIpProblems(view),
   ];
   const unique = withoutDuplicates(problems);
-  const isError = ({ severity }: Problem): boolean => severity === "error";
   return {
     at: snapshot.at,
     namespace: snapshot.namespace,

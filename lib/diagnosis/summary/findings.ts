@@ -5,7 +5,7 @@
 
 import { serviceKeyOfSlice } from "../../placement/object-info.ts";
 import { podsOf } from "../../status/herald-pods.ts";
-import type { Problem } from "../problem.ts";
+import { isError, type Problem } from "../problem.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** A cause and its effects. Its severity is the worst of all of their severities. */
@@ -59,10 +59,6 @@ export function findingsOf(problems: readonly Problem[], view: ClusterView): Fin
     return [{ ...cause, severity, related: group.filter((problem) => problem !== cause) }];
   });
   return [...findings.filter(isError), ...findings.filter((finding) => !isError(finding))];
-}
-
-function isError({ severity }: Problem): boolean {
-  return severity === "error";
 }
 
 /** A key that is equal for problems that the same action fixes. */

@@ -1,6 +1,6 @@
 /** The state of a cluster in two sentences. */
 
-import type { Problem } from "../problem.ts";
+import { isError, type Problem } from "../problem.ts";
 import type { ServiceReport } from "../reports/service-report.ts";
 import { countOf } from "../wording.ts";
 import type { ClusterReport } from "./cluster-report.ts";
@@ -11,7 +11,7 @@ export const TEST_SCOPE =
 
 /** For example "2 errors and 1 warning found.", or "No problems found.". */
 export function headlineOf(problems: readonly Problem[]): string {
-  const errors = problems.filter(({ severity }) => severity === "error").length;
+  const errors = problems.filter(isError).length;
   const parts = Object.entries({ error: errors, warning: problems.length - errors })
     .filter(([, count]) => count > 0)
     .map(([noun, count]) => countOf(count, noun));

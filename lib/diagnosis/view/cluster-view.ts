@@ -27,7 +27,7 @@ import {
 } from "../../status/parse-statuses.ts";
 import { ClusterInfo, type ClusterParts, localSharersOf } from "../cluster/cluster-info.ts";
 import type { Environment } from "../cluster/environment.ts";
-import { isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
+import { isDown, isVouchedFor, mayBeProxied } from "../cluster/restarts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { sentRoutes } from "../reachability/bgp.ts";
 import { backendsOf, type ServiceState } from "../reachability/service-state.ts";
@@ -117,17 +117,6 @@ export function viewOf(snapshot: Snapshot): ClusterView {
     leaders: leadersOf(leaders, table),
     moves: movesOf(snapshot.speakerStatuses),
   };
-}
-
-/**
- * Whether to disregard the BGP statuses of the node. A node without power can't report that its
- * sessions have ended and that its routes are gone.
- */
-function isDown(
-  node: string,
-  { speakers, notReady }: Pick<ClusterParts, "speakers" | "notReady">,
-): boolean {
-  return notReady.has(node) && !speakers.ready.has(node);
 }
 
 /** Which nodes and speakers work, by what Kubernetes and the speakers know together. */
