@@ -183,7 +183,6 @@ const noAmbientState: OxlintOverride = {
     "speaker/main-thread/thread-handle.ts",
     "cli/page/browser/**",
     "cli/input/prompt.ts",
-    "controller/webhook/open-port.ts",
   ],
   env: { node: true },
   rules: {

@@ -6,7 +6,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ipAddressPools, type Service } from "../../lib/kube/objects.ts";
-import { webhookRoutes } from "../webhook/webhooks.ts";
+import { webhookRoutes } from "../webhook/routes.ts";
 import { LateClient } from "./late-client-fake.ts";
 import { NAMESPACE, World } from "./world-fake.ts";
 

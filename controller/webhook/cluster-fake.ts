@@ -13,7 +13,7 @@ import {
   nodes,
   type ResourceType,
 } from "../../lib/kube/objects.ts";
-import { webhookRoutes } from "./webhooks.ts";
+import { webhookRoutes } from "./routes.ts";
 
 const namespace = "metallb-system";
 export type Kind =

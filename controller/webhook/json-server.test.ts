@@ -1,9 +1,12 @@
 import { request as httpsRequest } from "node:https";
+import { createServer } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { makeCertificate } from "../../lib/server/certificate-maker.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
+import { type HttpServer, listen } from "../../lib/server/http-server.ts";
 import {
+  createJsonServer,
   HttpRefusal,
   type JsonRoute,
   type JsonServer,
@@ -11,12 +14,11 @@ import {
   MAX_BODIES_BYTES,
   MAX_BODY_BYTES,
   MAX_VALUES,
-  startJsonServer,
 } from "./json-server.ts";
 
 const HOST = "127.0.0.1";
 let certificates: IssuedCertificate[] = [];
-let server: JsonServer | undefined;
+let server: (JsonServer & HttpServer) | undefined;
 
 beforeAll(async () => {
   // OpenSSL looks for an issuer by name, so their first names differ.
@@ -40,15 +42,14 @@ function certificate(index: number): IssuedCertificate {
 async function start(
   routes: Record<string, JsonRoute>,
   rest: Partial<JsonServerOptions> = {},
-): Promise<JsonServer> {
-  server = await startJsonServer({
-    host: HOST,
-    port: 0,
+): Promise<void> {
+  const json = createJsonServer({
     certificate: certificate(0),
     routes: new Map(Object.entries(routes)),
     ...rest,
   });
-  return server;
+  const tcp = createServer((socket) => json.accept(socket));
+  server = { ...json, ...(await listen({ purpose: "tests", host: HOST, port: 0, server: tcp })) };
 }
 
 interface Sent {
@@ -227,13 +228,6 @@ describe("the JSON server", () => {
     const socket = await open(server?.port ?? 0);
     expect(socket.getCipher().standardName).toBe("TLS_AES_128_GCM_SHA256");
     socket.destroy();
-  });
-
-  test("says which port it can't have", async () => {
-    const { port } = await start({});
-    await expect(
-      startJsonServer({ host: HOST, port, certificate: certificate(0), routes: new Map() }),
-    ).rejects.toThrow(`Cannot serve webhooks on ${HOST}:${port}`);
   });
 });
 

@@ -8,7 +8,7 @@ import type { Socket } from "node:net";
 import type { SecureContextOptions } from "node:tls";
 import { messageOf } from "../../lib/error-message.ts";
 import type { IssuedCertificate } from "../../lib/server/certificates.ts";
-import { type HttpServer, listen } from "../../lib/server/http-server.ts";
+import { limitConnections } from "../../lib/server/http-server.ts";
 import type { TlsSettings } from "../../lib/server/tls-settings.ts";
 
 /**
@@ -46,10 +46,6 @@ export class HttpRefusal extends Error {
 export type JsonRoute = (body: unknown) => object | Promise<object>;
 
 export interface JsonServerOptions {
-  /** All addresses of the machine when absent. */
-  readonly host?: string | undefined;
-  /** 0 picks a free one. */
-  readonly port: number;
   readonly certificate: IssuedCertificate;
   readonly tls?: Omit<TlsSettings, "key">;
   /** REQUEST_MS unless a test says otherwise. */
@@ -60,7 +56,9 @@ export interface JsonServerOptions {
   readonly onError?: (path: string, error: unknown) => void;
 }
 
-export interface JsonServer extends HttpServer {
+export interface JsonServer {
+  /** Serves a TCP connection from which nothing has been read. */
+  accept(socket: Socket): void;
   /**
    * New connections see this certificate; open ones continue.
    *
@@ -70,11 +68,12 @@ export interface JsonServer extends HttpServer {
 }
 
 /**
- * Starts to listen. Rejects with an Error whose message is a sentence when the port or the
- * certificate can't be used.
+ * Creates a server without a port. It gets its connections from the controller.
+ *
+ * @throws Error when the certificate can't be used
  */
-export async function startJsonServer(options: JsonServerOptions): Promise<JsonServer> {
-  const { host, port, certificate, tls, requestMs = REQUEST_MS } = options;
+export function createJsonServer(options: JsonServerOptions): JsonServer {
+  const { certificate, tls, requestMs = REQUEST_MS } = options;
   const contextOf = ({
     certificatePem,
     privateKeyPem,
@@ -97,8 +96,13 @@ export async function startJsonServer(options: JsonServerOptions): Promise<JsonS
     { ...contextOf(certificate), ...times },
     (request, response) => void responder.respond(request, response),
   );
-  const listening = await listen({ purpose: "webhooks", host, port, server });
-  return { ...listening, setCertificate: (next) => server.setSecureContext(contextOf(next)) };
+  limitConnections(server);
+  // Node.js enforces the timeouts of requests only after this event.
+  server.emit("listening");
+  return {
+    accept: (socket) => server.emit("connection", socket),
+    setCertificate: (next) => server.setSecureContext(contextOf(next)),
+  };
 }
 
 class Responder {

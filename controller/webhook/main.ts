@@ -1,55 +1,75 @@
 /**
- * The process that serves the webhooks. The controller starts it with the controller's flags, and
- * restarts it when it exits. Any pod can send anything to the webhooks' port; in a separate
- * process, such requests can't delay the renewal of the Lease or fill the controller's memory.
+ * The process that answers webhook requests. Any pod can send anything to the webhooks' port; in a
+ * separate process, such requests can't delay the renewal of the Lease or fill the controller's
+ * memory. `webhook-port.ts` starts and stops it, and passes it the connections.
  */
-
-import { ownNamespace } from "../../lib/kube/own-namespace.ts";
+import type { Socket } from "node:net";
 import { createKubeClient, loadKubeConfig } from "../../lib/kube/transport/http-client.ts";
-import { readStandardInput } from "../../lib/runtime/child-process.ts";
 import { systemClock as clock } from "../../lib/runtime/clock.ts";
 import { createLogger } from "../../lib/runtime/log.ts";
-import { commandLineArguments, environment, exit, onFatal } from "../../lib/runtime/process.ts";
+import { exit, onFatal } from "../../lib/runtime/process.ts";
 import { heraldVersion } from "../../lib/runtime/version.ts";
-import { parseTlsSettings } from "../../lib/server/tls-settings.ts";
-import { parseControllerFlags } from "../flags.ts";
-import { Webhooks } from "./webhooks.ts";
+import { createJsonServer, type JsonServer } from "./json-server.ts";
+import { webhookRoutes } from "./routes.ts";
+import type { FromWebhookProcess, ToWebhookProcess, WebhookSettings } from "./webhook-port.ts";
 
 /** Concurrent list requests to the API server. */
 const MAX_REQUESTS = 8;
 
-const parsed = parseControllerFlags(commandLineArguments(), environment());
-// The controller has already reported invalid flags.
-if (parsed.kind !== "run") exit(1);
-const flags = parsed.values;
-const tls = parseTlsSettings({
-  minVersion: flags["tls-min-version"],
-  cipherSuites: flags["tls-cipher-suites"],
-  curvePreferences: flags["tls-curve-preferences"],
-});
-if (tls.kind === "error") exit(1);
-const log = createLogger(flags["log-level"]);
-onFatal((error) =>
-  log.error("fatal", { error, stack: error instanceof Error ? error.stack : undefined }),
-);
-// The controller holds the other end of standard input. When it closes, the controller is gone.
-void readStandardInput().then(() => exit(0));
+let server: JsonServer | undefined;
+let connections = 0;
 
-const client = createKubeClient({
-  kubeConfig: loadKubeConfig(),
-  userAgent: `herald-webhooks/${heraldVersion}`,
-  clock,
-  maxInFlight: MAX_REQUESTS,
+// The controller is gone.
+process.on("disconnect", () => exit(0));
+process.on("message", (message: ToWebhookProcess, socket) => {
+  switch (message.kind) {
+    case "start":
+      server = createServer(message.settings);
+      report("ready");
+      report("idle");
+      break;
+    case "certificate":
+      server?.setCertificate(message.certificate);
+      break;
+    case "connection":
+      // The socket is missing if it couldn't be passed.
+      if (socket !== undefined) accept(socket as Socket);
+      report("ready");
+      if (connections === 0) report("idle");
+      break;
+  }
 });
-const webhooks = new Webhooks({
-  client,
-  clock,
-  log,
-  tls: tls.settings,
-  namespace: ownNamespace(flags.namespace),
-  serviceName: flags["cert-service-name"],
-  secretName: flags["webhook-secret"],
-  hasConversion: flags["conversion-webhook"],
-  certificateFolder: flags["disable-cert-rotation"] ? flags["cert-dir"] : undefined,
-});
-await webhooks.run();
+
+function createServer({ namespace, tls, logLevel, certificate }: WebhookSettings): JsonServer {
+  const log = createLogger(logLevel);
+  onFatal((error) =>
+    log.error("fatal", { error, stack: error instanceof Error ? error.stack : undefined }),
+  );
+  const client = createKubeClient({
+    kubeConfig: loadKubeConfig(),
+    userAgent: `herald-webhooks/${heraldVersion}`,
+    clock,
+    maxInFlight: MAX_REQUESTS,
+  });
+  return createJsonServer({
+    certificate,
+    tls,
+    routes: webhookRoutes({ client, namespace }),
+    onError: (path, error) =>
+      log.warn("webhookFailed", { msg: "A webhook request failed", path, error }),
+  });
+}
+
+function accept(socket: Socket): void {
+  connections++;
+  socket.once("close", () => {
+    connections--;
+    if (connections === 0) report("idle");
+  });
+  server?.accept(socket);
+}
+
+function report(message: FromWebhookProcess): void {
+  // After an error, the event "disconnect" follows.
+  process.send?.(message, () => {});
+}

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { FakeKubeClient } from "../../lib/kube/fake/client-fake.ts";
 import { HttpRefusal } from "./json-server.ts";
 import { decodeAdmissionReview, ReviewError } from "./review.ts";
-import { webhookRoutes } from "./webhooks.ts";
+import { webhookRoutes } from "./routes.ts";
 
 const envelope = { apiVersion: "admission.k8s.io/v1", kind: "AdmissionReview" };
 const created = {

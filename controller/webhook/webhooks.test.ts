@@ -34,6 +34,7 @@ function start(rest: Partial<WebhooksOptions>): { webhooks: Webhooks; warnings: 
     client: new FakeKubeClient(),
     clock,
     log,
+    logLevel: "error",
     namespace: "metallb-system",
     serviceName: "s",
     secretName: "c",
@@ -51,7 +52,7 @@ test("sends no request while nothing changes, and restores a deleted Secret", as
   const client = new FakeKubeClient();
   const name = { namespace: "metallb-system", name: "c" };
   const { webhooks } = start({ client });
-  await expect.poll(() => webhooks.port, { timeout: 20_000 }).toBeDefined();
+  await expect.poll(() => webhooks.port).toBeDefined();
   await clock.advance(20_000);
   client.calls.length = 0;
   await clock.advance(605_000);

@@ -1,21 +1,14 @@
 /**
- * The validating admission webhooks: an HTTPS server for admission, its certificate, and its
+ * The controller's part of the admission webhooks: their port, their certificate, and its
  * registration with the API server. The active and the standby replica both serve them.
  */
 import { Corrections } from "../../lib/kube/backoff.ts";
-import { isConflict, isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { isConflict, type KubeClient } from "../../lib/kube/client.ts";
 import { Informer } from "../../lib/kube/informer.ts";
-import {
-  type KubeObject,
-  type Node,
-  nodes,
-  type ResourceType,
-  secrets,
-  serviceCidrs,
-} from "../../lib/kube/objects.ts";
+import { type KubeObject, type ResourceType, secrets } from "../../lib/kube/objects.ts";
 import { identityOf } from "../../lib/kube/strip.ts";
 import { type Clock, sleep } from "../../lib/runtime/clock.ts";
-import type { Logger } from "../../lib/runtime/log.ts";
+import type { Logger, LogLevel } from "../../lib/runtime/log.ts";
 import { systemRandom as random } from "../../lib/runtime/random.ts";
 import { type IssuedCertificate, issueCertificate } from "../../lib/server/certificates.ts";
 import { readCertificate } from "../../lib/server/serving-certificate.ts";
@@ -24,16 +17,12 @@ import { WEBHOOK_PORT } from "../flags.ts";
 import { isValidAt, publishCertificate } from "./certificate-secret.ts";
 import {
   BGP_PEER_DEFINITION,
-  CONVERSION_PATH,
-  convert,
   customResourceDefinitions,
   registerConversion,
 } from "./conversion.ts";
-import { HttpRefusal, type JsonRoute, type JsonServer, startJsonServer } from "./json-server.ts";
 import { register, WEBHOOK_CONFIGURATION } from "./registration.ts";
-import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./review.ts";
-import { type ExistingObjects, validate, validations } from "./validation.ts";
 import { validatingWebhookConfigurations } from "./webhook-configuration.ts";
+import { WebhookPort } from "./webhook-port.ts";
 
 /**
  * Time between two checks (milliseconds). A check sends requests only after a watch has reported a
@@ -56,6 +45,7 @@ export interface WebhooksOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly logLevel: LogLevel;
   /** Herald's own namespace. */
   readonly namespace: string;
   /** The Service that leads to the replicas. */
@@ -81,7 +71,7 @@ export interface WebhooksOptions {
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  #server: JsonServer | undefined;
+  #server: WebhookPort | undefined;
   #certificate: IssuedCertificate | undefined;
   /** Aborted when a watch reports a change. */
   #unchanged = new AbortController();
@@ -90,7 +80,7 @@ export class Webhooks {
     this.#options = options;
   }
 
-  /** The port that is open; undefined while there is no certificate. */
+  /** The port. Undefined until the webhooks can answer. */
   get port(): number | undefined {
     return this.#server?.port;
   }
@@ -125,7 +115,8 @@ export class Webhooks {
       corrections.made(WEBHOOK_CONFIGURATION);
       await sleep(clock, POLL_MS - MIN_PAUSE_MS, this.#unchanged.signal);
     }
-    await Promise.all([this.#server?.close(), ...informers.map((informer) => informer.stop())]);
+    this.#server?.close();
+    await Promise.all(informers.map((informer) => informer.stop()));
   }
 
   /** Whether Herald has made a certificate that is valid now. */
@@ -210,60 +201,9 @@ export class Webhooks {
       this.#server.setCertificate(certificate);
       return;
     }
-    const { log, host, port = WEBHOOK_PORT, tls } = this.#options;
-    const onError = (path: string, error: unknown): void =>
-      log.warn("webhookFailed", { msg: "A webhook request failed", path, error });
-    this.#server = await startJsonServer({
-      host,
-      port,
-      certificate,
-      tls,
-      routes: webhookRoutes(this.#options),
-      onError,
-    });
+    const { clock, log, host, port = WEBHOOK_PORT, namespace, tls, logLevel } = this.#options;
+    const settings = { namespace, tls, logLevel, certificate };
+    this.#server = await WebhookPort.open({ clock, log, host, port, settings });
     log.info("webhooksServed", { msg: "Ready to validate resources", port: this.#server.port });
   }
-}
-
-/** The handlers, by path. A malformed request is an HttpRefusal with code 400. */
-export function webhookRoutes({
-  client,
-  namespace,
-}: Pick<WebhooksOptions, "client" | "namespace">): ReadonlyMap<string, JsonRoute> {
-  const existing: ExistingObjects = {
-    list: async (type) => (await client.list(type, { namespace })).items,
-    nodes: async () => (await client.list(nodes, { transform: withoutStatus })).items,
-    serviceCidrs: async () => (await client.list(serviceCidrs).catch(noneIfUnknown)).items,
-  };
-  const routes = new Map<string, JsonRoute>();
-  for (const [path, validation] of validations) {
-    routes.set(path, async (body) => {
-      const request = decodeRequest(body);
-      const response = await validate(validation, request, { namespace, existing });
-      return encodeAdmissionReview(request, response);
-    });
-  }
-  return routes.set(CONVERSION_PATH, async (body) => convert(body));
-}
-
-function decodeRequest(body: unknown): ReturnType<typeof decodeAdmissionReview> {
-  try {
-    return decodeAdmissionReview(body);
-  } catch (error) {
-    if (error instanceof ReviewError) throw new HttpRefusal(400, error.message);
-    throw error;
-  }
-}
-
-function withoutStatus({ metadata: { name, labels }, spec }: Node): Node {
-  return {
-    metadata: { name, ...(labels === undefined ? {} : { labels }) },
-    ...(spec?.podCIDRs === undefined ? {} : { spec: { podCIDRs: spec.podCIDRs } }),
-  };
-}
-
-/** Turns a 404 into an empty list, because Kubernetes before 1.33 has no ServiceCIDRs. */
-function noneIfUnknown(error: unknown): { readonly items: [] } {
-  if (isNotFound(error)) return { items: [] };
-  throw error;
 }

@@ -93,29 +93,6 @@ export function runProgram({
   });
 }
 
-/**
- * Runs the program at `entry` with this process's environment and output. Resolves with a sentence
- * that says why the program has ended. The program's standard input closes when this process ends,
- * which tells the program to exit too.
- */
-export function runAlongside(options: {
-  readonly entry: URL;
-  readonly nodeFlags: readonly string[];
-  readonly args: readonly string[];
-}): Promise<string> {
-  return new Promise((resolve) => {
-    const child = spawn(
-      process.execPath,
-      [...options.nodeFlags, fileURLToPath(options.entry), ...options.args],
-      { stdio: ["pipe", "inherit", "inherit"] },
-    );
-    child.on("error", (error) => resolve(error.message));
-    child.on("exit", (code, signal) =>
-      resolve(`the process ended with ${signal ?? `code ${code}`}`),
-    );
-  });
-}
-
 /** Everything on standard input, as text. */
 export async function readStandardInput(): Promise<string> {
   let text = "";

@@ -119,13 +119,12 @@ export interface ListenOptions {
 }
 
 /**
- * Opens the port of a server. Rejects with an Error whose message is a sentence when the port can't
- * be used.
- *
- * At most MAX_CONNECTIONS stay open: a new one closes the oldest. Refusing the new one would let a
+ * Keeps at most MAX_CONNECTIONS open: a new one closes the oldest. Refusing the new one would let a
  * client with that many idle connections block the kubelet's probe or the API server's call.
+ *
+ * @returns the open connections, always up to date
  */
-export async function listen({ purpose, host, port, server }: ListenOptions): Promise<HttpServer> {
+export function limitConnections(server: Server): ReadonlySet<Socket> {
   const connections = new Set<Socket>();
   server.on("connection", (socket: Socket) => {
     connections.add(socket);
@@ -135,6 +134,15 @@ export async function listen({ purpose, host, port, server }: ListenOptions): Pr
     connections.delete(oldest);
     oldest.destroy();
   });
+  return connections;
+}
+
+/**
+ * Opens the port of a server, and limits its connections. Rejects with an Error whose message is a
+ * sentence when the port can't be used.
+ */
+export async function listen({ purpose, host, port, server }: ListenOptions): Promise<HttpServer> {
+  const connections = limitConnections(server);
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error: NodeJS.ErrnoException) => {
       const place = host === undefined ? `port ${port}` : `${host}:${port}`;

@@ -33,6 +33,8 @@ describe.skipIf(found.kind === "missing")(
 
     beforeAll(async () => {
       server = await startApiServer();
+      // For the processes that answer.
+      vi.stubEnv("KUBECONFIG", server.kubeconfig);
       const kubeConfig = new KubeConfig();
       kubeConfig.loadFromFile(server.kubeconfig);
       client = createKubeClient({ kubeConfig, userAgent: "herald-test", clock: systemClock });
@@ -59,6 +61,7 @@ describe.skipIf(found.kind === "missing")(
           client,
           clock: systemClock,
           log: silentLogger,
+          logLevel: "error",
           namespace,
           serviceName: "metallb-webhook-service",
           secretName: "metallb-webhook-cert",
@@ -78,6 +81,7 @@ describe.skipIf(found.kind === "missing")(
       await Promise.all(running);
       client?.close();
       await server?.stop();
+      vi.unstubAllEnvs();
     });
     beforeEach(async () => {
       await server.kubectl([

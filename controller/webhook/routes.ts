@@ -1,0 +1,53 @@
+/** What the webhooks answer. */
+import { isNotFound, type KubeClient } from "../../lib/kube/client.ts";
+import { type Node, nodes, serviceCidrs } from "../../lib/kube/objects.ts";
+import { CONVERSION_PATH, convert } from "./conversion.ts";
+import { HttpRefusal, type JsonRoute } from "./json-server.ts";
+import { decodeAdmissionReview, encodeAdmissionReview, ReviewError } from "./review.ts";
+import { type ExistingObjects, validate, validations } from "./validation.ts";
+
+/** The handlers, by path. A malformed request is an HttpRefusal with code 400. */
+export function webhookRoutes({
+  client,
+  namespace,
+}: {
+  readonly client: KubeClient;
+  readonly namespace: string;
+}): ReadonlyMap<string, JsonRoute> {
+  const existing: ExistingObjects = {
+    list: async (type) => (await client.list(type, { namespace })).items,
+    nodes: async () => (await client.list(nodes, { transform: withoutStatus })).items,
+    serviceCidrs: async () => (await client.list(serviceCidrs).catch(noneIfUnknown)).items,
+  };
+  const routes = new Map<string, JsonRoute>();
+  for (const [path, validation] of validations) {
+    routes.set(path, async (body) => {
+      const request = decodeRequest(body);
+      const response = await validate(validation, request, { namespace, existing });
+      return encodeAdmissionReview(request, response);
+    });
+  }
+  return routes.set(CONVERSION_PATH, async (body) => convert(body));
+}
+
+function decodeRequest(body: unknown): ReturnType<typeof decodeAdmissionReview> {
+  try {
+    return decodeAdmissionReview(body);
+  } catch (error) {
+    if (error instanceof ReviewError) throw new HttpRefusal(400, error.message);
+    throw error;
+  }
+}
+
+function withoutStatus({ metadata: { name, labels }, spec }: Node): Node {
+  return {
+    metadata: { name, ...(labels === undefined ? {} : { labels }) },
+    ...(spec?.podCIDRs === undefined ? {} : { spec: { podCIDRs: spec.podCIDRs } }),
+  };
+}
+
+/** Turns a 404 into an empty list, because Kubernetes before 1.33 has no ServiceCIDRs. */
+function noneIfUnknown(error: unknown): { readonly items: [] } {
+  if (isNotFound(error)) return { items: [] };
+  throw error;
+}

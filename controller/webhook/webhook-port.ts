@@ -1,0 +1,215 @@
+/**
+ * The webhooks' port. The controller accepts its connections, but never reads from them: it passes
+ * them to the process of `main.ts`, which runs only while it's needed. See
+ * docs/contributing/decisions/0014-webhook-process.md.
+ */
+import { type ChildProcess, fork } from "node:child_process";
+import { createServer, type Socket } from "node:net";
+import { Corrections } from "../../lib/kube/backoff.ts";
+import type { Clock, Timer } from "../../lib/runtime/clock.ts";
+import type { Logger, LogLevel } from "../../lib/runtime/log.ts";
+import type { IssuedCertificate } from "../../lib/server/certificates.ts";
+import { type HttpServer, listen } from "../../lib/server/http-server.ts";
+import type { TlsSettings } from "../../lib/server/tls-settings.ts";
+
+/**
+ * The process stops after this time without a connection (milliseconds). So no client can make it
+ * start more often.
+ */
+export const IDLE_MS = 30_000;
+/**
+ * A process that needs longer to start is never stopped, because a request must not wait long for
+ * the next one (milliseconds). The webhooks' timeout is 5 s.
+ */
+export const QUICK_START_MS = 1_000;
+/** Shortest time before a process that has failed is started again (milliseconds). */
+export const RESTART_MS = 3_000;
+/** With these limits of its heap (MiB), the process takes at most 140 MB during an attack. */
+const HEAP_LIMITS = ["--max-old-space-size=128", "--max-semi-space-size=4"];
+
+const PROGRAM = new URL(
+  import.meta.url.endsWith(".mjs") ? "./webhooks.mjs" : "./main.ts",
+  import.meta.url,
+);
+
+export interface WebhookSettings {
+  /** Herald's own namespace. */
+  readonly namespace: string;
+  readonly tls: TlsSettings;
+  readonly logLevel: LogLevel;
+  readonly certificate: IssuedCertificate;
+}
+
+/** The first message is `start`. A `connection` comes with its socket. */
+export type ToWebhookProcess =
+  | { readonly kind: "start"; readonly settings: WebhookSettings }
+  | { readonly kind: "certificate"; readonly certificate: IssuedCertificate }
+  | { readonly kind: "connection" };
+
+/** `ready` answers `start` and each `connection`. `idle` says that no connection is open. */
+export type FromWebhookProcess = "ready" | "idle";
+
+export interface WebhookPortOptions {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** All addresses of the machine when absent. */
+  readonly host?: string | undefined;
+  /** 0 picks a free one. */
+  readonly port: number;
+  readonly settings: WebhookSettings;
+}
+
+type State =
+  | { readonly kind: "stopped" | "failed" }
+  | { readonly kind: "starting"; readonly child: ChildProcess; readonly since: number }
+  | { readonly kind: "ready"; readonly child: ChildProcess }
+  // One connection at a time, because Node.js would queue any number for a busy process.
+  | { readonly kind: "passing"; readonly child: ChildProcess; readonly socket: Socket };
+
+export class WebhookPort {
+  readonly #options: WebhookPortOptions;
+  readonly #server: HttpServer;
+  /** Connections that the process doesn't have yet, the oldest first. `listen` limits them. */
+  readonly #waiting = new Set<Socket>();
+  readonly #hasStarted = Promise.withResolvers<void>();
+  readonly #restarts: Corrections;
+  #settings: WebhookSettings;
+  #state: State = { kind: "stopped" };
+  #startsQuickly = true;
+  /** Stops an idle process, or restarts one that has failed. */
+  #timer: Timer | undefined;
+
+  private constructor(options: WebhookPortOptions, server: HttpServer) {
+    this.#options = options;
+    this.#server = server;
+    this.#restarts = new Corrections(options.clock, RESTART_MS);
+    this.#settings = options.settings;
+  }
+
+  /**
+   * Opens the port, and resolves when a first process has shown that it works.
+   *
+   * @throws Error with a sentence when the port can't be used
+   */
+  static async open(options: WebhookPortOptions): Promise<WebhookPort> {
+    const { host, port } = options;
+    const server = createServer({ pauseOnConnect: true, noDelay: true });
+    const self = new WebhookPort(
+      options,
+      await listen({ purpose: "webhooks", host, port, server }),
+    );
+    server.on("connection", (socket) => self.#accept(socket));
+    self.#start();
+    await self.#hasStarted.promise;
+    return self;
+  }
+
+  get port(): number {
+    return this.#server.port;
+  }
+
+  /** New connections see this certificate; open ones continue. */
+  setCertificate(certificate: IssuedCertificate): void {
+    this.#settings = { ...this.#settings, certificate };
+    this.#send({ kind: "certificate", certificate });
+  }
+
+  close(): void {
+    this.#stop();
+    // The port closes at once. Node.js never reports that if it has passed on a connection.
+    void this.#server.close();
+  }
+
+  get #child(): ChildProcess | undefined {
+    return "child" in this.#state ? this.#state.child : undefined;
+  }
+
+  #accept(socket: Socket): void {
+    this.#waiting.add(socket);
+    socket.on("error", () => {}).once("close", () => this.#waiting.delete(socket));
+    if (this.#state.kind === "stopped") this.#start();
+    this.#passNext();
+  }
+
+  #passNext(): void {
+    const [socket] = this.#waiting;
+    if (this.#state.kind !== "ready" || socket === undefined) return;
+    this.#timer?.cancel();
+    this.#waiting.delete(socket);
+    this.#state = { kind: "passing", child: this.#state.child, socket };
+    this.#send({ kind: "connection" }, socket);
+  }
+
+  #send(message: ToWebhookProcess, socket?: Socket): void {
+    // If the process has ended, its event "exit" reports that.
+    this.#child?.send?.(message, socket, { keepOpen: true }, () => {});
+  }
+
+  #start(): void {
+    const since = this.#options.clock.now();
+    let child: ChildProcess;
+    try {
+      child = fork(PROGRAM, { execArgv: HEAP_LIMITS });
+    } catch (error) {
+      this.#fail(String(error));
+      return;
+    }
+    this.#state = { kind: "starting", child, since };
+    const fail = (reason: string): void => {
+      if (this.#child === child) this.#fail(reason);
+    };
+    child.on("error", (error) => fail(error.message));
+    child.on("exit", (code, signal) => fail(`the process ended with ${signal ?? `code ${code}`}`));
+    child.on("message", (message: FromWebhookProcess) => {
+      if (this.#child !== child) return;
+      if (message === "ready") this.#onReady(child);
+      else this.#onIdle();
+    });
+    this.#send({ kind: "start", settings: this.#settings });
+  }
+
+  #onReady(child: ChildProcess): void {
+    const state = this.#state;
+    if (state.kind === "starting") this.#onStarted(this.#options.clock.now() - state.since);
+    // This closes only the controller's copy.
+    if (state.kind === "passing") state.socket.destroy();
+    this.#state = { kind: "ready", child };
+    this.#passNext();
+  }
+
+  #onStarted(tookMs: number): void {
+    this.#hasStarted.resolve();
+    this.#startsQuickly = tookMs <= QUICK_START_MS;
+    this.#options.log.debug("webhookProcessStarted", { pid: this.#child?.pid, tookMs });
+  }
+
+  #onIdle(): void {
+    // In the state "passing", the process didn't know yet of its next connection.
+    if (this.#state.kind !== "ready" || !this.#startsQuickly) return;
+    this.#timer?.cancel();
+    this.#timer = this.#options.clock.after(IDLE_MS, () => this.#stop());
+  }
+
+  #stop(): void {
+    this.#timer?.cancel();
+    if (this.#state.kind === "passing") this.#state.socket.destroy();
+    this.#child?.kill("SIGKILL");
+    this.#state = { kind: "stopped" };
+  }
+
+  #fail(reason: string): void {
+    const { clock, log } = this.#options;
+    const waitMs = this.#restarts.waitMs(PROGRAM.href);
+    const seconds = Math.round(waitMs / 1000);
+    log.error("webhooksEnded", {
+      msg: `The webhooks stopped: ${reason}. Restarting them in ${seconds} seconds`,
+      reason,
+    });
+    this.#stop();
+    this.#state = { kind: "failed" };
+    this.#timer = clock.after(waitMs, () => {
+      this.#restarts.made(PROGRAM.href);
+      this.#start();
+    });
+  }
+}
